@@ -24,7 +24,7 @@ use testimony_core::{
 };
 
 use crate::account::Account;
-use crate::decode::encoding::{BYTE_ORDER_MARK, DETECTION_BYTES, Saved};
+use crate::decode::encoding::{BYTE_ORDER_MARK, DETECTION_BYTES, TextEncoding};
 use crate::decode::relay;
 use crate::interpret::Conventions;
 use crate::parse::jsonl::{below_zero, header, is_blank, placed};
@@ -219,8 +219,10 @@ enum Attempt {
     Suggests(Model),
 }
 
-/// Makes one attempt to read the file, which may end by suggesting another model. It is not
-/// generic, so that it is compiled in this crate, for speed, and not with each caller.
+/// Makes one attempt to read a history file into columns. The attempt may instead find that the
+/// file needs another model, which the caller passes as `suggested` to the next attempt.
+///
+/// This function is not generic, so that it is compiled in this crate, for speed.
 fn read_once<'a>(
     open: &mut dyn FnMut() -> io::Result<Box<dyn Read + Send + 'a>>,
     options: &CompactOptions,
@@ -229,7 +231,7 @@ fn read_once<'a>(
 ) -> Result<Attempt, CompactError> {
     let mut source = open()?;
     let mut start = beginning(&mut source)?;
-    let is_plain_text = Saved::of(&start) == Saved::Plainly;
+    let is_plain_text = TextEncoding::of(&start) == TextEncoding::PlainText;
     let format = options
         .read
         .format
@@ -240,9 +242,14 @@ fn read_once<'a>(
 
     // Our own format is scanned quickly, block by block, unless options change its events. The
     // scanner knows only the functions of the bundled models.
-    let has_own_model = options.model.or(suggested) == Some(Model::Own);
-    let is_as_stated = !options.read.sort_by_time && !parse::rereads(&options.read, conventions);
-    if is_plain_text && !has_own_model && format == Some(Format::JsonLines) && is_as_stated {
+    let has_custom_model = options.model.or(suggested) == Some(Model::Own);
+    let options_change_events =
+        options.read.sort_by_time || parse::rereads(&options.read, conventions);
+    if is_plain_text
+        && format == Some(Format::JsonLines)
+        && !has_custom_model
+        && !options_change_events
+    {
         let text = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&start);
         let mut lines = JsonLines::start(text.chain(source), options)?;
         if conventions.clock_error > 0 {
@@ -283,7 +290,7 @@ fn beginning(source: &mut dyn Read) -> io::Result<Vec<u8>> {
     }
 }
 
-fn told_model(header: &Header, options: &CompactOptions) -> Option<(Model, ModelFrom)> {
+fn explicit_model(header: &Header, options: &CompactOptions) -> Option<(Model, ModelFrom)> {
     let given = options.model.map(|model| (model, ModelFrom::Options));
     given.or(header.model.map(|model| (model, ModelFrom::Header)))
 }
@@ -294,9 +301,9 @@ struct JsonLines<R> {
     /// The line of the header.
     line: u32,
     /// Whether the header has no newline, and nothing follows.
-    unfinished: bool,
+    lacks_final_newline: bool,
     /// The bytes after the header in its block.
-    rest: Vec<u8>,
+    rest_of_first_block: Vec<u8>,
     blocks: Blocks<R>,
 }
 
@@ -319,8 +326,8 @@ impl<R: Read + Send> JsonLines<R> {
                 return Ok(JsonLines {
                     header: header.map_err(|error| placed(line, error))?,
                     line,
-                    unfinished: newline.is_none(),
-                    rest: block.split_off(at.min(block.len())),
+                    lacks_final_newline: newline.is_none(),
+                    rest_of_first_block: block.split_off(at.min(block.len())),
                     blocks,
                 });
             }
@@ -331,28 +338,31 @@ impl<R: Read + Send> JsonLines<R> {
         }))
     }
 
-    /// Scans and pairs all lines. `suggested` is the model that an earlier attempt asked for.
+    /// Scans all lines in parallel, and pairs their calls and completions into operations.
+    ///
+    /// Returns `Attempt::Suggests` if the file has to be read again with another model. `suggested`
+    /// is the model that an earlier attempt asked for.
     fn read(
         self,
         options: &CompactOptions,
         suggested: Option<Model>,
     ) -> Result<Attempt, CompactError> {
         // The scanner knows only the words of the bundled models.
-        let told = told_model(&self.header, options);
-        if let Some((Model::Own, _)) = told {
+        let stated_model = explicit_model(&self.header, options);
+        if let Some((Model::Own, _)) = stated_model {
             return Ok(Attempt::Suggests(Model::Own));
         }
 
         // Pairing needs a model from the start. If none is stated, guess it from the first block.
-        let first = Scanner::default().scan(self.rest);
-        let model = told
+        let first_batch = Scanner::default().scan(self.rest_of_first_block);
+        let model = stated_model
             .map(|(model, _)| model)
             .or(suggested)
-            .or_else(|| first.words().suggested_model())
+            .or_else(|| first_batch.words().suggested_model())
             .unwrap_or(Model::Register);
         let mut pairing = ColumnPairing::new(model, self.header.initial.clone(), self.line)
             .with_clock_error(self.header.clock_error());
-        pairing.take_lines(first)?;
+        pairing.take_lines(first_batch)?;
 
         // Starting a thread takes longer than reading a short history.
         let threads = if self.blocks.has_ended {
@@ -366,12 +376,12 @@ impl<R: Read + Send> JsonLines<R> {
             |scanner, block| block.map(|text| scanner.scan(text)),
             |_, batch| Ok::<(), CompactError>(pairing.take_lines(batch?)?),
         )?;
-        let closed = pairing.close();
+        let paired = pairing.close();
 
         // A guess holds only if the functions of the whole file suggest the same model.
-        let model_from = match told {
+        let model_from = match stated_model {
             Some((_, from)) => from,
-            None => match closed.called.suggested_model() {
+            None => match paired.called_functions.suggested_model() {
                 Some(suggested) if suggested == model => ModelFrom::Functions,
                 Some(suggested) => return Ok(Attempt::Suggests(suggested)),
                 None => return Err(CompactError::NoModel),
@@ -379,15 +389,17 @@ impl<R: Read + Send> JsonLines<R> {
         };
 
         let line = self.line;
-        let unfinished = self.unfinished.then_some(Warning::NoFinalNewline { line });
+        let unfinished = self
+            .lacks_final_newline
+            .then_some(Warning::NoFinalNewline { line });
         let recording = CompactRecording {
             header: self.header,
-            history: closed.history?,
+            history: paired.history?,
             model_from,
-            nemesis: closed.nemesis,
-            events: u64::from(closed.events),
-            completed: closed.completed,
-            warnings: unfinished.into_iter().chain(closed.warnings).collect(),
+            nemesis: paired.nemesis,
+            events: u64::from(paired.events),
+            completed: paired.completed,
+            warnings: unfinished.into_iter().chain(paired.warnings).collect(),
         };
         Ok(Attempt::Read(Box::new(Intake::stated(recording))))
     }

@@ -33,12 +33,14 @@ use crate::reading::fields::Named;
 pub(crate) use outcomes::SuggestedOutcome;
 pub(crate) use raw::{Raw, RecordShape};
 pub(crate) use rules::clients::{is_known, names_fault};
-pub(crate) use rules::keys::Pairs;
+pub(crate) use rules::keys::KeyedValueHint;
 pub(crate) use rules::roles::is_blank;
-pub(crate) use rules::synonyms::{has_result, is_read, known, looks_up, of_store, removes, writes};
-pub(crate) use settled::Settled;
+pub(crate) use rules::synonyms::{
+    has_result, is_read, known, looks_up, removes, store_command_function, writes,
+};
+pub(crate) use settled::Interpreted;
 pub(crate) use transactions::{is_transaction, unnamed_process};
-pub(crate) use unpacking::{Events, Silent, Unpacker};
+pub(crate) use unpacking::{Events, PossibleMismatches, Unpacker};
 
 /// The user's instructions for reading a foreign format, beyond [`ReadOptions`].
 ///
@@ -181,7 +183,7 @@ impl Conventions {
     }
 
     /// All of the user's instructions as one reading. A column is shorthand for a `Fields` entry.
-    pub(crate) fn told(&self) -> Result<Reading, ReadError> {
+    pub(crate) fn user_reading(&self) -> Result<Reading, ReadError> {
         let mut columns = Reading::default();
         for (part, name) in &self.columns {
             let unknown = || ReadError::of_file(ReadProblem::UnknownPart(part.as_ref().into()));

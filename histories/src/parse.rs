@@ -16,9 +16,9 @@ use testimony_core::json::lines;
 use testimony_core::{Recording, Warning};
 
 use crate::account::{Account, DraftReading};
-use crate::decode::encoding::{self, DETECTION_BYTES, Saved, Zeros};
+use crate::decode::encoding::{self, DETECTION_BYTES, TextEncoding, Zeros};
 use crate::decode::window::Window;
-use crate::interpret::{Conventions, Raw, Settled};
+use crate::interpret::{Conventions, Interpreted, Raw};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 
@@ -37,8 +37,8 @@ impl Format {
             return format;
         }
         let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
-        let text = match Saved::of(start) {
-            Saved::Plainly => Cow::Borrowed(bytes),
+        let text = match TextEncoding::of(start) {
+            TextEncoding::PlainText => Cow::Borrowed(bytes),
             _ => encoding::plain(start),
         };
         detection::detect(&text, &Conventions::new()).unwrap_or(Format::JsonLines)
@@ -76,15 +76,18 @@ pub fn read_accounted(
 ) -> Result<(Recording, Option<Account>), ReadError> {
     match parse_file(bytes, options, conventions)? {
         ParsedFile::Stated(recording) => Ok((*recording, None)),
-        ParsedFile::Settled(mut settled) => {
-            settled.unpack_all()?;
-            Ok((settled.recording, Some(settled.account)))
+        ParsedFile::Interpreted(mut interpreted) => {
+            interpreted.unpack_all()?;
+            Ok((interpreted.recording, Some(interpreted.account)))
         }
     }
 }
 
-/// Drafts a reading from the beginning of a table or of foreign JSON, even if that makes no
-/// history. `None` for any other format, but for EDN with one map for each operation.
+/// Drafts a reading (a mapping from a file's fields to the parts of an operation) from the first
+/// bytes of the file, even if they make no valid history.
+///
+/// Only tables, foreign JSON, and EDN with one map for each operation have such a mapping. Returns
+/// `None` for any other format.
 pub fn draft(
     start: &[u8],
     options: &ReadOptions,
@@ -123,14 +126,14 @@ pub fn draft(
 pub(crate) enum ParsedFile {
     /// The format is unambiguous, and the user gave no instructions that change its events.
     Stated(Box<Recording>),
-    Settled(Box<Settled>),
+    Interpreted(Box<Interpreted>),
 }
 
 impl ParsedFile {
     fn warn(&mut self, warning: Warning) {
         match self {
             ParsedFile::Stated(recording) => recording.warnings.push(warning),
-            ParsedFile::Settled(settled) => settled.recording.warnings.push(warning),
+            ParsedFile::Interpreted(interpreted) => interpreted.recording.warnings.push(warning),
         }
     }
 }
@@ -151,7 +154,7 @@ pub(crate) fn parse_file(
     if let Some(format) = sessions::detect_binary(bytes)
         && options.format.is_none_or(|told| told == format)
     {
-        return read_foreign(format, bytes, options, conventions);
+        return parse_as(format, bytes, options, conventions);
     }
 
     let bytes = encoding::plain(bytes);
@@ -162,17 +165,17 @@ pub(crate) fn parse_file(
         }
     };
     if format == Format::JsonLines {
-        return read_foreign(format, &bytes, options, conventions);
+        return parse_as(format, &bytes, options, conventions);
     }
 
     // Zeros at the end are what a loss of power leaves.
     let zeros = Zeros::at_the_end(&bytes);
     let saved = zeros.as_ref().map_or(&*bytes, |zeros| zeros.before);
-    let mut parsed = match read_foreign(format, saved, options, conventions) {
+    let mut parsed = match parse_as(format, saved, options, conventions) {
         // The file may be in Windows-1252. If that fails too, the first error counts.
         Err(error) if error.problem == ReadProblem::NotUtf8 => {
             let decoded = encoding::decode_code_page(saved);
-            let Ok(mut parsed) = read_foreign(format, &decoded, options, conventions) else {
+            let Ok(mut parsed) = parse_as(format, &decoded, options, conventions) else {
                 return Err(error);
             };
             let line = error.place.line;
@@ -188,10 +191,11 @@ pub(crate) fn parse_file(
     Ok(parsed)
 }
 
-/// Parses the bytes of a file whose format and encoding are known. The result is `Stated` if its
-/// events can be taken as they stand. Otherwise they go through `raw`, which applies the user's
-/// reading and infers the rest.
-fn read_foreign(
+/// Parses the bytes of a file whose format and encoding are known.
+///
+/// The result is `Stated` if the events can be used exactly as they were parsed. Otherwise they go
+/// through [`Raw`], which applies the user's options and infers what the format leaves open.
+fn parse_as(
     format: Format,
     bytes: &[u8],
     options: &ReadOptions,
@@ -199,27 +203,15 @@ fn read_foreign(
 ) -> Result<ParsedFile, ReadError> {
     if is_read_in_parts(format) {
         let text = &mut Window::whole(encoding::utf8(bytes)?);
-        let settled = read_window(format, text, options, conventions)?;
-        return Ok(ParsedFile::Settled(settled.into()));
+        let interpreted = read_window(format, text, options, conventions)?;
+        return Ok(ParsedFile::Interpreted(interpreted.into()));
     }
 
     let mut raw = Raw::new(format, options, conventions)?;
-    // Fields for the key or the transaction may be named in any format, since `interpret` reads
-    // them.
-    let names_fields = raw.ledger.told.entries().iter().any(|entry| match entry {
-        Entry::Fields(part, ..) => !matches!(part, Part::Key | Part::Transaction),
-        _ => false,
-    });
-    if names_fields {
-        let why = format!(
-            "the format {} has fixed fields, so --columns cannot name others",
-            format.name()
-        );
-        return Err(ReadError::of_file(ReadProblem::CannotObey(why.into())));
-    }
+    reject_renamed_fields(format, &raw)?;
 
     // Jepsen's texts need inference, so their events go straight into `raw`.
-    let stated = match format {
+    let parsed_recording = match format {
         Format::JepsenText => {
             jepsen::read_text(encoding::utf8(bytes)?, &mut raw)?;
             None
@@ -233,23 +225,48 @@ fn read_foreign(
         _ => Some(sessions::read(format, bytes)?),
     };
 
-    let mut is_as_stated = !rereads(options, conventions) && conventions.clock_error == 0;
+    let mut needs_interpreting = rereads(options, conventions) || conventions.clock_error > 0;
+
+    // A Porcupine log also needs interpreting if it holds several runs or several keys.
     if format == Format::PorcupineLog {
         raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
-        is_as_stated &= raw.ledger.account.restarts.is_empty();
-        // Jepsen logged tests of several keys under the same prefix.
-        let mut events = stated.iter().flat_map(|recording| &recording.events);
+        let mut events = parsed_recording
+            .iter()
+            .flat_map(|recording| &recording.events);
         raw.has_keyed_reads = events.any(porcupine::asks_for_key);
-        is_as_stated &= !raw.has_keyed_reads;
+        needs_interpreting |= raw.has_keyed_reads || !raw.ledger.account.restarts.is_empty();
     }
 
-    if let Some(recording) = stated {
-        if is_as_stated {
+    if let Some(recording) = parsed_recording {
+        if !needs_interpreting {
             return Ok(ParsedFile::Stated(recording.into()));
         }
-        raw.take_settled(recording)?;
+        raw.take_unambiguous(recording)?;
     }
-    Ok(ParsedFile::Settled(raw.settle()?.into()))
+    Ok(ParsedFile::Interpreted(raw.finish()?.into()))
+}
+
+/// Fails if the user has named fields although `format` has fixed ones.
+fn reject_renamed_fields(format: Format, raw: &Raw<'_>) -> Result<(), ReadError> {
+    // Fields for the key or the transaction may be named in any format, since `interpret` reads
+    // them.
+    let names_fields = raw
+        .ledger
+        .user_reading
+        .entries()
+        .iter()
+        .any(|entry| match entry {
+            Entry::Fields(part, ..) => !matches!(part, Part::Key | Part::Transaction),
+            _ => false,
+        });
+    if names_fields {
+        let why = format!(
+            "the format {} has fixed fields, so --columns cannot name others",
+            format.name()
+        );
+        return Err(ReadError::of_file(ReadProblem::CannotObey(why.into())));
+    }
+    Ok(())
 }
 
 /// Whether a format can be read through a [`Window`].
@@ -264,20 +281,20 @@ pub(crate) fn read_window(
     text: &mut Window<'_>,
     options: &ReadOptions,
     conventions: &Conventions,
-) -> Result<Settled, ReadError> {
+) -> Result<Interpreted, ReadError> {
     let mut raw = Raw::new(format, options, conventions)?;
     let read_records = match format {
         Format::Records => records::read_json,
         Format::Table => records::read_table,
         _ => {
             edn::read(text, options, &mut raw)?;
-            return raw.settle();
+            return raw.finish();
         }
     };
     let read = read_records(text, &mut raw);
     if !raw.needs_ids {
         read?;
-        return raw.settle();
+        return raw.finish();
     }
 
     // Pairing by client is much faster than by id, so ids are used only once that has failed.
@@ -285,7 +302,7 @@ pub(crate) fn read_window(
     raw = Raw::new(format, options, conventions)?;
     raw.needs_ids = true;
     read_records(text, &mut raw)?;
-    raw.settle()
+    raw.finish()
 }
 
 /// Writes a history file.

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 use testimony_core::words::{lists, words};
 use testimony_core::{Process, Value};
 
-use crate::account::words::{AREAS, NEUTRAL, NODE_ROLES, PLACES, POSITIONS};
+use crate::account::words::{AREAS, NEUTRAL, NODE_ROLES, PLACES, POSITIONS, has_word};
 
 /// A field is taken for a counter once the updates of clients have raised it this many times.
 const RISES_MIN: u64 = 3;
@@ -15,20 +15,20 @@ const RISES_MIN: u64 = 3;
 /// What an ambiguous field name suggests: a place, as `target` does, or a position, as `index`
 /// does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Doubtful {
+pub(crate) enum AmbiguousName {
     Place,
     Position,
 }
 
-impl Doubtful {
+impl AmbiguousName {
     /// Classifies a field name such as `target` or `index`. Returns `None` for any other name,
     /// including one that only contains such a word, as `target_node` does.
     pub(crate) fn of(name: &str) -> Option<Self> {
         let mut words = words(name);
         words.retain(|word| !lists(NEUTRAL, word));
         match &words[..] {
-            [word] if lists(PLACES, word) => Some(Doubtful::Place),
-            [word] if lists(POSITIONS, word) => Some(Doubtful::Position),
+            [word] if lists(PLACES, word) => Some(AmbiguousName::Place),
+            [word] if lists(POSITIONS, word) => Some(AmbiguousName::Position),
             _ => None,
         }
     }
@@ -52,24 +52,14 @@ impl Look {
         let text = text.trim_start_matches(':').to_lowercase();
         let words = words(&text.replace(|letter: char| letter.is_ascii_digit(), " "));
 
-        // A cloud region has a point of the compass and an area, as in `us-east-1` or `eastus`.
-        let compass = ["north", "south", "east", "west", "central"];
-        let is_cloud_region = compass.iter().any(|point| text.contains(point))
-            && words.iter().any(|word| {
-                lists(AREAS, word)
-                    || compass
-                        .iter()
-                        .filter_map(|point| word.strip_prefix(point))
-                        .any(|rest| lists(AREAS, rest))
-            });
-        if is_cloud_region || words.iter().any(|word| lists(NODE_ROLES, word)) {
+        if is_cloud_region(&text, &words) || has_word(&words, NODE_ROLES) {
             return Look::Node;
         }
 
         // Keys can look like addresses and places too, as `user:1001` does.
         let stem =
             text.trim_end_matches(|letter: char| letter.is_ascii_digit() || "-_ ".contains(letter));
-        let is_compass = compass.contains(&&*text);
+        let is_compass = COMPASS_POINTS.contains(&&*text);
         let has_port = text
             .rsplit_once(':')
             .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
@@ -116,4 +106,18 @@ impl Movement {
     pub(super) fn counts(&self) -> bool {
         self.rises >= RISES_MIN && !self.comes_back()
     }
+}
+
+const COMPASS_POINTS: [&str; 5] = ["north", "south", "east", "west", "central"];
+
+/// Whether a name has a point of the compass and an area, as `us-east-1` and `eastus` do.
+fn is_cloud_region(name: &str, words: &[String]) -> bool {
+    let is_area = |word: &String| {
+        lists(AREAS, word)
+            || COMPASS_POINTS
+                .iter()
+                .filter_map(|point| word.strip_prefix(point))
+                .any(|rest| lists(AREAS, rest))
+    };
+    COMPASS_POINTS.iter().any(|point| name.contains(point)) && words.iter().any(is_area)
 }

@@ -88,7 +88,7 @@ struct RecordGroup {
 }
 
 /// An outcome word that raises no doubt by itself, and how it was read.
-struct PlainWord {
+struct FamiliarWord {
     word: Arc<str>,
     meaning: Meaning,
     line: u32,
@@ -97,12 +97,12 @@ struct PlainWord {
 /// Collects the [`Account`] of a file while the file is read.
 pub(crate) struct Ledger {
     /// The user's instructions on how to read the file's fields and words.
-    pub(crate) told: Reading,
+    pub(crate) user_reading: Reading,
     pub(crate) account: Account,
     meanings: FxHashMap<Arc<str>, Option<Meaning>>,
     groups: FxHashMap<(Counted, Why), RecordGroup>,
     unfamiliar: FxHashMap<Arc<str>, Uses>,
-    plain: Vec<PlainWord>,
+    familiar_words: Vec<FamiliarWord>,
     /// The words that the user explained, and that a record has had.
     met: RefCell<Vec<Box<str>>>,
     /// The fields that a reader of records has met.
@@ -110,17 +110,17 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    pub(crate) fn new(told: Reading) -> Self {
+    pub(crate) fn new(user_reading: Reading) -> Self {
         Ledger {
             account: Account {
-                reading: told.clone(),
+                reading: user_reading.clone(),
                 ..Account::default()
             },
-            told,
+            user_reading,
             meanings: FxHashMap::default(),
             groups: FxHashMap::default(),
             unfamiliar: FxHashMap::default(),
-            plain: Vec::new(),
+            familiar_words: Vec::new(),
             met: RefCell::default(),
             fields: Vec::new(),
         }
@@ -133,14 +133,14 @@ impl Ledger {
     /// Records an ambiguity in how to read the file, unless the user's reading already resolves it.
     pub(crate) fn doubt(&mut self, doubt: Doubt) {
         let entry = doubt.as_read.as_ref().unwrap_or(&doubt.otherwise);
-        if matches!(entry, Entry::Ignore(_)) || !self.told.settles(entry) {
+        if matches!(entry, Entry::Ignore(_)) || !self.user_reading.settles(entry) {
             self.account.doubts.push(doubt);
         }
     }
 
     /// The meaning that the user gave to a word of a record.
-    pub(crate) fn told_meaning(&self, word: &str) -> Option<Meaning> {
-        let meaning = self.told.meaning(word)?;
+    pub(crate) fn user_meaning(&self, word: &str) -> Option<Meaning> {
+        let meaning = self.user_reading.meaning(word)?;
         if !self.has_met(word) {
             self.met.borrow_mut().push(word.into());
         }
@@ -158,7 +158,7 @@ impl Ledger {
         if let Some(meaning) = self.meanings.get(word) {
             return *meaning;
         }
-        let meaning = self.told_meaning(word);
+        let meaning = self.user_meaning(word);
         let meaning = meaning.or_else(|| Meaning::of_familiar(word));
         if self.meanings.len() < WORDS_MAX {
             self.meanings.insert(Arc::clone(word), meaning);
@@ -172,8 +172,8 @@ impl Ledger {
     /// The meaning of an unrecognised outcome word: the one that the user gave, or else "unknown
     /// outcome".
     pub(crate) fn unfamiliar(&self, word: Arc<str>) -> (Meaning, Why) {
-        let told = self.told_meaning(&word);
-        match told.or_else(|| self.told_meaning(UNFAMILIAR)) {
+        let user_meaning = self.user_meaning(&word);
+        match user_meaning.or_else(|| self.user_meaning(UNFAMILIAR)) {
             Some(meaning) => (meaning, Why::Word(word)),
             None => (Meaning::Unknown, Why::Unfamiliar(word)),
         }
@@ -243,14 +243,15 @@ impl Ledger {
     }
 
     /// Notes an outcome word that is familiar, or that the type of its event explains.
-    pub(crate) fn note_plain(&mut self, word: &Arc<str>, meaning: Meaning, line: u32) {
-        if self.told.entries().is_empty() || self.plain.len() == WORDS_MAX {
+    pub(crate) fn note_familiar_word(&mut self, word: &Arc<str>, meaning: Meaning, line: u32) {
+        if self.user_reading.entries().is_empty() || self.familiar_words.len() == WORDS_MAX {
             return;
         }
-        let is_same = |plain: &PlainWord| plain.word == *word && plain.meaning == meaning;
-        if !self.plain.iter().any(is_same) {
+        let is_same =
+            |familiar: &FamiliarWord| familiar.word == *word && familiar.meaning == meaning;
+        if !self.familiar_words.iter().any(is_same) {
             let word = Arc::clone(word);
-            self.plain.push(PlainWord {
+            self.familiar_words.push(FamiliarWord {
                 word,
                 meaning,
                 line,
@@ -260,13 +261,14 @@ impl Ledger {
 
     /// Doubts a word if an unused entry resembles it. Nothing else shows that `ECONREFUSED` is
     /// misspelt, since `ECONNREFUSED` has a meaning without the entry.
-    fn doubt_misspelling(&mut self, plain: &PlainWord) {
-        let unused = self.told.find(|entry| {
+    fn doubt_misspelling(&mut self, familiar: &FamiliarWord) {
+        let unused = self.user_reading.find(|entry| {
             let Entry::Outcome(told, meaning) = entry else {
                 return None;
             };
-            let changes = *meaning != plain.meaning && Meaning::of_familiar(told) != Some(*meaning);
-            if !changes || self.has_met(told) || !may_mean(told, &plain.word) {
+            let changes =
+                *meaning != familiar.meaning && Meaning::of_familiar(told) != Some(*meaning);
+            if !changes || self.has_met(told) || !may_mean(told, &familiar.word) {
                 return None;
             }
             Some((told, *meaning))
@@ -275,12 +277,12 @@ impl Ledger {
             return;
         };
 
-        let found = excerpt(&plain.word);
+        let found = excerpt(&familiar.word);
         let question = format!("no record has the outcome {told:?}, but this one has {found:?}");
-        let entry = |meaning| Entry::Outcome(Arc::clone(&plain.word), meaning);
+        let entry = |meaning| Entry::Outcome(Arc::clone(&familiar.word), meaning);
         for concern in [Concern::Pass, Concern::Violation] {
-            let doubt = Doubt::new(concern, plain.line, question.clone(), entry(meaning));
-            self.doubt(doubt.confirmed_by(entry(plain.meaning)));
+            let doubt = Doubt::new(concern, familiar.line, question.clone(), entry(meaning));
+            self.doubt(doubt.confirmed_by(entry(familiar.meaning)));
         }
     }
 
@@ -288,7 +290,7 @@ impl Ledger {
     /// has, since one of them may be meant for that outcome.
     fn unused_words(&self) -> String {
         let mut unused = Vec::new();
-        for entry in self.told.entries() {
+        for entry in self.user_reading.entries() {
             if let Entry::Outcome(word, _) = entry
                 && !matches!(&**word, "" | UNFAMILIAR)
                 && Meaning::of_familiar(word).is_none()
@@ -305,55 +307,23 @@ impl Ledger {
         format!(", and no record has the outcome {}", unused.join(" or "))
     }
 
-    /// Finishes the [`Account`]: adds a doubt for the plausible meanings of unfamiliar outcome
-    /// words, and a warning for each group of incomplete records. `has_completed` says whether any
-    /// call of a function completed.
+    /// Finishes the [`Account`], the report on how the file was read. It gains a doubt (a question
+    /// to the user) for each plausible meaning of an unfamiliar outcome word, and a warning for
+    /// each group of incomplete records. `has_completed` says whether any call of a function
+    /// completed.
     pub(crate) fn close(mut self, has_completed: impl Fn(&Function) -> bool) -> Account {
-        for plain in std::mem::take(&mut self.plain) {
-            self.doubt_misspelling(&plain);
+        for familiar in std::mem::take(&mut self.familiar_words) {
+            self.doubt_misspelling(&familiar);
         }
 
-        let unused = self.unused_words();
+        let unused_words_hint = self.unused_words();
         let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
         words.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));
 
-        let mut completed = Vec::new();
-        let mut refused = Vec::new();
-        let mut failed = Vec::new();
-        for (word, uses) in &words {
-            let is_refusal = uses.may_refuse && looks_like_refusal(word);
-
-            // A word may mean success if it comes with answers, if no call of its functions ever
-            // completed, or if it begins like a success.
-            let never_completes = uses.updates > 1 && !uses.functions.iter().any(&has_completed);
-            let is_answer = uses.is_answered || uses.is_beside_success;
-            let is_denial = is_refusal || looks_like_failure(word) || uses.has_surely_failed();
-            if (is_answer || never_completes || begins_as_success(word)) && !is_denial {
-                completed.push(doubt_word(word, uses, Meaning::Completed));
-            }
-
-            // A word may be a refusal if it looks like one, or if only refusable updates have it.
-            // So may any of the words that were too many to be told apart.
-            let may_be_success = begins_as_success(word) && !uses.has_surely_failed();
-            let is_only_on_refusable = !uses.is_of_others && !may_be_success && !word.is_empty();
-            let is_plausible = is_refusal || is_only_on_refusable || &**word == UNFAMILIAR;
-            if uses.may_refuse && is_plausible && !names_system(word) {
-                refused.push(doubt_word(word, uses, Meaning::Refused));
-            }
-
-            if uses.updates > 0 {
-                failed.push(doubt_word(word, uses, Meaning::Failed));
-            }
-        }
-
-        let mut doubts = joined_beyond(LISTED_MAX, completed, Meaning::Completed);
-        doubts.extend(joined_beyond(LISTED_MAX, refused, Meaning::Refused));
-        // A history that passes with all of these updates failed passes with any of them failed.
-        doubts.extend(joined_beyond(1, failed, Meaning::Failed));
-        for mut doubt in doubts {
-            doubt.question += &unused;
+        for mut doubt in doubt_unfamiliar_words(&words, has_completed) {
+            doubt.question += &unused_words_hint;
             for narrower in &mut doubt.narrower {
-                narrower.question += &unused;
+                narrower.question += &unused_words_hint;
             }
             self.account.doubts.push(doubt);
         }
@@ -392,7 +362,7 @@ fn doubt_word(word: &Arc<str>, uses: &Uses, meaning: Meaning) -> Doubt {
 }
 
 /// Replaces more than `most` doubts by one about all unfamiliar words, so that none goes untried.
-fn joined_beyond(most: usize, mut doubts: Vec<Doubt>, meaning: Meaning) -> Vec<Doubt> {
+fn merge_if_more_than(most: usize, mut doubts: Vec<Doubt>, meaning: Meaning) -> Vec<Doubt> {
     if doubts.len() <= most {
         return doubts;
     }
@@ -404,4 +374,54 @@ fn joined_beyond(most: usize, mut doubts: Vec<Doubt>, meaning: Meaning) -> Vec<D
         narrower: doubts,
         ..all.confirmed_by(entry(Meaning::Unknown))
     }]
+}
+
+/// Returns a doubt for each meaning that an unfamiliar outcome word may plausibly have.
+fn doubt_unfamiliar_words(
+    words: &[(Arc<str>, Uses)],
+    has_completed: impl Fn(&Function) -> bool,
+) -> Vec<Doubt> {
+    let mut completed = Vec::new();
+    let mut refused = Vec::new();
+    let mut failed = Vec::new();
+    for (word, uses) in words {
+        if may_mean_success(word, uses, &has_completed) {
+            completed.push(doubt_word(word, uses, Meaning::Completed));
+        }
+        if may_mean_refusal(word, uses) {
+            refused.push(doubt_word(word, uses, Meaning::Refused));
+        }
+        if uses.updates > 0 {
+            failed.push(doubt_word(word, uses, Meaning::Failed));
+        }
+    }
+
+    let mut doubts = merge_if_more_than(LISTED_MAX, completed, Meaning::Completed);
+    doubts.extend(merge_if_more_than(LISTED_MAX, refused, Meaning::Refused));
+    // A history that passes with all of these updates failed passes with any of them failed.
+    doubts.extend(merge_if_more_than(1, failed, Meaning::Failed));
+    doubts
+}
+
+/// Whether an unfamiliar word may mean success: it comes with answers, no call of its functions
+/// ever completed, or it begins like a success.
+fn may_mean_success(word: &str, uses: &Uses, has_completed: impl Fn(&Function) -> bool) -> bool {
+    let is_refusal = uses.may_refuse && looks_like_refusal(word);
+    if is_refusal || looks_like_failure(word) || uses.has_surely_failed() {
+        return false;
+    }
+    let comes_with_answers = uses.is_answered || uses.is_beside_success;
+    let never_completes = uses.updates > 1 && !uses.functions.iter().any(has_completed);
+    comes_with_answers || never_completes || begins_as_success(word)
+}
+
+/// Whether an unfamiliar word may be a refusal: it looks like one, or only refusable updates have
+/// it. So may any of the words that were too many to be told apart.
+fn may_mean_refusal(word: &str, uses: &Uses) -> bool {
+    if !uses.may_refuse || names_system(word) {
+        return false;
+    }
+    let may_be_success = begins_as_success(word) && !uses.has_surely_failed();
+    let is_only_on_refusable = !uses.is_of_others && !may_be_success && !word.is_empty();
+    looks_like_refusal(word) || is_only_on_refusable || word == UNFAMILIAR
 }

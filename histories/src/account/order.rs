@@ -64,10 +64,10 @@ impl Disagreements {
 pub(crate) struct Restarts {
     pub(crate) lines: Vec<u32>,
     /// The first and the latest number of this run, and the latest of each of its processes.
-    first: Option<i64>,
+    run_start: Option<i64>,
     latest: i64,
-    by_process: Vec<Option<i64>>,
-    deepest: Option<Fall>,
+    latest_by_process: Vec<Option<i64>>,
+    deepest_fall: Option<Fall>,
 }
 
 /// A place where the time or the index falls back into the first half of the current run.
@@ -77,44 +77,47 @@ struct Fall {
 }
 
 impl Restarts {
-    /// Takes the time or the index of the next event, to find the lines on which another test run
-    /// begins in the same file. The sign of one is a fall: the numbers drop back into the first
-    /// half of the current run. `process` is the dense code of the event's process.
+    /// Looks for the start of another test run in the same file, given the time or the index of the
+    /// next event as `number`. `process` is the dense code of the event's process.
+    ///
+    /// The sign of a new run is a fall: the numbers drop back into the first half of the current
+    /// run, as in 1, 2, ..., 100, 1. The line of the fall is added to `self.lines`.
     #[inline]
-    pub(crate) fn see(&mut self, number: u64, process: u32, kind: Kind, line: u32) {
+    pub(crate) fn observe(&mut self, number: u64, process: u32, kind: Kind, line: u32) {
         let number = number.cast_signed();
         let process = process as usize;
-        let first = *self.first.get_or_insert_with(|| {
+        if self.run_start.is_none() {
             self.latest = number;
-            number
-        });
+        }
+        let run_start = *self.run_start.get_or_insert(number);
 
         // If a new run turns out to have begun, it began at the deepest fall.
-        if number < self.latest && number <= first.midpoint(self.latest) {
+        if number < self.latest && number <= run_start.midpoint(self.latest) {
             let depth = self.latest.abs_diff(number);
-            if self.deepest.as_ref().is_none_or(|fall| fall.depth < depth) {
-                self.deepest = Some(Fall { depth, line });
+            if self
+                .deepest_fall
+                .as_ref()
+                .is_none_or(|fall| fall.depth < depth)
+            {
+                self.deepest_fall = Some(Fall { depth, line });
             }
         }
         self.latest = number;
 
         // Threads log a little out of order, so a fall counts only when one process goes back.
-        let goes_back = self
-            .by_process
-            .get(process)
-            .is_some_and(|own| Some(number) < *own);
-        if goes_back
+        if let Some(&Some(previous_in_process)) = self.latest_by_process.get(process)
+            && number < previous_in_process
             && kind == Kind::Invoke
-            && let Some(fall) = self.deepest.take()
+            && let Some(fall) = self.deepest_fall.take()
         {
             self.lines.push(fall.line);
-            self.first = Some(number);
-            self.by_process.clear();
+            self.run_start = Some(number);
+            self.latest_by_process.clear();
         }
 
-        if self.by_process.len() <= process {
-            self.by_process.resize(process + 1, None);
+        if self.latest_by_process.len() <= process {
+            self.latest_by_process.resize(process + 1, None);
         }
-        self.by_process[process] = Some(number);
+        self.latest_by_process[process] = Some(number);
     }
 }

@@ -8,14 +8,15 @@ use testimony_core::pairing::answers::{is_plain_ack, looks_like_failure};
 use testimony_core::words::{lists, words};
 use testimony_core::{Event, Kind, Process, Value};
 
-use super::doubtful::{Doubtful, Look, Movement};
+use super::doubtful::{AmbiguousName, Look, Movement};
 use super::ledger::Ledger;
 use super::paths::Paths;
 use super::series::Series;
 use super::{Concern, Doubt};
 use crate::account::words::{
-    NAME_SUFFIXES, NO_KEY, NUMBERED_NODES, OF_BODIES, OF_CODES, OF_HOLDS, OF_KEYS, OF_OBJECTS,
-    OF_PEOPLE, OF_RUNS, OF_SHARDS, OF_TABLES, OF_TIMES, has_word,
+    BODY_WORDS, KEY_WORDS, LOCK_HOLDER_WORDS, NAME_SUFFIXES, NON_KEY_WORDS, NUMBERED_NODES,
+    OBJECT_WORDS, PERSON_WORDS, RUN_WORDS, SHARD_WORDS, STATUS_CODE_WORDS, TABLE_WORDS, TIME_WORDS,
+    has_word,
 };
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit, names_options};
@@ -58,15 +59,15 @@ struct CountedValue {
 pub(crate) struct Profile {
     /// The field's first [`VALUES_MAX`] distinct values on completions.
     values: Vec<CountedValue>,
-    has_many: bool,
+    has_many_values: bool,
     /// How many records of each [`RecordClass`] have the field.
     by_class: [u64; 4],
     line: u32,
     calls: u64,
-    seen: FxHashSet<Value>,
-    written: FxHashSet<Value>,
+    distinct_values: FxHashSet<Value>,
+    update_values: FxHashSet<Value>,
     updates: u64,
-    of_clients: FxHashMap<Process, Value>,
+    first_value_by_client: FxHashMap<Process, Value>,
     varies_in_a_client: bool,
     /// How many events of invocation have a positive number in the field.
     numbered_invocations: u64,
@@ -91,6 +92,13 @@ pub(crate) struct FileFacts {
     pub(crate) has_arguments: bool,
 }
 
+impl FileFacts {
+    /// Whether this is a file of transactions, which has `u64::MAX` in place of a count of calls.
+    fn has_transactions(&self) -> bool {
+        self.calls == u64::MAX
+    }
+}
+
 impl Profile {
     /// Notes the field's value on a call.
     pub(crate) fn note_call(&mut self, value: &Value, client: &Process, is_update: bool) {
@@ -98,15 +106,15 @@ impl Profile {
         if self.calls > SAMPLED_CALLS {
             return;
         }
-        self.seen.insert(value.clone());
+        self.distinct_values.insert(value.clone());
         if is_update {
             self.updates += 1;
-            self.written.insert(value.clone());
+            self.update_values.insert(value.clone());
         }
         if let Value::Int(number) = value {
             self.movement.note(*number, client, is_update);
         }
-        let first = self.of_clients.entry(client.clone());
+        let first = self.first_value_by_client.entry(client.clone());
         self.varies_in_a_client |= first.or_insert_with(|| value.clone()) != value;
     }
 
@@ -120,9 +128,9 @@ impl Profile {
 
     /// Whether the field has a value other than a default, a boolean or an acknowledgement.
     pub(crate) fn has_informative_value(&self) -> bool {
-        self.has_many
+        self.has_many_values
             || self
-                .seen
+                .distinct_values
                 .iter()
                 .chain(self.values.iter().map(|counted| &counted.value))
                 .any(|value| {
@@ -130,41 +138,38 @@ impl Profile {
                 })
     }
 
-    /// Reports an ambiguity if an unread field may tell several runs apart, or may hold the times
-    /// of events.
+    /// Raises a doubt if the unread field `name` may tell several test runs apart.
     ///
     /// A field such as `run` has blocks if its values go 1, 1, 1, 2, 2, 2. With a fitting name,
     /// that puts a violation in doubt. A pass is doubted only if the file shows signs of several
     /// runs too: times that restart with a block, or a client whose calls overlap.
-    fn doubt_series(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
-        let words = words(name);
-        // A file of transactions has `u64::MAX` in place of a count of calls.
-        let has_transactions = file.calls == u64::MAX;
-        let is_on_every_call = self.calls == file.calls || (has_transactions && self.calls > 0);
+    fn doubt_as_run_number(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
+        if file.has_transactions() || self.calls != file.calls {
+            return;
+        }
 
-        // The files of clients that were joined have a block for each client.
-        let is_of_client = file.has_clients
-            && !self.varies_in_a_client
-            && self.of_clients.len() == self.seen.len();
-        let name_suggests_runs = has_word(&words, OF_RUNS)
-            && !is_of_client
-            && Unit::of_field(name).is_none()
-            && (self.seen.len() > 1 || self.series.has_blocks());
-        let times_restart = self.series.has_blocks() && self.series.restarts();
-        let values_repeat = self.seen.len() as u64 * 2 <= self.calls;
+        let words = words(name);
+        let has_blocks = self.series.has_blocks();
+        let varies = self.distinct_values.len() > 1 || has_blocks;
+        let has_time_unit = Unit::of_field(name).is_some();
+        // The joined files of several clients have blocks too, one for each client.
+        let name_suggests_runs = has_word(&words, RUN_WORDS)
+            && varies
+            && !has_time_unit
+            && !self.has_one_value_per_client(file);
+
+        let times_restart = has_blocks && self.series.restarts();
+        let values_repeat = self.distinct_values.len() as u64 * 2 <= self.calls;
         let file_shows_runs = if name_suggests_runs {
             times_restart || (file.has_overlaps && values_repeat)
         } else {
             times_restart
                 && file.has_overlaps
                 && self.varies_in_a_client
-                && !has_word(&words, NO_KEY)
+                && !has_word(&words, NON_KEY_WORDS)
         };
 
-        if is_on_every_call
-            && !has_transactions
-            && (file_shows_runs || (name_suggests_runs && self.series.has_blocks()))
-        {
+        if file_shows_runs || (name_suggests_runs && has_blocks) {
             let fields = [name].into_iter().chain(file.key.iter().flatten()).cloned();
             let key = Entry::Fields(Part::Key, fields.collect(), None);
             let question = "may tell apart several runs, each with keys of its own";
@@ -173,11 +178,25 @@ impl Profile {
                 ledger.doubt(self.unread_doubt(name, Concern::Pass, question, &key));
             }
         }
+    }
 
-        let names_time = Unit::of_field(name).is_some() || has_word(&words, OF_TIMES);
+    /// Whether each client keeps to one value, and there are as many values as clients.
+    fn has_one_value_per_client(&self, file: &FileFacts) -> bool {
+        file.has_clients
+            && !self.varies_in_a_client
+            && self.first_value_by_client.len() == self.distinct_values.len()
+    }
+
+    /// Raises a doubt if the unread field `name` may hold times that contradict the order of the
+    /// lines.
+    fn doubt_as_time(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
+        let words = words(name);
+        let is_on_every_call =
+            self.calls == file.calls || (file.has_transactions() && self.calls > 0);
+        let names_time = Unit::of_field(name).is_some() || has_word(&words, TIME_WORDS);
         if is_on_every_call
             && self.series.orders_otherwise(names_time)
-            && (names_time || !has_word(&words, NO_KEY))
+            && (names_time || !has_word(&words, NON_KEY_WORDS))
         {
             let time = Entry::Fields(Part::Time, vec![Arc::clone(name)], None);
             let question = "may hold times, which give another order than the lines";
@@ -208,7 +227,7 @@ impl Profile {
             .iter()
             .position(|counted| counted.value == *value);
         if known.is_none() && self.values.len() == VALUES_MAX {
-            self.has_many = true;
+            self.has_many_values = true;
             return;
         }
         let at = known.unwrap_or_else(|| {
@@ -235,7 +254,7 @@ impl Profile {
 
     /// Whether most of a file's calls have the field, and its values may name their clients.
     pub(crate) fn may_be_client(&self, calls: u64) -> bool {
-        let repeats = 2 * self.seen.len() as u64 <= self.calls.min(SAMPLED_CALLS);
+        let repeats = 2 * self.distinct_values.len() as u64 <= self.calls.min(SAMPLED_CALLS);
         2 * self.calls > calls && (repeats || self.calls < CALLS_TO_TELL)
     }
 
@@ -244,54 +263,67 @@ impl Profile {
     fn may_be_key(&self, name: &str, file: &FileFacts) -> bool {
         // A key is on most calls, and tells some of them apart.
         let is_rare = 2 * self.calls <= file.calls;
-        let is_constant = self.seen.len() < 2 && self.calls == file.calls;
+        let is_constant = self.distinct_values.len() < 2 && self.calls == file.calls;
         if is_rare || is_constant {
             return false;
         }
 
         let words = words(name);
-        if has_word(&words, OF_KEYS) && Unit::of_field(name).is_none() {
+        let has_time_unit = Unit::of_field(name).is_some();
+        if has_word(&words, KEY_WORDS) && !has_time_unit {
             return true;
         }
 
         // If the file has a key already, a number that is new in each update is a counter.
         let counts_updates = file.key.is_some()
-            && self.written.len() as u64 == self.updates
+            && self.update_values.len() as u64 == self.updates
             && self
-                .seen
+                .distinct_values
                 .iter()
                 .all(|value| matches!(value, Value::Int(_) | Value::Number(_)));
-        let is_ruled_out = match Doubtful::of(name) {
-            Some(doubtful) => !self.has_values_of_a_key(doubtful, file),
-            None => has_word(&words, NO_KEY),
+        // A name such as `target` or `index` is ambiguous, so there the values decide.
+        let is_ruled_out = match AmbiguousName::of(name) {
+            Some(ambiguous_name) => !self.has_values_of_a_key(ambiguous_name, file),
+            None => has_word(&words, NON_KEY_WORDS),
         };
-        if is_ruled_out || Unit::of_field(name).is_some() || counts_updates {
+        if is_ruled_out || has_time_unit || counts_updates {
             return false;
         }
 
-        // The field may still name a client, a single call or a node.
+        !self.identifies_client_call_or_node(&words, file)
+    }
+
+    /// Whether the field seems to identify a client, a single call or a node. `words` are those of
+    /// its name.
+    fn identifies_client_call_or_node(&self, words: &[String], file: &FileFacts) -> bool {
         let sampled_calls = self.calls.min(SAMPLED_CALLS);
         let is_constant_per_client = file.has_clients && !self.varies_in_a_client;
         let names_client =
-            has_word(&words, OF_PEOPLE) && (is_constant_per_client || !file.has_clients);
+            has_word(words, PERSON_WORDS) && (is_constant_per_client || !file.has_clients);
         let follows_client = is_constant_per_client
             && file.key.is_some()
-            && sampled_calls >= 3 * self.of_clients.len() as u64;
-        let never_repeats = self.seen.len() as u64 == sampled_calls;
-        let lacks_objects = self.seen.iter().all(names_no_object) && !self.has_paths_of_one_host();
-        !(names_client || follows_client || never_repeats || lacks_objects)
+            && sampled_calls >= 3 * self.first_value_by_client.len() as u64;
+        let never_repeats = self.distinct_values.len() as u64 == sampled_calls;
+        let lacks_objects =
+            self.distinct_values.iter().all(names_no_object) && !self.has_paths_of_one_host();
+        names_client || follows_client || never_repeats || lacks_objects
     }
 
     /// Whether the values make a field with an ambiguous name a plausible key. If the file has a
     /// key already, such a field is nearly always a node or a counter, so more evidence is needed.
-    fn has_values_of_a_key(&self, doubtful: Doubtful, file: &FileFacts) -> bool {
+    fn has_values_of_a_key(&self, doubtful: AmbiguousName, file: &FileFacts) -> bool {
         let is_long = self.calls >= CALLS_TO_TELL;
         let has_key = file.key.is_some();
-        let are_numbers = self.seen.iter().all(|value| matches!(value, Value::Int(_)));
+        let are_numbers = self
+            .distinct_values
+            .iter()
+            .all(|value| matches!(value, Value::Int(_)));
         match doubtful {
-            Doubtful::Position if are_numbers && has_key => is_long && self.movement.comes_back(),
-            Doubtful::Position => !(are_numbers && self.movement.counts()),
-            Doubtful::Place => match self.seen.iter().map(Look::guess).min() {
+            AmbiguousName::Position if are_numbers && has_key => {
+                is_long && self.movement.comes_back()
+            }
+            AmbiguousName::Position => !(are_numbers && self.movement.counts()),
+            AmbiguousName::Place => match self.distinct_values.iter().map(Look::guess).min() {
                 _ if self.has_paths_of_one_host() => true,
                 Some(Look::Object) => is_long || !has_key,
                 Some(Look::Either) => is_long,
@@ -302,32 +334,33 @@ impl Profile {
 
     /// Whether the field's name or paths make it so likely a key that a pass must also hold with it
     /// as the key. Any other field would split a correct register, and so put every pass in doubt.
-    fn names_keys(&self, name: &str, file: &FileFacts) -> bool {
+    fn is_likely_key(&self, name: &str, file: &FileFacts) -> bool {
         let mut words = words(name);
         if words.len() > 1 {
             words.pop_if(|word| lists(NAME_SUFFIXES, word));
         }
         let is_called = |list| matches!(&words[..], [word] if lists(list, word));
         let is_keyless = file.key.is_none();
-        let is_likely = match Paths::of(&self.seen) {
+        let is_likely = match Paths::of(&self.distinct_values) {
             Some(paths) => is_keyless && paths != Paths::OneObject,
             None => {
-                is_called(OF_TABLES)
-                    || (is_keyless && is_called(OF_OBJECTS) && self.may_be_key(name, file))
+                is_called(TABLE_WORDS)
+                    || (is_keyless && is_called(OBJECT_WORDS) && self.may_be_key(name, file))
             }
         };
-        is_likely && self.calls == file.calls && self.seen.len() > 1
+        is_likely && self.calls == file.calls && self.distinct_values.len() > 1
     }
 
     /// The field's first line, if the field holds URLs of which only a part is the key.
     pub(crate) fn buries_keys(&self, file: &FileFacts) -> Option<u32> {
         let may_hold_keys = file.key.is_none() && self.calls == file.calls;
-        (may_hold_keys && Paths::of(&self.seen) == Some(Paths::Mixed)).then_some(self.line)
+        (may_hold_keys && Paths::of(&self.distinct_values) == Some(Paths::Mixed))
+            .then_some(self.line)
     }
 
     /// Whether the field's values are URLs that all have the same host.
     fn has_paths_of_one_host(&self) -> bool {
-        are_paths_of_one_host(self.seen.iter())
+        are_paths_of_one_host(self.distinct_values.iter())
     }
 
     /// The value that the field has on every answered read, and on at least half of the updates.
@@ -349,13 +382,13 @@ impl Profile {
 
     /// Whether the field has only zero or empty values on updates.
     pub(crate) fn is_empty_on_updates(&self) -> bool {
-        self.written.iter().all(is_zero)
+        self.update_values.iter().all(is_zero)
     }
 
     /// Whether each invocation has a number of its own in the field, as a time or an id does. No
     /// answer is known that early.
     fn numbers_invocations(&self, file: &FileFacts) -> bool {
-        let never_repeats = self.seen.len() as u64 == self.calls.min(SAMPLED_CALLS);
+        let never_repeats = self.distinct_values.len() as u64 == self.calls.min(SAMPLED_CALLS);
         self.numbered_invocations == file.calls && never_repeats && file.has_arguments
     }
 
@@ -366,22 +399,55 @@ impl Profile {
             && !self.values.iter().all(is_flag)
     }
 
-    /// Raises a doubt for each value of the field that may mark an outcome, as `timeout=true` does.
+    /// Raises a doubt for each value of the unread field `name` that may mark an outcome, as
+    /// `timeout=true` does.
     ///
     /// The field was not read, so its operations count as completed. A violation is in doubt if the
     /// value may mean an unknown outcome or an absent key, and a pass if it may mean a failure.
-    /// `updates`, `answered` and `unanswered` count the updates, and the reads with and without a
-    /// real answer, that have the value.
     fn doubt_outcome_marks(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
         // A field that marks outcomes has only a few distinct values.
-        if self.has_many {
+        if self.has_many_values {
             return;
         }
 
+        let field = self.as_outcome_field(name);
+        for counted in &self.values {
+            let value = &counted.value;
+            let [updates, answered_reads, unanswered_reads, _] = counted.by_class;
+            // A value that accompanies a real answer, or every completed call, does not mark a
+            // failure.
+            if answered_reads > 0 || updates + unanswered_reads == file.completed {
+                continue;
+            }
+
+            if field.may_mean_unknown(counted, file) {
+                ledger.doubt(mark_doubt(
+                    name,
+                    counted,
+                    Concern::Violation,
+                    Meaning::Unknown,
+                ));
+            }
+            if unanswered_reads > 0 && field.may_spell(value, Meaning::Absent) {
+                ledger.doubt(mark_doubt(
+                    name,
+                    counted,
+                    Concern::Violation,
+                    Meaning::Absent,
+                ));
+            }
+            if updates > 0 && field.may_mean_failed(value) {
+                ledger.doubt(mark_doubt(name, counted, Concern::Pass, Meaning::Failed));
+            }
+        }
+    }
+
+    /// Sums up what the field's name and values suggest about how it would mark outcomes.
+    fn as_outcome_field<'a>(&'a self, name: &'a str) -> OutcomeField<'a> {
         let words = words(name);
-        let is_code = has_word(&words, OF_CODES);
+        let is_code = has_word(&words, STATUS_CODE_WORDS);
         let may_tell_outcomes =
-            is_code || !(has_word(&words, OF_SHARDS) || has_word(&words, NO_KEY));
+            is_code || !(has_word(&words, SHARD_WORDS) || has_word(&words, NON_KEY_WORDS));
         let is_flag = may_tell_outcomes
             && self
                 .values
@@ -391,69 +457,12 @@ impl Profile {
             let is_node = matches!(value, Value::Str(_)) && names_no_object(value);
             may_tell_outcomes && !is_node
         });
-
-        for counted in &self.values {
-            let value = &counted.value;
-            let [updates, answered, unanswered, _] = counted.by_class;
-            // A value that accompanies a real answer, or every completed call, does not mark a
-            // failure.
-            if answered > 0 || updates + unanswered == file.completed {
-                continue;
-            }
-
-            let word = word_of(value);
-            let familiar = Meaning::of_familiar(&word);
-            let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
-            let sounds_like_failure = is_word && looks_like_failure(&word);
-            let may_mean_unknown = is_flag || (is_word && familiar == Some(Meaning::Unknown));
-            let may_mean_absent = is_flag || (is_word && familiar == Some(Meaning::Absent));
-
-            // A flag that all updates share is a default of the recorder.
-            let is_default = is_flag
-                && updates == self.by_class[RecordClass::Update as usize]
-                && updates > 1
-                && updates * 2 > file.completed;
-
-            // If a field has one usual value, any other value may signal an error. A difference
-            // between two counts, such as 2 and 3 copies, signals none.
-            let departs_from = usual.filter(|&usual| {
-                let are_counts =
-                    !is_code && matches!((usual, value), (Value::Int(2..100), Value::Int(2..100)));
-                usual != value && updates + unanswered > 0 && !are_counts
-            });
-
-            if (updates > 0 && !is_default && may_mean_unknown)
-                || sounds_like_failure
-                || departs_from.is_some()
-            {
-                ledger.doubt(mark_doubt(
-                    name,
-                    counted,
-                    Concern::Violation,
-                    Meaning::Unknown,
-                ));
-            }
-            if unanswered > 0 && may_mean_absent {
-                ledger.doubt(mark_doubt(
-                    name,
-                    counted,
-                    Concern::Violation,
-                    Meaning::Absent,
-                ));
-            }
-
-            // A pass may rest on an update that the field marks as failed.
-            let may_mean_failed = match (value, departs_from) {
-                (Value::Bool(false), Some(Value::Bool(true))) => true,
-                (Value::Int(0), Some(Value::Int(1))) => true,
-                (Value::Int(code), Some(Value::Int(0))) if *code != 1 || is_code => true,
-                (Value::Bool(true) | Value::Int(1), _) => looks_like_failure(name),
-                (Value::Bool(false), _) => Meaning::of_familiar(name) == Some(Meaning::Completed),
-                _ => sounds_like_failure && familiar.is_none(),
-            };
-            if updates > 0 && may_mean_failed {
-                ledger.doubt(mark_doubt(name, counted, Concern::Pass, Meaning::Failed));
-            }
+        OutcomeField {
+            name,
+            is_code,
+            is_flag,
+            usual,
+            updates: self.by_class[RecordClass::Update as usize],
         }
     }
 }
@@ -474,12 +483,12 @@ fn mark_doubt(
 
 /// Whether a name leaves it possible that its field holds answers.
 pub(crate) fn may_name_answer(name: &str) -> bool {
-    Unit::of_field(name).is_none() && !words(name).iter().any(|word| lists(NO_KEY, word))
+    Unit::of_field(name).is_none() && !words(name).iter().any(|word| lists(NON_KEY_WORDS, word))
 }
 
 /// Whether a member with this name may identify a lock, and not the lock's holder.
 pub(crate) fn may_name_object(name: &str) -> bool {
-    let is_of_hold = |word: &String| lists(OF_PEOPLE, word) || lists(OF_HOLDS, word);
+    let is_of_hold = |word: &String| lists(PERSON_WORDS, word) || lists(LOCK_HOLDER_WORDS, word);
     may_name_answer(name) && !words(name).iter().any(is_of_hold)
 }
 
@@ -506,9 +515,9 @@ pub(crate) fn may_hide_key(name: &str, values: &[&Value], has_key: bool) -> bool
     if !(2..values.len()).contains(&different.len()) {
         return false;
     }
-    match Doubtful::of(name) {
-        Some(Doubtful::Place) => !has_key && !are_nodes(),
-        Some(Doubtful::Position) => true,
+    match AmbiguousName::of(name) {
+        Some(AmbiguousName::Place) => !has_key && !are_nodes(),
+        Some(AmbiguousName::Position) => true,
         None => false,
     }
 }
@@ -535,7 +544,8 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
     doubt_keys(fields, file, ledger);
 
     for (name, profile) in fields {
-        profile.doubt_series(name, file, ledger);
+        profile.doubt_as_run_number(name, file, ledger);
+        profile.doubt_as_time(name, file, ledger);
         // A call's options say nothing about its outcome.
         if !name
             .rsplit_once('.')
@@ -548,30 +558,38 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
     }
 }
 
-/// Doubts the fields that may be a part of the key.
+/// Raises a doubt for each unread field that may be a part of the key. The doubt offers another
+/// reading of the file, in which the key includes that field.
 fn doubt_keys(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut Ledger) {
-    let keys: Vec<(&Arc<str>, &Profile)> = fields
+    let possible_keys: Vec<(&Arc<str>, &Profile)> = fields
         .iter()
-        .filter(|(name, profile)| profile.may_be_key(name, file) || profile.names_keys(name, file))
+        .filter(|(name, profile)| {
+            profile.may_be_key(name, file) || profile.is_likely_key(name, file)
+        })
         .copied()
         .take(VALUES_MAX)
         .collect();
 
     // Try each possible key field alone, and then all of them together.
-    let together = (keys.len() > 1).then_some(&keys[..]);
-    for candidate in keys.chunks(1).chain(together) {
+    let together = (possible_keys.len() > 1).then_some(&possible_keys[..]);
+    for candidate in possible_keys.chunks(1).chain(together) {
         let names: Vec<Arc<str>> = candidate.iter().map(|(name, _)| Arc::clone(name)).collect();
         let key = names.iter().chain(file.key.iter().flatten()).cloned();
         let question = format!("{} may be a part of the key", quoted(&names));
-        let otherwise = Entry::Fields(Part::Key, key.collect(), None);
-        let (_, first) = candidate[0];
-        let doubt = Doubt::new(Concern::Violation, first.line, question, otherwise)
-            .confirmed_by(Entry::Ignore(names));
+        let extended_key = Entry::Fields(Part::Key, key.collect(), None);
+        let (_, first_profile) = candidate[0];
+        let doubt = Doubt::new(
+            Concern::Violation,
+            first_profile.line,
+            question,
+            extended_key,
+        )
+        .confirmed_by(Entry::Ignore(names));
 
         // Any field would split a correct register, so only a likely key puts a pass in doubt.
         if candidate
             .iter()
-            .all(|(name, profile)| profile.names_keys(name, file))
+            .all(|(name, profile)| profile.is_likely_key(name, file))
         {
             ledger.doubt(Doubt {
                 concern: Concern::Pass,
@@ -608,7 +626,7 @@ fn doubt_answer(name: &Arc<str>, profile: &Profile, file: &FileFacts, ledger: &m
 
 /// Doubts a field that may hold the arguments that writes lack.
 fn doubt_argument(name: &Arc<str>, profile: &Profile, file: &FileFacts, ledger: &mut Ledger) {
-    let is_body = words(name).iter().any(|word| lists(OF_BODIES, word));
+    let is_body = words(name).iter().any(|word| lists(BODY_WORDS, word));
     if !file.lacks_arguments || profile.updates == 0 || !(is_body || may_name_answer(name)) {
         return;
     }
@@ -635,4 +653,73 @@ fn doubt_argument(name: &Arc<str>, profile: &Profile, file: &FileFacts, ledger: 
 fn quoted(names: &[Arc<str>]) -> String {
     let names: Vec<String> = names.iter().map(|name| format!("{name:?}")).collect();
     format!("the unread field {}", names.join(" with "))
+}
+
+/// An unread field whose values may mark outcomes.
+struct OutcomeField<'a> {
+    name: &'a str,
+    /// Whether the field's name suggests a status code.
+    is_code: bool,
+    /// Whether all values are booleans, -1, 0 or 1.
+    is_flag: bool,
+    /// The value that seems to accompany success.
+    usual: Option<&'a Value>,
+    /// How many completed updates have the field.
+    updates: u64,
+}
+
+impl OutcomeField<'_> {
+    /// Whether a value may say that its operation has an unknown outcome.
+    fn may_mean_unknown(&self, counted: &CountedValue, file: &FileFacts) -> bool {
+        let value = &counted.value;
+        let [updates, _, unanswered_reads, _] = counted.by_class;
+
+        // A flag that all updates share is a default of the recorder.
+        let is_default =
+            self.is_flag && updates == self.updates && updates > 1 && updates * 2 > file.completed;
+        if updates > 0 && !is_default && self.may_spell(value, Meaning::Unknown) {
+            return true;
+        }
+        self.sounds_like_failure(value)
+            || (updates + unanswered_reads > 0 && self.is_unusual(value))
+    }
+
+    /// Whether a value may say that its update failed.
+    fn may_mean_failed(&self, value: &Value) -> bool {
+        match (value, self.usual) {
+            (Value::Bool(false), Some(Value::Bool(true))) => true,
+            (Value::Int(0), Some(Value::Int(1))) => true,
+            (Value::Int(1), Some(Value::Int(0))) if self.is_code => true,
+            (Value::Int(..0 | 2..), Some(Value::Int(0))) => true,
+            (Value::Bool(true) | Value::Int(1), _) => looks_like_failure(self.name),
+            (Value::Bool(false), _) => Meaning::of_familiar(self.name) == Some(Meaning::Completed),
+            _ => self.sounds_like_failure(value) && Meaning::of_familiar(&word_of(value)).is_none(),
+        }
+    }
+
+    /// Whether a value is a flag, which may mean anything, or a familiar word for `meaning`.
+    fn may_spell(&self, value: &Value, meaning: Meaning) -> bool {
+        self.is_flag
+            || (self.is_word(value) && Meaning::of_familiar(&word_of(value)) == Some(meaning))
+    }
+
+    fn sounds_like_failure(&self, value: &Value) -> bool {
+        self.is_word(value) && looks_like_failure(&word_of(value))
+    }
+
+    /// Whether a value is a text or a status code.
+    fn is_word(&self, value: &Value) -> bool {
+        matches!(value, Value::Str(_)) || (self.is_code && &*word_of(value) != "1")
+    }
+
+    /// Whether a value differs from the usual one, and so may signal an error. A difference between
+    /// two counts, such as 2 and 3 copies, signals none.
+    fn is_unusual(&self, value: &Value) -> bool {
+        let Some(usual) = self.usual else {
+            return false;
+        };
+        let are_counts =
+            !self.is_code && matches!((usual, value), (Value::Int(2..100), Value::Int(2..100)));
+        usual != value && !are_counts
+    }
 }

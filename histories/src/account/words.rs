@@ -18,8 +18,8 @@ pub(crate) const NEUTRAL: &str = "id name no num number mem memory array slot ce
     block page";
 /// Words in the names of fields that tell a node, a client, a request or a time, or that describe
 /// a value. As a part of the key, such a field would explain stale reads away. Some of them
-/// are [`Doubtful`] where they stand alone.
-pub(crate) const NO_KEY: &str = "node server host hostname replica leader follower primary \
+/// are [`AmbiguousName`] where they stand alone.
+pub(crate) const NON_KEY_WORDS: &str = "node server host hostname replica leader follower primary \
     peer member broker coordinator endpoint address addr ip port target via by dc datacenter az \
     zone region site pod instance machine backend role client process proc pid thread worker \
     session conn connection caller actor agent goroutine request req trace span correlation uuid \
@@ -29,20 +29,20 @@ pub(crate) const NO_KEY: &str = "node server host hostname replica leader follow
     checksum note notes comment remark phase stage consistency mode level cached status code rack \
     batch cpu hops replicas";
 /// Words in the names of fields that may hold a key or its namespace.
-pub(crate) const OF_KEYS: &str = "key table bucket namespace ns collection db database schema \
+pub(crate) const KEY_WORDS: &str = "key table bucket namespace ns collection db database schema \
     keyspace tenant column family cf field prefix";
 /// Names of fields that nearly always hold a namespace of keys.
-pub(crate) const OF_TABLES: &str = "table namespace collection keyspace";
+pub(crate) const TABLE_WORDS: &str = "table namespace collection keyspace";
 /// Names of fields that nearly always identify an object.
-pub(crate) const OF_OBJECTS: &str = "key path name item file filename doc document row cell \
+pub(crate) const OBJECT_WORDS: &str = "key path name item file filename doc document row cell \
     slot variable var reg obj lock queue counter entity";
 /// Words in the names of fields that tell either a client or what it acts on.
-pub(crate) const OF_PEOPLE: &str = "user username account owner";
+pub(crate) const PERSON_WORDS: &str = "user username account owner";
 /// Words in the names of fields that number the runs of a test.
-pub(crate) const OF_RUNS: &str = "run iteration iter trial repetition rep repeat round \
+pub(crate) const RUN_WORDS: &str = "run iteration iter trial repetition rep repeat round \
     experiment test testcase case seed episode execution scenario";
 /// Words in the names of fields that tell a time.
-pub(crate) const OF_TIMES: &str = "time timestamp ts at date clock mono monotonic wall tick \
+pub(crate) const TIME_WORDS: &str = "time timestamp ts at date clock mono monotonic wall tick \
     ticks nanotime nanos micros millis hlc";
 pub(crate) const TRANSACTIONS: &str = "this is a Kafka transaction, and Testimony judges only \
     single sends and polls; record the test without transactions (in Jepsen: `:txn? false`)";
@@ -60,24 +60,24 @@ pub(crate) const NODE_ROLES: &str = "node server replica host localhost leader f
 pub(crate) const VERBS_IN_PATHS: &str = "get put set read write cas delete add incr increment \
     append enqueue dequeue push pop lock unlock acquire release";
 pub(crate) const NAME_SUFFIXES: &str = "id name";
-pub(crate) const OF_CODES: &str = "status code";
-pub(crate) const OF_SHARDS: &str = "id shard partition";
-pub(crate) const OF_HOLDS: &str = "holder token fence ttl lease timeout wait";
+pub(crate) const STATUS_CODE_WORDS: &str = "status code";
+pub(crate) const SHARD_WORDS: &str = "id shard partition";
+pub(crate) const LOCK_HOLDER_WORDS: &str = "holder token fence ttl lease timeout wait";
 pub(crate) const NUMBERED_NODES: &str = "n node server replica host client worker thread";
-pub(crate) const OF_BODIES: &str = "body payload data value content";
-pub(crate) const OF_DEADLINES: &str = "at until";
+pub(crate) const BODY_WORDS: &str = "body payload data value content";
+pub(crate) const DEADLINE_WORDS: &str = "at until";
 pub(crate) const EXPECTED_VALUES: &str = "ifvalue ifequals ifeq compare comparand cond \
     condition precondition";
 pub(crate) const REPLACED_VALUES: &str = "prev previous prevvalue previousvalue prevval oldval \
     prevkv prevnode replaced was";
-pub(crate) const OF_LIFETIMES: &str = "ttl ex px expire expires expiry expiration exptime \
+pub(crate) const LIFETIME_WORDS: &str = "ttl ex px expire expires expiry expiration exptime \
     lifetime lease";
-pub(crate) const OF_CONDITIONS: &str = "xx if expected expect";
+pub(crate) const CONDITION_WORDS: &str = "xx if expected expect";
 pub(crate) const OTHER_CONDITIONS: &str = "cas prevexist overwrite conditionexpression";
-pub(crate) const OF_FENCES: &str = "fence fencing";
+pub(crate) const FENCING_WORDS: &str = "fence fencing";
 pub(crate) const OPTIONS: &str = "mode flag flags option options opts";
-pub(crate) const OF_PREVIOUS: &str = "prev previous old";
-pub(crate) const OF_REMOVALS: &str = "deleted removed affected";
+pub(crate) const PREVIOUS_VALUE_WORDS: &str = "prev previous old";
+pub(crate) const REMOVAL_WORDS: &str = "deleted removed affected";
 pub(crate) const VERSIONS: &str = "rev revision version ver etag";
 pub(crate) const OPERATORS: &str = "eq ne lt le gt ge equals not attribute_not_exists";
 pub(crate) const CREATING_MODES: &str = "create insert";
@@ -85,7 +85,7 @@ pub(crate) const IF_PRESENT: &str = "xx exist exists present";
 pub(crate) const VERSION_MATCHES: &str = "cas match";
 
 /// Words in the names of processes that inject faults, and in the names of their actions.
-pub(crate) const OF_FAULTS: &str = "nemesis chaos fault faults kill crash restart pause resume \
+pub(crate) const FAULT_WORDS: &str = "nemesis chaos fault faults kill crash restart pause resume \
     partition isolate heal";
 /// Words that describe how objects begin, and are no value.
 pub(crate) const NO_VALUE: &str = "unknown any empty absent none nil null unlocked free";

@@ -20,7 +20,7 @@ pub(super) type Recall<'a> = &'a dyn Fn(&Batch, &EventRow) -> EventLine;
 
 impl NumberedBatch<'_> {
     /// The number of a value, a new one if it has none yet.
-    pub(super) fn id(&mut self, datum: Datum, values: &mut Values) -> ValueId {
+    pub(super) fn intern(&mut self, datum: Datum, values: &mut Values) -> ValueId {
         match datum {
             Datum::Absent => ValueId::ABSENT,
             Datum::Null => ValueId::NULL,
@@ -69,12 +69,7 @@ impl NumberedBatch<'_> {
     }
 
     /// The error for a row, with its position.
-    pub(super) fn complaint(
-        &self,
-        row: &EventRow,
-        line: u32,
-        complaint: Complaint,
-    ) -> HistoryError {
+    pub(super) fn error_at(&self, row: &EventRow, line: u32, complaint: Complaint) -> HistoryError {
         let Complaint { part, problem } = complaint;
         let columns = self.event(row).columns;
         let column = match part(&columns) {

@@ -9,14 +9,14 @@ use testimony_core::{CompactHistory, Event, Model, Process, ReadError, ReadProbl
 use super::pairing::ColumnPairing;
 use super::scanner::Scanner;
 use super::{
-    CompactError, CompactOptions, CompactRecording, Intake, ModelFrom, beginning, told_model,
+    CompactError, CompactOptions, CompactRecording, Intake, ModelFrom, beginning, explicit_model,
     transactions,
 };
 use crate::account::Account;
-use crate::decode::encoding::Saved;
+use crate::decode::encoding::TextEncoding;
 use crate::decode::relay;
 use crate::decode::window::{AHEAD, Window};
-use crate::interpret::{Conventions, Events, Settled, Silent, Unpacker};
+use crate::interpret::{Conventions, Events, Interpreted, PossibleMismatches, Unpacker};
 use crate::parse::jsonl::EventLine;
 use crate::parse::{self, ParsedFile, detection};
 use crate::reading::options::ReadOptions;
@@ -26,7 +26,8 @@ const BATCH: usize = 4096;
 
 type Source<'a> = Box<dyn Read + Send + 'a>;
 
-/// Reads a file that begins with `start` and goes on in `source`.
+/// Parses a file whose first bytes are `start`, and whose other bytes come from `source`. `open`
+/// opens the file again if parsing has to start over.
 pub(super) fn read<'a>(
     mut start: Vec<u8>,
     mut source: Source<'a>,
@@ -39,15 +40,17 @@ pub(super) fn read<'a>(
         .or_else(|| detection::detect(&start, conventions));
 
     // A long file is read through a window, so that its text is never in memory as a whole.
-    let is_long = (&mut source).take(AHEAD as u64).read_to_end(&mut start)? == AHEAD;
-    if let Some(format) = format.filter(|format| parse::is_read_in_parts(*format))
+    let bytes_read = (&mut source).take(AHEAD as u64).read_to_end(&mut start)?;
+    let is_long = bytes_read == AHEAD;
+    if let Some(format) = format
+        && parse::is_read_in_parts(format)
         && is_long
-        && Saved::of(&start[..AHEAD]) == Saved::Plainly
+        && TextEncoding::of(&start[..AHEAD]) == TextEncoding::PlainText
     {
         let read = Window::over(&start, &mut source)
             .and_then(|mut text| parse::read_window(format, &mut text, options, conventions));
         match read {
-            Ok(settled) => return Ok(ParsedFile::Settled(Box::new(settled))),
+            Ok(interpreted) => return Ok(ParsedFile::Interpreted(Box::new(interpreted))),
             Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
             // A window also gives up on valid but unusual input, so read the whole file instead.
             Err(_) => {
@@ -90,9 +93,9 @@ pub fn read_events<R: Read + Send>(
 ) -> Result<Vec<(Event, u32)>, CompactError> {
     let recording = match read_from(open, options, conventions)? {
         ParsedFile::Stated(recording) => *recording,
-        ParsedFile::Settled(mut settled) => {
-            settled.unpack(&|placed| keeps(&placed.event, placed.line))?;
-            settled.recording
+        ParsedFile::Interpreted(mut interpreted) => {
+            interpreted.unpack(&|placed| keeps(&placed.event, placed.line))?;
+            interpreted.recording
         }
     };
     let events = recording.events.into_iter().zip(recording.lines);
@@ -111,34 +114,36 @@ pub fn read_account<R: Read + Send>(
 ) -> Result<Option<(Account, Option<Model>)>, CompactError> {
     let mut conventions = conventions.clone();
     conventions.drops_extras = true;
-    let ParsedFile::Settled(settled) = read_from(open, options, &conventions)? else {
+    let ParsedFile::Interpreted(interpreted) = read_from(open, options, &conventions)? else {
         return Ok(None);
     };
-    let model = conventions.model.or(settled.recording.header.model);
-    Ok(Some((settled.account, model.or(settled.suggested))))
+    let model = conventions.model.or(interpreted.recording.header.model);
+    Ok(Some((interpreted.account, model.or(interpreted.suggested))))
 }
 
 /// Chooses the model of a parsed file, and pairs its calls and completions into operations.
 ///
-/// A stated file needed no inference and has whole events. A settled one was interpreted, and its
-/// events may still be packed. Those go straight into columns where the model allows it.
+/// A `Stated` file is a plain list of events. An `Interpreted` one may still hold its events in
+/// packed form, and those go straight into columns where the model allows it.
 pub(super) fn pair(
     parsed: ParsedFile,
     options: &CompactOptions,
     takes_transactions: bool,
 ) -> Result<Intake, CompactError> {
-    let mut settled = match parsed {
-        ParsedFile::Settled(settled) => *settled,
+    let mut interpreted = match parsed {
+        ParsedFile::Interpreted(interpreted) => *interpreted,
         ParsedFile::Stated(recording) => {
             let suggested = Words::of(&recording.events).suggested_model();
             let (model, model_from) =
-                model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
+                choose_model(&recording, options, suggested).ok_or(CompactError::NoModel)?;
             return pair_recording(*recording, model, model_from).map(Intake::stated);
         }
     };
 
-    let Some((model, model_from)) = model_of(&settled.recording, options, settled.suggested) else {
-        return Err(match &settled.unknown_function {
+    let Some((model, model_from)) =
+        choose_model(&interpreted.recording, options, interpreted.suggested)
+    else {
+        return Err(match &interpreted.unknown_function {
             Some((f, place)) => CompactError::UnknownOperation {
                 place: *place,
                 name: excerpt(f.name()),
@@ -147,59 +152,64 @@ pub(super) fn pair(
         });
     };
 
-    let in_columns = takes_transactions && model == Model::Txn && !settled.is_unpacked();
-    let scanned = if in_columns {
-        transactions::scan_events(&settled, model_from, options.threads)
+    let tries_transaction_columns =
+        takes_transactions && model == Model::Txn && !interpreted.is_unpacked();
+    let transaction_columns = if tries_transaction_columns {
+        transactions::scan_events(&interpreted, model_from, options.threads)
     } else {
         None
     };
-    let (transactions, recording) = match scanned {
+    let (transactions, recording) = match transaction_columns {
         Some((transactions, recording)) => (Some(transactions), recording),
         // Batch rows hold only the functions of the bundled object models, so pair whole events
         // instead.
-        None if settled.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
-            settled.unpack_all()?;
-            let events = std::mem::take(&mut settled.recording);
+        None if interpreted.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
+            interpreted.unpack_all()?;
+            let events = std::mem::take(&mut interpreted.recording);
             (None, pair_recording(events, model, model_from)?)
         }
         None => {
-            let recording = in_batches(&mut settled, model, model_from, options.threads)?;
+            let recording = pair_in_batches(&mut interpreted, model, model_from, options.threads)?;
             (None, recording)
         }
     };
 
     Ok(Intake {
-        tells_initial: settled.tells_initial,
-        is_by_clocks: settled.is_by_clocks,
-        account: Some(settled.account),
+        tells_initial: interpreted.tells_initial,
+        is_by_clocks: interpreted.is_by_clocks,
+        account: Some(interpreted.account),
         transactions,
         ..Intake::stated(recording)
     })
 }
 
-fn model_of(
+fn choose_model(
     recording: &Recording,
     options: &CompactOptions,
     suggested: Option<Model>,
 ) -> Option<(Model, ModelFrom)> {
     let suggested = suggested.map(|model| (model, ModelFrom::Functions));
-    told_model(&recording.header, options).or(suggested)
+    explicit_model(&recording.header, options).or(suggested)
 }
 
-fn in_batches(
-    settled: &mut Settled,
+fn pair_in_batches(
+    interpreted: &mut Interpreted,
     model: Model,
     model_from: ModelFrom,
     threads: usize,
 ) -> Result<CompactRecording, CompactError> {
-    let Recording { header, order, .. } = &settled.recording;
+    let Recording { header, order, .. } = &interpreted.recording;
     let mut pairing = ColumnPairing::new(model, header.initial.clone(), 0)
         .with_order(*order)
         .with_clock_error(header.clock_error());
-    let silent = take_all(&std::mem::take(&mut settled.events), &mut pairing, threads)?;
+    let possible_mismatches = take_all(
+        &std::mem::take(&mut interpreted.events),
+        &mut pairing,
+        threads,
+    )?;
     let closed = pairing.close();
-    let mut recording = std::mem::take(&mut settled.recording);
-    recording.warnings.extend(silent.warning());
+    let mut recording = std::mem::take(&mut interpreted.recording);
+    recording.warnings.extend(possible_mismatches.warning());
     recording.warnings.extend(closed.warnings);
     Ok(CompactRecording {
         header: recording.header,
@@ -218,15 +228,15 @@ fn take_all(
     events: &Events,
     pairing: &mut ColumnPairing,
     threads: usize,
-) -> Result<Silent, ReadError> {
+) -> Result<PossibleMismatches, ReadError> {
     let threads = threads.min(events.len() / BATCH);
-    let mut all = Silent::default();
+    let mut all = PossibleMismatches::default();
     relay::run(
         &mut relay::scanners(threads, || (Scanner::default(), events.unpacker())),
         events.ranges(BATCH),
         |(scanner, unpacker), positions| scanner.unpack(unpacker, positions),
-        |(_, unpacker), (batch, silent)| {
-            all.add(silent?);
+        |(_, unpacker), (batch, possible_mismatches)| {
+            all.add(possible_mismatches?);
             pairing.take(batch, &|_, row| recall(unpacker, row.start))
         },
     )?;

@@ -37,9 +37,9 @@ pub(crate) struct ColumnPairing {
     history: CompactHistory,
     processes: Processes,
     /// The function that each process called last, indexed by the process's code.
-    words: Vec<Word>,
+    last_function_by_process: Vec<Word>,
     /// The value of each open call whose function takes no argument, by process code.
-    unused: FxHashMap<u32, Value>,
+    ignored_call_values: FxHashMap<u32, Value>,
     drains: Drains,
     /// The initial value of every object.
     initial: Option<Value>,
@@ -56,7 +56,7 @@ pub(crate) struct ColumnPairing {
     /// The first pairing error. Pairing stops there, but the file is read to its end, because a
     /// syntax error takes precedence.
     first_error: Option<HistoryError>,
-    called: Words,
+    called_functions: Words,
     nemesis: Vec<NemesisEvent>,
     completed: u64,
     warnings: Vec<Warning>,
@@ -73,7 +73,7 @@ struct NemesisEvent {
 pub(crate) struct Closed {
     pub(crate) history: Result<CompactHistory, HistoryError>,
     /// The functions that clients called.
-    pub(crate) called: Words,
+    pub(crate) called_functions: Words,
     /// The events of processes with names, and their lines.
     pub(crate) nemesis: Vec<(u32, Event)>,
     /// How many events there are.
@@ -93,8 +93,8 @@ impl ColumnPairing {
             order: Order::Time,
             history: CompactHistory::new(model),
             processes: Processes::of(model),
-            words: Vec::new(),
-            unused: FxHashMap::default(),
+            last_function_by_process: Vec::new(),
+            ignored_call_values: FxHashMap::default(),
             drains: Drains::default(),
             initial,
             ranks: Ranks::default(),
@@ -105,7 +105,7 @@ impl ColumnPairing {
             latest_index: None,
             indices_rise: true,
             first_error: None,
-            called: Words::default(),
+            called_functions: Words::default(),
             nemesis: Vec::new(),
             completed: 0,
             warnings: Vec::new(),
@@ -148,7 +148,7 @@ impl ColumnPairing {
             recall,
         };
         for row in &batch.rows {
-            self.row(row, &mut numbered, &mut named)?;
+            self.take_row(row, &mut numbered, &mut named)?;
         }
         let line = |line: u32| self.lines.saturating_add(line).saturating_add(1);
         match batch.end {
@@ -196,7 +196,7 @@ impl ColumnPairing {
 
         Closed {
             history,
-            called: self.called,
+            called_functions: self.called_functions,
             nemesis: self
                 .nemesis
                 .into_iter()
@@ -211,7 +211,7 @@ impl ColumnPairing {
     /// Takes the next event: checks its time, records where it stands in the file, and pairs it if
     /// it is a client's. `named_events` yields the batch's other events, such as those of the
     /// nemesis, in order.
-    fn row(
+    fn take_row(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
@@ -226,24 +226,30 @@ impl ColumnPairing {
             self.ranks.time(time, &mut self.history);
         }
 
-        let number = self.events;
-        self.events = number
+        let event_number = self.events;
+        self.events = event_number
             .checked_add(1)
             .expect("a history holds at most 2^32 events");
         let origin = Origin {
-            index: row.index.unwrap_or(u64::from(number)),
+            index: row.index.unwrap_or(u64::from(event_number)),
             time: row.time,
             line,
         };
-        self.indices_rise &= self.latest_index.replace(origin.index) < Some(origin.index);
-        self.history.origins.event(number, origin);
+        if self
+            .latest_index
+            .is_some_and(|latest| origin.index <= latest)
+        {
+            self.indices_rise = false;
+        }
+        self.latest_index = Some(origin.index);
+        self.history.origins.event(event_number, origin);
 
         match row.process {
             RowProcess::Client(process) => {
-                self.called.insert(row.word);
+                self.called_functions.insert(row.word);
                 // Reading goes on after a pairing error, because a syntax error takes precedence.
                 if self.first_error.is_none() {
-                    let paired = self.pair(row, batch, process, number, origin);
+                    let paired = self.pair(row, batch, process, event_number, origin);
                     self.first_error = paired.err();
                 }
             }
@@ -254,7 +260,7 @@ impl ColumnPairing {
                     }
                     event.index = origin.index;
                     self.nemesis.push(NemesisEvent {
-                        number,
+                        number: event_number,
                         line,
                         event,
                     });
@@ -274,11 +280,13 @@ impl ColumnPairing {
     ) -> Result<(), HistoryError> {
         let step = match row.kind {
             Kind::Invoke => {
-                let step = self.call(row, batch, process, origin.line)?;
+                let step = self.begin_operation(row, batch, process, origin.line)?;
                 self.history.origins.call(number, origin.time);
                 Some(step)
             }
-            Kind::Ok | Kind::Fail | Kind::Info => self.end(row, batch, process, number, origin)?,
+            Kind::Ok | Kind::Fail | Kind::Info => {
+                self.end_operation(row, batch, process, number, origin)?
+            }
         };
         if let Some(step) = step {
             let timed = self.ordering_time(row).is_some();
@@ -287,10 +295,10 @@ impl ColumnPairing {
         Ok(())
     }
 
-    /// Adds the operation that a process invokes to the history, and returns the step by which the
-    /// caller ranks it in time. Fails if the process has an open call, or the call does not fit the
+    /// Adds the operation that a process invokes to the history. Returns the call as a step for the
+    /// real-time order. Fails if the process already has an open call, or the call does not fit the
     /// model.
-    fn call(
+    fn begin_operation(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
@@ -299,18 +307,18 @@ impl ColumnPairing {
     ) -> Result<RankStep, HistoryError> {
         let state = self.processes.state(process);
         if let Some(open) = state.open {
-            let open = self.history.origins.line(open as usize);
-            return Err(batch.complaint(row, line, two_open_calls(process, open)));
+            let open_line = self.history.origins.line(open as usize);
+            return Err(batch.error_at(row, line, two_open_calls(process, open_line)));
         }
 
         // A row that is not certainly valid is parsed again, and checked by the general rules.
         let operation = index32(self.history.len());
-        let placement = match self.certain_call(row, batch) {
-            Some(placement) => placement,
+        let interned_call = match self.decode_call_fast(row, batch) {
+            Some(interned_call) => interned_call,
             None => {
                 let event = batch.event(row).event;
                 let mut call = vocabulary::call(self.model, &event)
-                    .map_err(|complaint| batch.complaint(row, line, complaint))?;
+                    .map_err(|complaint| batch.error_at(row, line, complaint))?;
                 if row.word == Word::Drain {
                     self.drains.note(operation);
                     call.f = Function::Dequeue;
@@ -320,36 +328,49 @@ impl ColumnPairing {
         };
 
         let caller = self.processes.call(process, operation);
+        // A process that calls again after an unknown outcome counts as a new one.
         if caller.later {
             self.oddities.fresh_process(process, line);
         }
 
-        // The checks of the completion need the function, and any value that is not its argument.
-        match self.words.get_mut(caller.code as usize) {
-            Some(word) => *word = row.word,
-            None => self.words.push(row.word),
-        }
-        if let Some(value) = row.value.told()
-            && placement.argument == ValueId::ABSENT
-        {
-            self.unused.insert(caller.code, batch.scanned.value(value));
-        } else if !self.unused.is_empty() {
-            self.unused.remove(&caller.code);
-        }
+        self.remember_call(row, batch, caller.code, interned_call.argument);
 
         self.history
             .rows
-            .push(compact::Row::begun(placement, caller.code));
+            .push(compact::Row::begun(interned_call, caller.code));
         Ok(RankStep::Call {
             operation,
             completed: state.completed,
         })
     }
 
-    /// Records the outcome of a process's open operation, and returns the step by which the caller
-    /// ranks its return in time. That is `None` for an unknown outcome, since such an operation
-    /// never returns.
-    fn end(
+    /// Keeps what the checks of the completion need from a call: its function, and any value that
+    /// did not become its argument.
+    #[inline]
+    fn remember_call(
+        &mut self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        process_code: u32,
+        argument: ValueId,
+    ) {
+        match self.last_function_by_process.get_mut(process_code as usize) {
+            Some(word) => *word = row.word,
+            None => self.last_function_by_process.push(row.word),
+        }
+        if let Some(value) = row.value.non_null()
+            && argument == ValueId::ABSENT
+        {
+            self.ignored_call_values
+                .insert(process_code, batch.scanned.value(value));
+        } else if !self.ignored_call_values.is_empty() {
+            self.ignored_call_values.remove(&process_code);
+        }
+    }
+
+    /// Records the outcome of a process's open operation. Returns the completion as a step for the
+    /// real-time order, or `None` for an unknown outcome, since such an operation never returns.
+    fn end_operation(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
@@ -359,30 +380,41 @@ impl ColumnPairing {
     ) -> Result<Option<RankStep>, HistoryError> {
         let state = self.processes.state(process);
         let Some(operation) = state.open else {
-            return Err(batch.complaint(row, origin.line, return_without_call(process)));
+            return Err(batch.error_at(row, origin.line, return_without_call(process)));
         };
-        let open = operation as usize;
+        let operation_index = operation as usize;
 
         // Only a row that may differ from its invocation is parsed again for the general rule.
-        if !self.certainly_same(row, batch, open, self.words[state.code as usize]) {
-            self.apply_rule(row, origin.line, batch, open, state.code, |event, call| {
-                same_call(self.model, event, process, call)
-            })?;
+        let invoked_function = self.last_function_by_process[state.code as usize];
+        if !self.certainly_matches_call(row, batch, operation_index, invoked_function) {
+            self.reparse_and_check(
+                row,
+                origin.line,
+                batch,
+                operation_index,
+                state.code,
+                |event, call| same_call(self.model, event, process, call),
+            )?;
         }
 
-        self.history.origins.end(open, event_number, origin.time);
+        self.history
+            .origins
+            .end(operation_index, event_number, origin.time);
         let (fate, answer) = match row.kind {
             Kind::Invoke | Kind::Info => {
                 self.processes.end_unknown(process);
                 return Ok(None);
             }
             Kind::Fail => (Fate::Failed, ValueId::ABSENT),
-            Kind::Ok => self.answer(row, origin.line, batch, open, state.code)?,
+            Kind::Ok => self.decode_answer(row, origin.line, batch, operation_index, state.code)?,
         };
 
-        self.processes.end(process, row.kind == Kind::Ok);
-        self.completed += u64::from(row.kind == Kind::Ok);
-        let ended = &mut self.history.rows[open];
+        let has_succeeded = row.kind == Kind::Ok;
+        self.processes.end(process, has_succeeded);
+        if has_succeeded {
+            self.completed += 1;
+        }
+        let ended = &mut self.history.rows[operation_index];
         ended.fate = fate;
         ended.answer = answer;
         Ok(Some(RankStep::Return { operation }))
@@ -390,7 +422,7 @@ impl ColumnPairing {
 
     /// Parses a completion's row again as a whole event, and applies `rule` to it and its call.
     /// `open` is the number of the operation, and `code` that of its process.
-    fn apply_rule<T>(
+    fn reparse_and_check<T>(
         &self,
         row: &EventRow,
         line: u32,
@@ -399,7 +431,7 @@ impl ColumnPairing {
         code: u32,
         rule: impl FnOnce(&Event, &Invocation<'_>) -> Result<T, Complaint>,
     ) -> Result<T, HistoryError> {
-        let f = self.words[code as usize].function();
+        let f = self.last_function_by_process[code as usize].function();
         let mut call = self.history.call(open);
         if f.is_drain() {
             call.f.clone_from(&f);
@@ -407,49 +439,58 @@ impl ColumnPairing {
         let invocation = Invocation {
             f: &f,
             call: &call,
-            unused: self.unused.get(&code),
+            unused: self.ignored_call_values.get(&code),
             line: self.history.origins.line(open),
         };
         rule(&batch.event(row).event, &invocation)
-            .map_err(|complaint| batch.complaint(row, line, complaint))
+            .map_err(|complaint| batch.error_at(row, line, complaint))
     }
 
-    /// The fate and the answer of an `ok` completion of the operation `open`.
-    fn answer(
+    /// Decodes an `ok` completion into the operation's outcome and its interned answer. Notes a
+    /// warning if the completion contradicts its call's argument, or has an answer that the model
+    /// ignores.
+    fn decode_answer(
         &mut self,
         row: &EventRow,
         line: u32,
         batch: &mut NumberedBatch<'_>,
-        open: usize,
-        code: u32,
+        operation_index: usize,
+        process_code: u32,
     ) -> Result<(Fate, ValueId), HistoryError> {
-        if !self.repeats(row, batch, open) {
+        if !self.repeats_argument(row, batch, operation_index) {
             self.oddities.value_differs(line);
         }
-        if self.is_unjudged(row, batch, open) {
+        if self.is_unjudged(row, batch, operation_index) {
             self.oddities.answer_is_unjudged(line);
         }
 
         // Most answers can be taken from the row, without parsing the event again.
         if row.word != Word::Drain
-            && let Some(certain) = self.certain_answer(row, batch, open)
+            && let Some(decoded) = self.decode_answer_fast(row, batch, operation_index)
         {
-            return Ok(certain);
+            return Ok(decoded);
         }
 
-        let answer = self.apply_rule(row, line, batch, open, code, |event, invocation| {
-            // Only our own format has a key for each answer. There, times order the events, and
-            // each event has a line to itself.
-            if self.order == Order::Time
-                && line != invocation.line
-                && let Some(complaint) = vocabulary::misplaced(self.model, invocation, event)
-            {
-                return Err(complaint);
-            }
-            vocabulary::answer(self.model, invocation.call, event)
-        })?;
-        let (fate, told) = compact::completed(&answer);
-        Ok((fate, self.history.values.intern_some(told)))
+        let answer = self.reparse_and_check(
+            row,
+            line,
+            batch,
+            operation_index,
+            process_code,
+            |event, invocation| {
+                // An answer in the wrong field is an error only in our own format. That format is
+                // recognised by its order of times, and by a separate line for each event.
+                if self.order == Order::Time
+                    && line != invocation.line
+                    && let Some(complaint) = vocabulary::misplaced(self.model, invocation, event)
+                {
+                    return Err(complaint);
+                }
+                vocabulary::answer(self.model, invocation.call, event)
+            },
+        )?;
+        let (fate, answer_value) = compact::completed(&answer);
+        Ok((fate, self.history.values.intern_some(answer_value)))
     }
 
     /// Renumbers all events if two share an index, because evidence names events by their index.

@@ -95,7 +95,7 @@ pub(crate) enum Datum {
 
 impl Datum {
     /// The datum, unless it is absent or null.
-    pub(crate) fn told(self) -> Option<Datum> {
+    pub(crate) fn non_null(self) -> Option<Datum> {
         (!matches!(self, Datum::Absent | Datum::Null)).then_some(self)
     }
 

@@ -18,7 +18,7 @@ use testimony_core::{Event, Kind, Process, ReadError, Value};
 
 use crate::columns::row::{Batch, BatchEnd, Datum, EventRow, RowProcess};
 use crate::decode::tokens;
-use crate::interpret::{Silent, Unpacker};
+use crate::interpret::{PossibleMismatches, Unpacker};
 use crate::parse::jsonl::{event, is_blank, is_torn};
 
 /// Reads blocks of lines.
@@ -88,7 +88,7 @@ impl Scanner {
         &mut self,
         events: &Unpacker<'_>,
         positions: Range<usize>,
-    ) -> (Batch, Result<Silent, ReadError>) {
+    ) -> (Batch, Result<PossibleMismatches, ReadError>) {
         self.places.clear();
         self.batch.rows.reserve(positions.len());
         let silent = events.each(positions, |start, placed| {

@@ -17,26 +17,26 @@ pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The encoding and the line endings of a file, as its first bytes show them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Saved {
+pub(crate) enum TextEncoding {
     /// The file is not UTF-16, and its lines end with `\n`.
-    Plainly,
+    PlainText,
     /// UTF-16, in either byte order.
     Wide(&'static Encoding),
     /// Lines end with `\r` alone.
     WithReturns,
 }
 
-impl Saved {
+impl TextEncoding {
     /// Detects the encoding from the beginning of a file.
     pub(crate) fn of(start: &[u8]) -> Self {
         match start {
-            [0xff, 0xfe, ..] => Saved::Wide(UTF_16LE),
-            [0xfe, 0xff, ..] => Saved::Wide(UTF_16BE),
+            [0xff, 0xfe, ..] => TextEncoding::Wide(UTF_16LE),
+            [0xfe, 0xff, ..] => TextEncoding::Wide(UTF_16BE),
             // Without a mark: every history begins with two characters of ASCII.
-            [1..=255, 0, 1..=255, 0, ..] => Saved::Wide(UTF_16LE),
-            [0, 1..=255, 0, 1..=255, ..] => Saved::Wide(UTF_16BE),
-            _ if !start.contains(&b'\n') && start.contains(&b'\r') => Saved::WithReturns,
-            _ => Saved::Plainly,
+            [1..=255, 0, 1..=255, 0, ..] => TextEncoding::Wide(UTF_16LE),
+            [0, 1..=255, 0, 1..=255, ..] => TextEncoding::Wide(UTF_16BE),
+            _ if !start.contains(&b'\n') && start.contains(&b'\r') => TextEncoding::WithReturns,
+            _ => TextEncoding::PlainText,
         }
     }
 }
@@ -44,24 +44,24 @@ impl Saved {
 /// Whether a file that begins so can be read line by line: it is not in UTF-16, and its lines do
 /// not end with `\r` alone.
 pub fn is_plain(start: &[u8]) -> bool {
-    Saved::of(&start[..start.len().min(DETECTION_BYTES)]) == Saved::Plainly
+    TextEncoding::of(&start[..start.len().min(DETECTION_BYTES)]) == TextEncoding::PlainText
 }
 
 /// Converts UTF-16 to UTF-8, and lone `\r` line endings to `\n`. Other files are returned as they
 /// are, in O(1).
 pub fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
     let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
-    match Saved::of(start) {
-        Saved::Plainly => Cow::Borrowed(bytes),
-        Saved::Wide(encoding) => {
+    match TextEncoding::of(start) {
+        TextEncoding::PlainText => Cow::Borrowed(bytes),
+        TextEncoding::Wide(encoding) => {
             let (text, _) = encoding.decode_with_bom_removal(bytes);
             let text = text.into_owned().into_bytes();
-            match Saved::of(&text[..text.len().min(DETECTION_BYTES)]) {
-                Saved::WithReturns => Cow::Owned(with_newlines(text)),
+            match TextEncoding::of(&text[..text.len().min(DETECTION_BYTES)]) {
+                TextEncoding::WithReturns => Cow::Owned(with_newlines(text)),
                 _ => Cow::Owned(text),
             }
         }
-        Saved::WithReturns => Cow::Owned(with_newlines(bytes.to_vec())),
+        TextEncoding::WithReturns => Cow::Owned(with_newlines(bytes.to_vec())),
     }
 }
 

@@ -40,28 +40,22 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
     let work = |scanner: &mut S| {
         let _guard = EndOnPanic(&turn);
         loop {
-            let Some((number, part)) = lock(&parts).next() else {
+            let Some((part_number, part)) = lock(&parts).next() else {
                 return;
             };
-            let found = scan(scanner, part);
+            let scanned = scan(scanner, part);
 
             // Parts are taken in their order, so that the result does not depend on the threads.
-            let mut state = turn
-                .has_moved
-                .wait_while(lock(&turn.state), |state| {
-                    state.next.is_some_and(|next| next < number)
-                })
-                .unwrap_or_else(PoisonError::into_inner);
-            if state.next.is_none() {
+            let Some(mut state) = turn.wait_for(part_number) else {
                 return;
-            }
+            };
 
-            state.result = (state.take)(scanner, found);
-            let goes_on = state.result.is_ok();
-            state.next = goes_on.then_some(number + 1);
+            state.result = (state.take)(scanner, scanned);
+            let has_succeeded = state.result.is_ok();
+            state.next = has_succeeded.then_some(part_number + 1);
             drop(state);
             turn.has_moved.notify_all();
-            if !goes_on {
+            if !has_succeeded {
                 return;
             }
         }
@@ -94,6 +88,20 @@ struct TurnState<Take, Stop> {
 struct Turn<Take, Stop> {
     state: Mutex<TurnState<Take, Stop>>,
     has_moved: Condvar,
+}
+
+impl<Take, Stop> Turn<Take, Stop> {
+    /// Blocks until all earlier parts have been taken. Returns `None` if the work has stopped.
+    fn wait_for(&self, part_number: usize) -> Option<MutexGuard<'_, TurnState<Take, Stop>>> {
+        let mut state = lock(&self.state);
+        while state.next? < part_number {
+            state = self
+                .has_moved
+                .wait(state)
+                .unwrap_or_else(PoisonError::into_inner);
+        }
+        Some(state)
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -25,10 +25,10 @@ pub(crate) struct Window<'a> {
     /// The rest of the text, unless it has ended.
     source: Option<&'a mut dyn Read>,
     /// The bytes of a last, possibly incomplete UTF-8 character, kept for the next refill.
-    begun: Vec<u8>,
+    incomplete_char: Vec<u8>,
     lines: LineCounter,
     /// Up to which byte of the whole text [`Window::read_in_parts`] reads nothing.
-    is_unusual_until: usize,
+    sequential_until: usize,
 }
 
 /// Counts the lines of a window.
@@ -72,9 +72,9 @@ impl<'a> Window<'a> {
         Window {
             text: Cow::Borrowed(text),
             source: None,
-            begun: Vec::new(),
+            incomplete_char: Vec::new(),
             lines: LineCounter::default(),
-            is_unusual_until: 0,
+            sequential_until: 0,
         }
     }
 
@@ -83,7 +83,7 @@ impl<'a> Window<'a> {
         let start = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(start);
         let mut window = Window {
             source: Some(source),
-            begun: start.to_vec(),
+            incomplete_char: start.to_vec(),
             ..Window::whole("")
         };
         window.advance(0)?;
@@ -97,21 +97,22 @@ impl<'a> Window<'a> {
     /// Goes back to the beginning of the text, and gives up if that has been dropped.
     pub(crate) fn rewind(&mut self) -> Result<(), ReadError> {
         if self.lines.dropped > 0 || self.source.is_some() {
-            return Err(gives_up());
+            return Err(fall_back_error());
         }
         self.lines = LineCounter::default();
-        self.is_unusual_until = 0;
+        self.sequential_until = 0;
         Ok(())
     }
 
     /// Refills the window if fewer than [`AHEAD`] bytes follow `at`, and drops the bytes before it.
-    /// Returns the new offset of the byte at `at`.
+    /// Returns the new offset of the byte at `at`. An error makes the caller read the file as a
+    /// whole instead.
     pub(crate) fn advance(&mut self, at: usize) -> Result<usize, ReadError> {
         if self.source.is_none() || self.text.len() - at >= AHEAD {
             return Ok(at);
         }
         if at > 0 {
-            self.confirm(at)?;
+            self.check_not_cut_off(at)?;
         }
 
         // Count the lines up to `at` before their bytes are dropped.
@@ -120,7 +121,7 @@ impl<'a> Window<'a> {
         // The source is read straight into the text, since no other thread works meanwhile.
         let mut bytes = std::mem::take(&mut self.text).into_owned().into_bytes();
         bytes.drain(..at);
-        bytes.append(&mut self.begun);
+        bytes.append(&mut self.incomplete_char);
         self.lines.dropped += at;
         self.lines.counted = 0;
 
@@ -128,7 +129,7 @@ impl<'a> Window<'a> {
         if let Some(source) = &mut self.source {
             bytes.reserve(wanted + 1);
             let read = source.take(wanted as u64).read_to_end(&mut bytes);
-            if read.map_err(|_| gives_up())? < wanted {
+            if read.map_err(|_| fall_back_error())? < wanted {
                 self.source = None;
             }
         }
@@ -136,25 +137,27 @@ impl<'a> Window<'a> {
         // The last character may lack some of its bytes, so it waits for the next refill. It starts
         // at the last byte that is no UTF-8 continuation byte.
         if self.source.is_some()
-            && let Some(last) = bytes.iter().rposition(|byte| byte & 0xc0 != 0x80)
-            && !bytes[last].is_ascii()
+            && let Some(last_char_start) = bytes.iter().rposition(|byte| byte & 0xc0 != 0x80)
+            && !bytes[last_char_start].is_ascii()
         {
-            self.begun = bytes.split_off(last);
+            self.incomplete_char = bytes.split_off(last_char_start);
         }
-        self.text = String::from_utf8(bytes).map_err(|_| gives_up())?.into();
+        self.text = String::from_utf8(bytes)
+            .map_err(|_| fall_back_error())?
+            .into();
 
         // Zeros at the end are what a loss of power leaves.
         if self.source.is_none() && self.text.ends_with('\0') {
-            return Err(gives_up());
+            return Err(fall_back_error());
         }
         Ok(0)
     }
 
     /// Fails if `at` is at the end of the window while the source has more, since the parser may
     /// have taken that for the end of the text.
-    pub(crate) fn confirm(&self, at: usize) -> Result<(), ReadError> {
+    pub(crate) fn check_not_cut_off(&self, at: usize) -> Result<(), ReadError> {
         if self.source.is_some() && at >= self.text.len() {
-            Err(gives_up())
+            Err(fall_back_error())
         } else {
             Ok(())
         }
@@ -167,14 +170,15 @@ impl<'a> Window<'a> {
 
     /// Whether [`Window::read_in_parts`] may read anything from `at` on.
     pub(crate) fn has_parts(&self, at: usize, size: usize) -> bool {
-        self.lines.dropped + at >= self.is_unusual_until && self.text.len() - at > 2 * size
+        self.lines.dropped + at >= self.sequential_until && self.text.len() - at > 2 * size
     }
 
-    /// Reads records from the one at `at` on, in parts of about `size` bytes that are scanned side
-    /// by side, and returns the start of the first record that it left.
+    /// Scans the records from `at` on in parallel, in parts of about `size` bytes, and calls `take`
+    /// on each part's scanner in file order. Returns the offset of the first record that was not
+    /// read.
     ///
-    /// A part counts only if the one before it ended where it starts. So a wrong guess of a start,
-    /// as inside a quoted text, costs time and changes nothing.
+    /// The start of each part is a guess, and the part counts only if the one before it ended
+    /// exactly there. So a wrong guess, as inside a quoted text, costs time and changes nothing.
     pub(crate) fn read_in_parts<S: PartScanner>(
         &mut self,
         at: usize,
@@ -183,52 +187,40 @@ impl<'a> Window<'a> {
         scanners: &mut [S],
         mut take: impl FnMut(&mut S) -> Result<(), ReadError> + Send,
     ) -> Result<usize, ReadError> {
-        // Each part ends where the first record after `size` bytes seems to start.
         let text = &*self.text;
-        let mut lines = self.lines;
-        let mut start = at;
-        let (mark, record_offset) = starts.mark(&text.as_bytes()[at..]);
-        let finder = memchr::memmem::Finder::new(mark);
-        let parts = std::iter::from_fn(|| {
-            let rest = text.as_bytes().get(start + size..)?;
-            let end = start + size + finder.find(&rest[..rest.len().min(PART)])? + record_offset;
-            lines.place(text.as_bytes(), start);
-            Some(PartRange {
-                at: std::mem::replace(&mut start, end),
-                end,
-                lines,
-            })
-        });
+        let parts = split_into_parts(text, at, size, starts, self.lines);
 
-        // The relay stops with `Some(error)`, or with `None` at a part that was not read exactly to
-        // its end.
         let mut reached = at;
-        let mut unusual_until = at + size;
+        let mut last_part_end = at + size;
         let mut lines_reached = self.lines;
         let outcome = relay::run(
             scanners,
             parts,
             |scanner, part| scan_part(scanner, text, &part),
-            |scanner, rest| {
-                let PartRange { at, end, lines } = rest;
-                take(scanner).map_err(Some)?;
+            |scanner, unscanned| {
+                let PartRange { at, end, lines } = unscanned;
+                take(scanner).map_err(PartStop::Failed)?;
                 reached = at;
-                unusual_until = end;
+                last_part_end = end;
                 // A scanner that stopped may have counted lines behind the start of its last
                 // record.
                 if lines.counted <= at {
                     lines_reached = lines;
                 }
-                if at == end { Ok(()) } else { Err(None) }
+                if at == end {
+                    Ok(())
+                } else {
+                    Err(PartStop::Misaligned)
+                }
             },
         );
 
         self.lines = lines_reached;
         // Starting again after each unusual record would scan the following parts many times.
-        self.is_unusual_until = lines_reached.dropped + unusual_until;
+        self.sequential_until = lines_reached.dropped + last_part_end;
         match outcome {
-            Err(Some(error)) => Err(error),
-            Ok(()) | Err(None) => Ok(reached),
+            Err(PartStop::Failed(error)) => Err(error),
+            Ok(()) | Err(PartStop::Misaligned) => Ok(reached),
         }
     }
 
@@ -311,8 +303,42 @@ impl Starts {
     }
 }
 
-fn gives_up() -> ReadError {
+fn fall_back_error() -> ReadError {
     ReadError::of_file(ReadProblem::Unfinished(
         "the part of the file that was read",
     ))
+}
+
+/// Why parallel reading stopped before the last part.
+enum PartStop {
+    Failed(ReadError),
+    /// A scanner left a record to the sequential reader, or ran past the guessed end of its part.
+    Misaligned,
+}
+
+/// Splits a text from `at` on. Each part ends where the first record after `size` bytes seems to
+/// start.
+fn split_into_parts(
+    text: &str,
+    at: usize,
+    size: usize,
+    starts: Starts,
+    mut lines: LineCounter,
+) -> impl Iterator<Item = PartRange> + Send {
+    let mut start = at;
+    let (mark, record_offset) = starts.mark(&text.as_bytes()[at..]);
+    let finder = memchr::memmem::Finder::new(mark);
+    std::iter::from_fn(move || {
+        let rest = text.as_bytes().get(start + size..)?;
+        let mark_offset = finder.find(&rest[..rest.len().min(PART)])?;
+        let end = start + size + mark_offset + record_offset;
+        lines.place(text.as_bytes(), start);
+        let part = PartRange {
+            at: start,
+            end,
+            lines,
+        };
+        start = end;
+        Some(part)
+    })
 }

@@ -37,7 +37,7 @@ struct ExtraField {
 #[derive(Default)]
 pub(super) struct Extras {
     fields: Vec<ExtraField>,
-    numbers: FxHashMap<Arc<str>, usize>,
+    index_by_name: FxHashMap<Arc<str>, usize>,
     /// The fields that form the key, unless the reader has taken them.
     pub(super) key: Vec<Arc<str>>,
     pub(super) transaction: Option<Arc<str>>,
@@ -45,66 +45,58 @@ pub(super) struct Extras {
     pub(super) answer: Option<Arc<str>>,
     /// Whether any extra field must stay on updates until the end of the file, when its role is
     /// inferred.
-    carries: bool,
+    keeps_fields_for_inference: bool,
     /// Whether any extra field seems to hold versions, so that it must stay on reads too.
     has_versions: bool,
 }
 
 impl Extras {
-    /// The entry for a field that is no standard part of an event. When it first appears, its name
-    /// decides whether it marks outcomes, belongs to the key, names a transaction, or stays unread.
-    /// `None` for a field beyond [`FIELDS_MAX`], unless the user's reading (`ledger.told`) names
-    /// it.
-    fn field(
+    /// Returns the entry for a field that is no standard part of an event, and adds it on first
+    /// use. Returns `None` for a new field beyond [`FIELDS_MAX`], unless the user has named it.
+    fn get_or_add_field(
         &mut self,
         name: &Arc<str>,
         line: u32,
         ledger: &mut Ledger,
     ) -> Option<&mut ExtraField> {
-        if let Some(number) = self.numbers.get(name) {
+        if let Some(number) = self.index_by_name.get(name) {
             return self.fields.get_mut(*number);
         }
 
+        // A mark is a field value that stands for an outcome, such as `timeout=true`.
         let mark_prefix = format!("{name}=");
-        let is_named_by_user = self.key.contains(name) || ledger.told.clause_of(name).is_some();
+        let is_named_by_user =
+            self.key.contains(name) || ledger.user_reading.clause_of(name).is_some();
         if self.fields.len() >= FIELDS_MAX
             && !is_named_by_user
-            && marks(&mark_prefix, ledger).is_empty()
+            && outcome_marks(&mark_prefix, ledger).is_empty()
         {
             return None;
         }
 
-        // The name alone may show that the field marks an outcome or names a transaction.
-        let is_ignored = ledger.told.ignores(name);
-        let is_of_transactions =
-            Named::of(name).is_some_and(|named| named.part == Part::Transaction);
+        let is_ignored = ledger.user_reading.ignores(name);
         if !is_ignored && !self.key.contains(name) {
-            if let Some((value, meaning)) = familiar_mark(name) {
-                ledger.infer(Entry::Outcome(
-                    format!("{mark_prefix}{value}").into(),
-                    meaning,
-                ));
-            } else if is_of_transactions && ledger.told.fields(Part::Transaction).is_none() {
-                self.transaction.get_or_insert_with(|| Arc::clone(name));
-            }
+            self.infer_from_name(name, ledger);
         }
 
         // Statistics serve to find out what a field holds, so only an unread field needs them.
         let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
         let is_unread = !is_ignored && !is_kept;
-        let usage = is_unread.then(|| {
-            Usage::new(
-                name,
-                Role::from_name(name, *name == self.answer(), &ledger.told),
-            )
-        });
-        self.has_versions |= usage.as_ref().is_some_and(|usage| usage.is_version);
-        self.carries |= usage.as_ref().is_some_and(Usage::is_carried);
+        let mut usage = None;
+        if is_unread {
+            let holds_answers = *name == self.answer_field();
+            let role = Role::from_name(name, holds_answers, &ledger.user_reading);
+            let new_usage = Usage::new(name, role);
+            self.has_versions |= new_usage.is_version;
+            self.keeps_fields_for_inference |= new_usage.is_needed_for_inference();
+            usage = Some(new_usage);
+        }
 
-        self.numbers.insert(Arc::clone(name), self.fields.len());
+        self.index_by_name
+            .insert(Arc::clone(name), self.fields.len());
         self.fields.push(ExtraField {
             name: Arc::clone(name),
-            marks: marks(&mark_prefix, ledger),
+            marks: outcome_marks(&mark_prefix, ledger),
             tells_outcomes: familiar_mark(name).is_some(),
             is_kept,
             profile: is_unread.then(|| Profile::at(line)),
@@ -113,8 +105,19 @@ impl Extras {
         self.fields.last_mut()
     }
 
+    /// Notes if a field's name alone shows that it marks an outcome or identifies a transaction.
+    fn infer_from_name(&mut self, name: &Arc<str>, ledger: &mut Ledger) {
+        let names_transaction =
+            Named::of(name).is_some_and(|named| named.part == Part::Transaction);
+        if let Some((value, meaning)) = familiar_mark(name) {
+            ledger.infer(Entry::Outcome(format!("{name}={value}").into(), meaning));
+        } else if names_transaction && ledger.user_reading.fields(Part::Transaction).is_none() {
+            self.transaction.get_or_insert_with(|| Arc::clone(name));
+        }
+    }
+
     /// The name of the field that holds answers; `result` by default.
-    pub(super) fn answer(&self) -> Arc<str> {
+    pub(super) fn answer_field(&self) -> Arc<str> {
         self.answer.clone().unwrap_or_else(|| "result".into())
     }
 
@@ -124,7 +127,7 @@ impl Extras {
         pair.events().find_map(|placed| {
             let mut extra = placed.event.extra.iter().flatten();
             extra.find_map(|(name, value)| {
-                self.field(name, placed.line, ledger)?
+                self.get_or_add_field(name, placed.line, ledger)?
                     .usage
                     .as_ref()?
                     .role
@@ -134,7 +137,7 @@ impl Extras {
     }
 
     /// Whether an extra field of `event` gives the value that a conditional update expects. Call
-    /// [`Self::see`] on the event first.
+    /// [`Self::observe`] on the event first.
     pub(super) fn has_condition(&self, event: &Event) -> bool {
         self.usages().any(|(name, usage)| {
             field(event, name).is_some_and(|value| usage.role.condition(value).is_some())
@@ -150,7 +153,7 @@ impl Extras {
     ) -> Option<(Arc<str>, Meaning)> {
         let mut extra = event.extra.iter().flatten();
         extra.find_map(|(name, value)| {
-            let field = self.field(name, line, ledger)?;
+            let field = self.get_or_add_field(name, line, ledger)?;
             let is_marked = |(mark, _): &&(Arc<str>, Meaning)| {
                 is_same_word(&mark[name.len() + 1..], &word_of(value))
             };
@@ -158,20 +161,21 @@ impl Extras {
             field.tells_outcomes = true;
             Some((
                 Arc::clone(&mark),
-                ledger.told_meaning(&mark).unwrap_or(meaning),
+                ledger.user_meaning(&mark).unwrap_or(meaning),
             ))
         })
     }
 
-    /// Adds the extra fields of an event to their statistics. `is_update` is given for a call,
-    /// `class` for a completion, and both for a record of a whole operation.
-    pub(super) fn see(
+    /// Adds the extra fields of an event to the statistics from which their meaning is inferred
+    /// later. `completion_class` is given for a completion. A record of a whole operation is both a
+    /// call and a completion.
+    pub(super) fn observe(
         &mut self,
         event: &Event,
-        number: u32,
+        operation: u32,
         line: u32,
-        is_update: Option<bool>,
-        class: Option<RecordClass>,
+        is_call: bool,
+        completion_class: Option<RecordClass>,
         ledger: &mut Ledger,
     ) {
         for (name, value) in event.extra.iter().flatten() {
@@ -185,22 +189,23 @@ impl Extras {
                 profile: Some(profile),
                 usage: Some(usage),
                 ..
-            }) = self.field(name, line, ledger)
+            }) = self.get_or_add_field(name, line, ledger)
             else {
                 continue;
             };
             if *value == Value::Null {
-                usage.note_null(number);
+                usage.note_null(operation);
                 continue;
             }
 
-            usage.note(number, &event.f, value);
-            profile.note_event(value, event, is_update.is_some());
-            if let Some(is_update) = is_update {
+            usage.note(operation, &event.f, value);
+            profile.note_event(value, event, is_call);
+            if is_call {
+                let is_update = !is_read(&event.f);
                 profile.note_call(value, &event.process, is_update);
             }
-            if let Some(class) = class {
-                profile.note_end(value, class, line);
+            if let Some(completion_class) = completion_class {
+                profile.note_end(value, completion_class, line);
             }
         }
     }
@@ -210,15 +215,21 @@ impl Extras {
         let Some(extra) = event.extra.take() else {
             return;
         };
-        let carries = self.carries && (self.has_versions || !is_read(&event.f));
-        if self.key.is_empty() && self.transaction.is_none() && !carries {
+        let keeps_fields_for_inference =
+            self.keeps_fields_for_inference && (self.has_versions || !is_read(&event.f));
+        if self.key.is_empty() && self.transaction.is_none() && !keeps_fields_for_inference {
             return;
         }
         let is_kept = |name: &Arc<str>| {
-            let number = self.numbers.get(name);
+            let number = self.index_by_name.get(name);
             let field = number.map(|number| &self.fields[*number]);
             field.is_some_and(|field| {
-                field.is_kept || (carries && field.usage.as_ref().is_some_and(Usage::is_carried))
+                field.is_kept
+                    || (keeps_fields_for_inference
+                        && field
+                            .usage
+                            .as_ref()
+                            .is_some_and(Usage::is_needed_for_inference))
             })
         };
         let kept: Box<[_]> = extra
@@ -229,7 +240,7 @@ impl Extras {
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.numbers.contains_key(name)
+        self.index_by_name.contains_key(name)
     }
 
     /// The values on updates of each field that is not ignored.
@@ -250,7 +261,7 @@ impl Extras {
 }
 
 /// The marks of outcomes in the reading that begin with `prefix`, which is `FIELD=`.
-fn marks(prefix: &str, ledger: &Ledger) -> Vec<(Arc<str>, Meaning)> {
+fn outcome_marks(prefix: &str, ledger: &Ledger) -> Vec<(Arc<str>, Meaning)> {
     let mut marks = Vec::new();
     for entry in ledger.account.reading.entries() {
         if let Entry::Outcome(word, meaning) = entry

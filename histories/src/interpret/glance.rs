@@ -9,7 +9,7 @@ use testimony_core::{Event, Function, Kind, Model, Place, Process, Value};
 
 use super::outcomes::answer;
 use super::rules::keys::Signs;
-use super::rules::synonyms::{finds, removes};
+use super::rules::synonyms::{removes, returns_value_or_null};
 use super::rules::wrappers::Shapes;
 use super::transactions::{self, Audits};
 use crate::interpret::packed::{Pair, Placed};
@@ -29,15 +29,15 @@ pub(super) struct Calls {
 }
 
 #[derive(Default)]
-pub(super) struct Glance {
+pub(super) struct FileStatistics {
     /// Where the first transaction stands.
-    pub(super) transaction: Option<Place>,
+    pub(super) first_transaction: Option<Place>,
     pub(super) audits: Audits,
     /// Whether any operation is neither a nemesis's nor a transaction in our own format.
     pub(super) has_unusual_transactions: bool,
     pub(super) functions: FxHashMap<Function, Calls>,
     /// Each named client, with the number of its first operation.
-    pub(super) named: FxHashMap<Arc<str>, u32>,
+    pub(super) named_clients: FxHashMap<Arc<str>, u32>,
     pub(super) keys: Signs,
     /// The shapes of whole values at index 0, and of the `v` in `[k v]` at index 1.
     pub(super) shapes: [Shapes; 2],
@@ -77,21 +77,11 @@ fn whole_and_unkeyed(value: &Value) -> [&Value; 2] {
     }
 }
 
-impl Glance {
+impl FileStatistics {
     /// Adds one operation to the facts from which the file's model, keys and value shapes are
     /// inferred.
-    pub(super) fn see(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
-        self.has_unusual_transactions =
-            self.has_unusual_transactions || !transactions::is_usual(pair);
-        for placed in [&pair.call, &pair.end] {
-            let Some(placed) = placed else { continue };
-            if transactions::is_transaction_event(&placed.event) {
-                let place = placed.place(|columns| columns.f);
-                self.transaction = Some(self.transaction.map_or(place, |first| first.min(place)));
-            }
-            self.audits.see(&placed.event);
-            self.keys.has_keys |= placed.event.key.is_some();
-        }
+    pub(super) fn observe(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
+        self.observe_any_process(pair);
 
         if !is_of_client {
             return;
@@ -102,13 +92,61 @@ impl Glance {
         };
         let call = &placed.event;
         if let Process::Named(name) = &call.process
-            && !self.named.contains_key(name)
+            && !self.named_clients.contains_key(name)
         {
-            self.named.insert(Arc::clone(name), number);
+            self.named_clients.insert(Arc::clone(name), number);
         }
 
-        // The example of a function is its first completed operation, if it has one.
-        let end = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok);
+        let success = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok);
+        self.count_call(number, placed, success);
+
+        if let Some(Value::List(_)) = call.key {
+            self.observe_list_key(placed, success);
+        }
+
+        self.keys
+            .observe(number, call, success.map(|success| &success.event));
+        if matches!(call.f, Function::Acquire | Function::Release) {
+            self.locks.observe(pair);
+        }
+        if let (Function::Read, Some(argument), Some(success)) = (&call.f, &call.value, success) {
+            self.observe_read_argument(argument, success);
+        }
+
+        // The value beside the key of a removal is a default of the recorder.
+        if removes(&call.f) && call.key.is_some() && call.value.as_ref().is_none_or(is_zero) {
+            return;
+        }
+        if !returns_value_or_null(&call.f) {
+            self.observe_update(call, success.map(|success| &success.event));
+        } else if let Some(success) = success {
+            self.observe_read(&success.event, success.line);
+        }
+    }
+
+    /// Notes the signs of transactions and of keys, which count even if the process is no client.
+    #[inline]
+    fn observe_any_process(&mut self, pair: &Pair) {
+        self.has_unusual_transactions =
+            self.has_unusual_transactions || !transactions::is_usual(pair);
+        for placed in [&pair.call, &pair.end] {
+            let Some(placed) = placed else { continue };
+            if transactions::is_transaction_event(&placed.event) {
+                let place = placed.place(|columns| columns.f);
+                self.first_transaction = Some(
+                    self.first_transaction
+                        .map_or(place, |first| first.min(place)),
+                );
+            }
+            self.audits.observe(&placed.event);
+            self.keys.has_keys |= placed.event.key.is_some();
+        }
+    }
+
+    /// Counts a client's call, and updates the facts about its function.
+    #[inline]
+    fn count_call(&mut self, number: u32, placed: &Placed, success: Option<&Placed>) {
+        let call = &placed.event;
         let calls = match self.functions.get_mut(&call.f) {
             Some(calls) => calls,
             None => self.functions.entry(call.f.clone()).or_insert(Calls {
@@ -118,7 +156,8 @@ impl Glance {
                 example: number,
             }),
         };
-        if end.is_some() && !calls.has_completed {
+        // The example of a function is its first completed operation, if it has one.
+        if success.is_some() && !calls.has_completed {
             calls.has_completed = true;
             calls.example = number;
         }
@@ -126,41 +165,24 @@ impl Glance {
 
         self.calls += 1;
         self.keyed_calls += u64::from(!matches!(call.key, None | Some(Value::Null)));
-        self.completed += u64::from(end.is_some());
+        self.completed += u64::from(success.is_some());
+    }
 
-        // A list as a key may name several keys, as in `MGET`, unless updates have such keys too.
-        if let Some(Value::List(_)) = call.key {
-            self.updates_listed_key |= !finds(&call.f);
-            if end
-                .is_some_and(|end| matches!(end.event.value, Some(Value::List(_) | Value::Map(_))))
-            {
-                self.lists_keys
-                    .get_or_insert_with(|| placed.place(|columns| columns.key));
-            }
-        }
-
-        self.keys.see(number, call, end.map(|end| &end.event));
-        if matches!(call.f, Function::Acquire | Function::Release) {
-            self.locks.see(pair);
-        }
-        if let (Function::Read, Some(asked), Some(end)) = (&call.f, &call.value, end) {
-            self.see_read_argument(asked, end);
-        }
-
-        // The value beside the key of a removal is a default of the recorder.
-        if removes(&call.f) && call.key.is_some() && call.value.as_ref().is_none_or(is_zero) {
-            return;
-        }
-        if !finds(&call.f) {
-            self.see_update(call, end.map(|end| &end.event));
-        } else if let Some(end) = end {
-            self.see_read(&end.event, end.line);
+    /// Notes a call whose key is a list. That may name several keys, as in `MGET`, unless updates
+    /// have such keys too.
+    fn observe_list_key(&mut self, call: &Placed, success: Option<&Placed>) {
+        self.updates_listed_key |= !returns_value_or_null(&call.event.f);
+        if let Some(success) = success
+            && matches!(success.event.value, Some(Value::List(_) | Value::Map(_)))
+        {
+            self.lists_keys
+                .get_or_insert_with(|| call.place(|columns| columns.key));
         }
     }
 
     /// Notes the first read that asks for several keys or for a list, as no read of a register
     /// does.
-    fn see_read_argument(&mut self, asked: &Value, end: &Placed) {
+    fn observe_read_argument(&mut self, asked: &Value, end: &Placed) {
         let place = || end.place(|columns| columns.value);
         match (whole_and_unkeyed(asked)[1], &end.event.value) {
             (Value::Null, _) => {}
@@ -180,7 +202,7 @@ impl Glance {
     }
 
     /// Samples an update's argument, both whole and as the `v` of `[k v]`.
-    fn see_update(&mut self, call: &Event, end: Option<&Event>) {
+    fn observe_update(&mut self, call: &Event, end: Option<&Event>) {
         let told = call
             .value
             .as_ref()
@@ -193,20 +215,26 @@ impl Glance {
             shapes.has_appends |= call.f == Function::Append;
             match value {
                 Value::List(parts) if call.f == Function::Cas => {
-                    parts.last().inspect(|new| shapes.see_argument(new));
+                    parts.last().inspect(|new| shapes.observe_argument(new));
                 }
-                value => shapes.see_argument(value),
+                value => shapes.observe_argument(value),
             }
         }
     }
 
-    fn see_read(&mut self, end: &Event, line: u32) {
+    fn observe_read(&mut self, end: &Event, line: u32) {
         self.gets_no_text |= end.f.name() == "get" && !matches!(end.value, Some(Value::Str(_)));
         let Some(value) = &end.value else { return };
         self.has_answers |= answer(end).is_some_and(|answer| *answer != Value::Null);
         for (shapes, value) in self.shapes.iter_mut().zip(whole_and_unkeyed(value)) {
-            shapes.see_answer(value, line);
+            shapes.observe_answer(value, line);
         }
+    }
+
+    /// The shapes of the file's values, without their keys if they have the form `[key value]`.
+    pub(super) fn value_shapes(&self, is_keyed: bool) -> &Shapes {
+        let [whole, unkeyed] = &self.shapes;
+        if is_keyed { unkeyed } else { whole }
     }
 
     /// The first read of a list of keys, as `MGET` is.
@@ -228,7 +256,7 @@ impl Glance {
 
     /// The model for calls of `get`, `set`, `put` and `delete`: a map if every call has a key, a
     /// register if none has. `composes` says that fields will give every call a key.
-    pub(super) fn store(&self, composes: bool) -> Option<Model> {
+    pub(super) fn guess_store_model(&self, composes: bool) -> Option<Model> {
         let names = || self.functions.keys().map(Function::name);
         let own = ["get", "set", "put", "delete", "remove"];
         let others = ["read", "write", "cas", "append"];

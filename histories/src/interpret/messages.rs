@@ -17,7 +17,7 @@ use crate::interpret::packed::Placed;
 pub(super) struct Messages {
     is_kafka: bool,
     /// Whether a client has called a function that streams lack.
-    is_other: bool,
+    has_non_kafka_calls: bool,
 }
 
 impl Messages {
@@ -30,7 +30,7 @@ impl Messages {
     ) -> Result<bool, ReadError> {
         let event = &mut placed.event;
         match &event.f {
-            Function::Send | Function::Poll | Function::Txn => match steps(event) {
+            Function::Send | Function::Poll | Function::Txn => match kafka_steps(event) {
                 [] => {}
                 // A single send or poll is a plain call. Anything more is a transaction.
                 [Value::List(step)] if event.f != Function::Txn => {
@@ -47,9 +47,9 @@ impl Messages {
             // An assign without a value rewinds the consumer. One with an empty list only forgets
             // the consumer's positions.
             Function::Assign => {
-                if take_seek(event, "seek-to-beginning") {
+                if remove_seek_flag(event, "seek-to-beginning") {
                     event.value = None;
-                } else if take_seek(event, "seek") {
+                } else if remove_seek_flag(event, "seek") {
                     event.value = Some(Value::list([]));
                 }
             }
@@ -58,7 +58,7 @@ impl Messages {
             // Half of Maelstrom's histories have a crash before their first send or poll.
             Function::Other(word)
                 if matches!(&**word, "crash" | "debug-topic-partitions")
-                    && (self.is_kafka || !self.is_other)
+                    && (self.is_kafka || !self.has_non_kafka_calls)
                     && event.is_of_client() =>
             {
                 // These calls send no request, and a crashed client continues as a new process.
@@ -67,7 +67,7 @@ impl Messages {
                 return Ok(false);
             }
             Function::Echo if event.kind == Kind::Ok => unwrap_echo(event),
-            _ => self.is_other = self.is_other || event.is_of_client(),
+            _ => self.has_non_kafka_calls = self.has_non_kafka_calls || event.is_of_client(),
         }
 
         Ok(true)
@@ -79,7 +79,7 @@ fn is_word(value: &Value, word: &str) -> bool {
 }
 
 /// The sends and polls in an event's value; none if it is anything else.
-fn steps(event: &Event) -> &[Value] {
+fn kafka_steps(event: &Event) -> &[Value] {
     let is_step = |step: &Value| match step {
         Value::List(parts) => match &parts[..] {
             [f, _, _] => is_word(f, "send"),
@@ -108,7 +108,7 @@ fn unwrap_step(step: &[Value], event: &mut Event) {
 
 /// Removes the true flags whose names start with `flag`, with which an assign also seeks. Returns
 /// whether there was one.
-fn take_seek(event: &mut Event, flag: &str) -> bool {
+fn remove_seek_flag(event: &mut Event, flag: &str) -> bool {
     let is_set =
         |(name, value): &(Arc<str>, Value)| name.starts_with(flag) && *value == Value::Bool(true);
     let extra = event.extra.take_if(|extra| extra.iter().any(is_set));

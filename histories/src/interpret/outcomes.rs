@@ -10,7 +10,7 @@ use testimony_core::place::{Occurrences, excerpt};
 use testimony_core::recording::Counted;
 use testimony_core::{Event, Function, Kind, Value};
 
-use super::rules::synonyms::{finds, is_read, looks_up, removes, writes};
+use super::rules::synonyms::{is_read, looks_up, removes, returns_value_or_null, writes};
 use super::rules::wrappers::Shapes;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
@@ -33,15 +33,15 @@ const WORDS_MAX: usize = 16;
 #[derive(Default)]
 pub(super) struct Outcomes {
     /// Whether the format is ours, in which only what the user says changes an outcome.
-    pub(super) are_ours: bool,
+    pub(super) is_native_format: bool,
     /// The first line of a read that succeeded without an answer.
-    pub(super) unanswered: Option<u32>,
+    pub(super) first_unanswered_read: Option<u32>,
     /// The operations without an explicit success.
-    pub(super) open: Occurrences,
+    pub(super) without_success: Occurrences,
     /// Whether objects start with a value, so that a missing key need not read as null.
     pub(super) starts_filled: bool,
     /// Whether operations may be steps of transactions, where a delete has no answer.
-    pub(super) may_be_steps: bool,
+    pub(super) may_be_in_transaction: bool,
     /// Whether the operation that is being concluded is a write with a condition.
     pub(super) is_conditional: bool,
     /// Whether additions are those of a set, which may find their element there.
@@ -50,7 +50,7 @@ pub(super) struct Outcomes {
     pub(super) knows_failed_cas: bool,
     /// The first read that was left out for an unfamiliar outcome word, which may really be its
     /// answer.
-    pub(super) misread: Option<WordAt>,
+    pub(super) first_possible_read_answer: Option<WordAt>,
     lock_words: FirstWords,
     /// The words that were read as "no such key", and may be about something else.
     absent_words: FirstWords,
@@ -104,8 +104,8 @@ pub(super) fn is_answered(end: &Event) -> bool {
 }
 
 /// Whether the status of a completion, or else its type, tells of success.
-pub(super) fn has_succeeded(end: &Event, said: &SuggestedOutcome) -> bool {
-    match said {
+pub(super) fn has_succeeded(end: &Event, suggested: &SuggestedOutcome) -> bool {
+    match suggested {
         Some((meaning, _)) => *meaning == Meaning::Completed,
         None => end.kind == Kind::Ok,
     }
@@ -113,7 +113,7 @@ pub(super) fn has_succeeded(end: &Event, said: &SuggestedOutcome) -> bool {
 
 /// Makes a completion a success with this answer. If the call's value is `[key value]`, the
 /// completion's becomes `[key answer]`.
-fn answer_with(call: &Event, end: &mut Event, answer: Value) {
+fn succeed_with(call: &Event, end: &mut Event, answer: Value) {
     end.kind = Kind::Ok;
     end.result = None;
     end.value = Some(match &call.value {
@@ -125,7 +125,7 @@ fn answer_with(call: &Event, end: &mut Event, answer: Value) {
 }
 
 /// Whether a function has the answer `false` for "no such key", or for a refusal.
-fn answers_no(f: &Function, meaning: Meaning) -> bool {
+fn is_answered_with_false(f: &Function, meaning: Meaning) -> bool {
     match f {
         Function::Contains => meaning == Meaning::Absent,
         Function::Add | Function::Renew => meaning == Meaning::Refused,
@@ -141,73 +141,78 @@ fn note_error(end: &Event, line: u32, ledger: &mut Ledger) {
         _ => return,
     };
     if let Some(error) = &end.error {
-        ledger.note_plain(&word_of(error), meaning, line);
+        ledger.note_familiar_word(&word_of(error), meaning, line);
     }
 }
 
 impl Outcomes {
-    /// Decides whether a completion is `ok`, `fail` or `info`. `said` is the outcome that its
-    /// status suggests, and `mark` the one that another field of its record suggests.
-    pub(super) fn conclude(
+    /// Decides whether the completion `end` is `ok`, `fail` or `info`, and sets its kind.
+    ///
+    /// `suggested` is the outcome that the record's status suggests, and is `None` if the event has
+    /// an explicit type such as `:ok`. `mark` is an outcome that another field suggests, as
+    /// `timeout=true` does.
+    pub(super) fn decide_outcome(
         &mut self,
         call: &Event,
         end: &mut Event,
         line: u32,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
         mark: Option<(Arc<str>, Meaning)>,
         ledger: &mut Ledger,
     ) {
-        let is_record = said.is_some();
-        let has_succeeded = has_succeeded(end, &said);
+        let has_explicit_type = suggested.is_none();
+        let has_succeeded = has_succeeded(end, &suggested);
 
         // A mark for "no such key" counts only on a successful read without a real answer.
         let mark = mark
             .filter(|(_, meaning)| match meaning {
-                Meaning::Absent => has_succeeded && finds(&end.f) && !is_answered(end),
+                Meaning::Absent => {
+                    has_succeeded && returns_value_or_null(&end.f) && !is_answered(end)
+                }
                 _ => true,
             })
-            .or_else(|| self.of_indeterminate(call, end, ledger));
+            .or_else(|| self.indeterminate_mark(call, end, ledger));
         let is_marked = mark.is_some();
 
         // A mark, the answer of a lock or an error overrules what the status said.
-        let refined = if let Some((mark, meaning)) = mark {
+        let overruling = if let Some((mark, meaning)) = mark {
             Some((meaning, Why::Word(mark)))
         } else if has_succeeded {
-            match self.of_lock(call, end, line, ledger) {
-                None if !is_record => self.of_error_beside_ok(end, line, ledger),
+            match self.outcome_from_lock_answer(call, end, line, ledger) {
+                None if has_explicit_type => self.outcome_from_error_beside_ok(end, line, ledger),
                 outcome => outcome,
             }
-        } else if !is_record {
-            self.of_error(end, line, ledger)
+        } else if has_explicit_type {
+            self.outcome_from_error(end, line, ledger)
         } else {
             None
         };
-        let Some((meaning, why)) = refined.or(said) else {
+        let Some((meaning, why)) = overruling.or(suggested) else {
             note_error(end, line, ledger);
             return;
         };
 
         // Remember the word, so that its meaning can be doubted when the file has ended.
         if !is_marked && let Why::Word(word) = &why {
-            ledger.note_plain(word, meaning, line);
+            ledger.note_familiar_word(word, meaning, line);
             if meaning == Meaning::Absent && !is_surely_absent(word, &end.f) {
                 self.absent_words.note(word, line);
             }
         }
 
-        let Some((counted, why)) = self.complete(call, end, line, meaning, why, ledger) else {
-            return;
-        };
-        self.leave_incomplete(end, line, counted, why, ledger);
-        if is_record {
-            end.value = None;
+        let incomplete = self.try_mark_ok(call, end, line, meaning, why, ledger);
+        if let Some((counted, why)) = incomplete {
+            self.mark_incomplete(end, line, counted, why, ledger);
+            if !has_explicit_type {
+                end.value = None;
+            }
         }
     }
 
-    /// Marks a completion `ok` if its outcome amounts to an answer, as "no such key" does for a
-    /// read. Otherwise returns whether it counts as failed or unknown, and why.
+    /// Marks a completion `ok` and returns `None` if its outcome amounts to an answer, as "no such
+    /// key" does for a read. Otherwise returns whether it counts as failed or unknown, and why.
     #[inline]
-    fn complete(
+    fn try_mark_ok(
         &mut self,
         call: &Event,
         end: &mut Event,
@@ -223,12 +228,14 @@ impl Outcomes {
                 if !self.missing_answer_is_null(line, ledger) {
                     return Some((Counted::Unknown, Why::NoAnswer));
                 }
-                answer_with(call, end, Value::Null);
+                succeed_with(call, end, Value::Null);
             }
             Meaning::Completed => end.kind = Kind::Ok,
 
             // "No such key" is the answer null to a read.
-            Meaning::Absent if finds(&end.f) => answer_with(call, end, Value::Null),
+            Meaning::Absent if returns_value_or_null(&end.f) => {
+                succeed_with(call, end, Value::Null);
+            }
             // The comparison found null. Whether that is a mismatch depends on what it expected.
             Meaning::Absent if end.f == Function::Cas && !self.starts_filled => {
                 end.actual = Some(Value::Null);
@@ -239,17 +246,17 @@ impl Outcomes {
             }
 
             Meaning::Refused if end.f == Function::Acquire => {
-                answer_with(call, end, Value::Bool(false));
+                succeed_with(call, end, Value::Bool(false));
             }
             Meaning::Refused if end.f == Function::Cas => {
                 end.kind = Kind::Ok;
                 end.swapped = Some(false);
             }
             // In a transaction, a delete has no answer that could say this.
-            Meaning::Absent if removes(&end.f) && self.may_be_steps => {
+            Meaning::Absent if removes(&end.f) && self.may_be_in_transaction => {
                 return Some((Counted::Unknown, why));
             }
-            Meaning::Absent | Meaning::Refused if answers_no(&end.f, meaning) => {
+            Meaning::Absent | Meaning::Refused if is_answered_with_false(&end.f, meaning) => {
                 end.kind = Kind::Ok;
                 end.value = None;
                 end.result = Some(Value::Bool(false));
@@ -269,9 +276,9 @@ impl Outcomes {
         None
     }
 
-    /// Marks a completion `fail` or `info`, counts it, and notes an unfamiliar outcome word for
-    /// later doubts.
-    fn leave_incomplete(
+    /// Marks a completion `fail` or `info`. Unless the file's format stated that outcome, counts it
+    /// for the warnings.
+    fn mark_incomplete(
         &mut self,
         end: &mut Event,
         line: u32,
@@ -279,34 +286,12 @@ impl Outcomes {
         why: Why,
         ledger: &mut Ledger,
     ) {
-        let reads = is_read(&end.f);
-        match &why {
-            Why::Unfamiliar(word) if !reads || is_answered(end) => {
-                let can_be_refused = self.can_be_refused(&end.f);
-                if end.f == Function::Dequeue && may_be_answer(word) && !word.is_empty() {
-                    self.dequeue_errors.note(word, line);
-                }
-                ledger.note_use(word, (!reads).then_some(&end.f), can_be_refused, line);
-            }
-            Why::Unfamiliar(word) if finds(&end.f) => {
-                // The word that was taken for the outcome of this read may be its answer.
-                if self.misread.is_none()
-                    && !word.is_empty()
-                    && end.error.is_none()
-                    && may_be_answer(word)
-                    && !looks_like_failure(word)
-                {
-                    self.misread = Some(WordAt {
-                        word: Arc::clone(word),
-                        line,
-                    });
-                }
-                self.read_errors.note(word, line);
-            }
-            _ => {}
+        if let Why::Unfamiliar(word) = &why {
+            self.note_unfamiliar_word(word, end, line, ledger);
         }
 
         // Without its answer a read says nothing.
+        let reads = is_read(&end.f);
         end.kind = if reads || counted == Counted::Failed {
             Kind::Fail
         } else {
@@ -321,7 +306,38 @@ impl Outcomes {
                 counted
             };
             ledger.count(counted, why, line);
-            self.open.note(line);
+            self.without_success.note(line);
+        }
+    }
+
+    /// Remembers an outcome word that was not understood, so that the user can be asked about it
+    /// when the file has ended.
+    fn note_unfamiliar_word(
+        &mut self,
+        word: &Arc<str>,
+        end: &Event,
+        line: u32,
+        ledger: &mut Ledger,
+    ) {
+        let is_update = !is_read(&end.f);
+        if is_update || is_answered(end) {
+            if end.f == Function::Dequeue && may_be_answer(word) && !word.is_empty() {
+                self.dequeue_errors.note(word, line);
+            }
+            let update_function = is_update.then_some(&end.f);
+            ledger.note_use(word, update_function, self.can_be_refused(&end.f), line);
+        } else if returns_value_or_null(&end.f) {
+            // The word that was taken for the outcome of this read may be its answer.
+            if self.first_possible_read_answer.is_none()
+                && !word.is_empty()
+                && end.error.is_none()
+                && may_be_answer(word)
+                && !looks_like_failure(word)
+            {
+                let word = Arc::clone(word);
+                self.first_possible_read_answer = Some(WordAt { word, line });
+            }
+            self.read_errors.note(word, line);
         }
     }
 
@@ -334,13 +350,16 @@ impl Outcomes {
     fn can_be_refused(&self, f: &Function) -> bool {
         match f {
             Function::Add => self.is_set,
-            f => self.has_condition(f) || (answers_no(f, Meaning::Refused) && !self.may_be_steps),
+            f => {
+                self.has_condition(f)
+                    || (is_answered_with_false(f, Meaning::Refused) && !self.may_be_in_transaction)
+            }
         }
     }
 
     /// The mark of an answer or an error that is a record such as `{"indeterminate":true}`.
     #[inline]
-    fn of_indeterminate(
+    fn indeterminate_mark(
         &self,
         call: &Event,
         end: &Event,
@@ -348,41 +367,45 @@ impl Outcomes {
     ) -> Option<(Arc<str>, Meaning)> {
         let told = [answer(end), end.error.as_ref()].into_iter().flatten();
         let mut records = told.filter(|record| {
-            matches!(record, Value::Map(_)) && !self.are_ours && Some(*record) != answer(call)
+            matches!(record, Value::Map(_))
+                && !self.is_native_format
+                && Some(*record) != answer(call)
         });
         let name = records.find_map(indeterminate_member)?;
         let mark: Arc<str> = format!("{}=true", name.trim_start_matches(':')).into();
-        let meaning = ledger.told_meaning(&mark).unwrap_or(Meaning::Unknown);
+        let meaning = ledger.user_meaning(&mark).unwrap_or(Meaning::Unknown);
         Some((mark, meaning))
     }
 
     /// Whether a read that succeeded without an answer found nothing.
     fn missing_answer_is_null(&mut self, line: u32, ledger: &Ledger) -> bool {
-        let told = ledger.told.find(|entry| match entry {
-            Entry::MissingAnswerIsNull(is_null) => Some(*is_null),
-            _ => None,
-        });
+        let told = ledger.user_reading.missing_answer_is_null();
         if told.is_none() {
-            self.unanswered.get_or_insert(line);
+            self.first_unanswered_read.get_or_insert(line);
         }
         told == Some(true)
     }
 
     /// The outcome that the error of a `:fail` or an `:info` implies. "No such key" and "empty" are
     /// answers.
-    fn of_error(&mut self, end: &Event, line: u32, ledger: &mut Ledger) -> SuggestedOutcome {
+    fn outcome_from_error(
+        &mut self,
+        end: &Event,
+        line: u32,
+        ledger: &mut Ledger,
+    ) -> SuggestedOutcome {
         let in_value = end
             .value
             .as_ref()
-            .filter(|value| finds(&end.f) && matches!(value, Value::Str(_)));
+            .filter(|value| returns_value_or_null(&end.f) && matches!(value, Value::Str(_)));
         let error = end.error.as_ref().or(in_value)?;
         let word = word_of(error);
-        if let Some(meaning) = ledger.told_meaning(&word) {
+        if let Some(meaning) = ledger.user_meaning(&word) {
             let fits = meaning != Meaning::Absent || looks_up(&end.f);
             return fits.then_some((meaning, Why::Word(word)));
         }
-        let is_step = self.may_be_steps && removes(&end.f);
-        if self.are_ours || end.kind != Kind::Fail || is_step || is_no_error(error) {
+        let is_step = self.may_be_in_transaction && removes(&end.f);
+        if self.is_native_format || end.kind != Kind::Fail || is_step || is_no_error(error) {
             return None;
         }
 
@@ -391,20 +414,20 @@ impl Outcomes {
                 Some((ledger.meaning(&word)?, Why::Word(word)))
             }
             Some(_) => None,
-            None => self.of_unfamiliar_error(word, &end.f, line, ledger),
+            None => self.outcome_from_unfamiliar_error(word, &end.f, line, ledger),
         }
     }
 
     /// Notes the unfamiliar error of a `:fail` for a doubt. The operation had no effect, but its
     /// error may be an answer.
-    fn of_unfamiliar_error(
+    fn outcome_from_unfamiliar_error(
         &mut self,
         word: Arc<str>,
         f: &Function,
         line: u32,
         ledger: &mut Ledger,
     ) -> SuggestedOutcome {
-        if finds(f) {
+        if returns_value_or_null(f) {
             self.read_errors.note(&word, line);
         }
         if *f == Function::Cas && (self.knows_failed_cas || NAMES_THE_VALUE.contains(&&*word)) {
@@ -414,7 +437,7 @@ impl Outcomes {
         // All updates of a set can be refused, so it shows nothing that only they have a word.
         let may_refuse =
             self.has_condition(f) || (self.can_be_refused(f) && looks_like_refusal(&word));
-        match ledger.told_meaning(UNFAMILIAR) {
+        match ledger.user_meaning(UNFAMILIAR) {
             Some(Meaning::Refused) if may_refuse => {
                 return Some((Meaning::Refused, Why::Word(word)));
             }
@@ -427,8 +450,13 @@ impl Outcomes {
     /// The outcome that the user gave for an `ok` event with a timeout or a refusal. Without one,
     /// notes the event for a doubt, since a client that catches an error may forget to change the
     /// event's type.
-    fn of_error_beside_ok(&mut self, end: &Event, line: u32, ledger: &Ledger) -> SuggestedOutcome {
-        if self.are_ours {
+    fn outcome_from_error_beside_ok(
+        &mut self,
+        end: &Event,
+        line: u32,
+        ledger: &Ledger,
+    ) -> SuggestedOutcome {
+        if self.is_native_format {
             return None;
         }
         let word = word_of(end.error.as_ref().filter(|error| !is_no_error(error))?);
@@ -440,7 +468,7 @@ impl Outcomes {
             return None;
         }
         let mark: Arc<str> = format!("ok {word}").into();
-        let told = ledger.told_meaning(&mark);
+        let told = ledger.user_meaning(&mark);
         if told.is_none() && may_refuse {
             self.refusals_of_oks.note(&mark, line);
         } else if told.is_none() {
@@ -450,7 +478,7 @@ impl Outcomes {
     }
 
     /// The outcome that the textual answer to a successful lock call implies.
-    fn of_lock(
+    fn outcome_from_lock_answer(
         &mut self,
         call: &Event,
         end: &Event,
@@ -458,13 +486,13 @@ impl Outcomes {
         ledger: &mut Ledger,
     ) -> SuggestedOutcome {
         if end.f != Function::Acquire
-            || self.are_ours
+            || self.is_native_format
             || (end.value == call.value && end.result.is_none())
         {
             return None;
         }
         let word = word_of(answer(end).filter(|value| matches!(value, Value::Str(_)))?);
-        let Some(meaning) = ledger.told_meaning(&word).or_else(|| of_lock(&word)) else {
+        let Some(meaning) = ledger.user_meaning(&word).or_else(|| of_lock(&word)) else {
             self.lock_words.note(&word, line);
             return None;
         };
@@ -483,14 +511,24 @@ impl Outcomes {
         unclear.map(|seen| seen.line).collect()
     }
 
-    /// Doubts the words that may mean "no such key", or may not. On the lines `of_unwritten`, a
-    /// read with an unclear error asked for a key that nothing had written. If reads have a
-    /// stand-in for null, such as 0, a comparison that found no key may have found that.
-    pub(super) fn doubt_absence(&self, of_unwritten: &[u32], shapes: &Shapes, ledger: &mut Ledger) {
+    /// Raises a doubt for each error word that may or may not mean "no such key". Each doubt names
+    /// the verdict at risk, the meaning that was used, and the alternative.
+    ///
+    /// `unwritten_key_lines` are the lines on which a read of a key that nothing had written got an
+    /// unclear error.
+    pub(super) fn doubt_absence(
+        &self,
+        unwritten_key_lines: &[u32],
+        shapes: &Shapes,
+        ledger: &mut Ledger,
+    ) {
         // A violation may rest on a word that was wrongly read as "no such key".
         for word in &self.absent_words.words {
             ledger.doubt(word.absence_doubt(Concern::Violation, Meaning::Absent, Meaning::Failed));
         }
+
+        // If reads show a missing key as a value such as 0, a compare-and-set that reported "no
+        // such key" may have found that value.
         if shapes.may_have_stand_in() {
             for word in &self.cas_words.words {
                 ledger.doubt(word.absence_doubt(
@@ -511,7 +549,8 @@ impl Outcomes {
 
         // A pass may rest on leaving out a read whose error does mean "no such key".
         for error in &self.read_errors.words {
-            let may_be_absent = denies_data(&error.word) || of_unwritten.contains(&error.line);
+            let may_be_absent =
+                denies_data(&error.word) || unwritten_key_lines.contains(&error.line);
             if !error.word.is_empty() && may_be_absent {
                 ledger.doubt(error.absence_doubt(Concern::Pass, Meaning::Failed, Meaning::Absent));
             }

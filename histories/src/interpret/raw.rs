@@ -14,14 +14,14 @@ use testimony_core::{
 
 use super::Conventions;
 use super::extras::Extras;
-use super::glance::Glance;
+use super::glance::FileStatistics;
 use super::messages::Messages;
 use super::outcomes::actual::NullActuals;
 use super::outcomes::swaps::SwapAnswers;
 use super::outcomes::{Outcomes, SuggestedOutcome, is_answered};
 use super::rules::clients::is_client;
-use super::rules::keys::Pairs;
-use super::rules::synonyms::{is_read, known, of_store, removes, writes};
+use super::rules::keys::KeyedValueHint;
+use super::rules::synonyms::{is_read, known, removes, store_command_function, writes};
 use super::transactions::{is_transaction_event, is_unnamed};
 use super::updates::Updates;
 use crate::account::ledger::{Ledger, Why};
@@ -36,12 +36,14 @@ use linked::LinkedCall;
 
 /// The size of an operation in columns, in addition to its packed size.
 const COLUMNS_BYTES: u64 = 80;
+/// How many operations are stored between two checks of the memory limit.
+const MEMORY_CHECK_INTERVAL: u32 = 1 << 12;
 
 /// The kind of records in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordShape {
     /// Events in an unambiguous format. Nothing is inferred; only the user's reading applies.
-    Settled,
+    Unambiguous,
     /// Events of Jepsen's.
     Jepsen,
     /// Calls and completions, with field names that their recorder chose.
@@ -64,7 +66,7 @@ pub(crate) struct Raw<'a> {
     /// Whether the records say which client called.
     pub(super) has_clients: bool,
     /// Whether an event without a client has a field that is not read.
-    pub(super) has_stray_fields: bool,
+    pub(super) has_unread_fields_without_client: bool,
     /// Whether each operation gets a client of its own, as the user asked.
     pub(crate) separates_clients: bool,
     /// Whether ids pair the events.
@@ -75,12 +77,12 @@ pub(crate) struct Raw<'a> {
     pub(crate) pairing_field: Option<Arc<str>>,
     linked: BTreeMap<u64, LinkedCall>,
     /// Whether updates have numbers in a field for answers.
-    pub(crate) answers_updates: bool,
+    pub(crate) updates_answer_with_numbers: bool,
     /// Whether reads have the form `[key nil]`, in an otherwise unambiguous format.
     pub(crate) has_keyed_reads: bool,
     /// The unread members of the JSON object that encloses the operations.
-    pub(crate) members: Vec<Arc<str>>,
-    pub(super) glance: Glance,
+    pub(crate) unread_header_fields: Vec<Arc<str>>,
+    pub(super) statistics: FileStatistics,
     pub(super) extras: Extras,
     pub(super) outcomes: Outcomes,
     pub(crate) swaps: SwapAnswers,
@@ -90,13 +92,13 @@ pub(crate) struct Raw<'a> {
     pub(crate) starts_as_empty_text: bool,
     messages: Messages,
     /// For each process code, the number and the pair of the call that awaits its completion.
-    open: Vec<Option<(u32, Box<Pair>)>>,
+    open_calls: Vec<Option<(u32, Box<Pair>)>>,
     /// Empty pairs, kept for their memory.
     #[expect(
         clippy::vec_box,
         reason = "a pair is too large to be moved for each call"
     )]
-    spare: Vec<Box<Pair>>,
+    spare_pairs: Vec<Box<Pair>>,
     /// Events that wait to be sorted by time.
     unsorted: Vec<(Placed, SuggestedOutcome)>,
     latest_index: Option<u64>,
@@ -104,26 +106,28 @@ pub(crate) struct Raw<'a> {
     pub(super) indices_rise: bool,
     pub(super) restarts_of_times: Restarts,
     pub(super) restarts_of_indices: Restarts,
-    skips: bool,
+    has_user_instructions: bool,
 }
 
 impl<'a> Raw<'a> {
+    /// Starts an empty recording for a file in `format`. Fails if the user has named an unknown
+    /// part of an operation.
     pub(crate) fn new(
         format: Format,
         options: &'a ReadOptions,
         conventions: &'a Conventions,
     ) -> Result<Self, ReadError> {
-        let told = conventions.told()?;
+        let user_reading = conventions.user_reading()?;
 
         // The user may have named the fields that form the key or name a transaction.
         let mut extras = Extras::default();
-        extras.key = told.fields(Part::Key).unwrap_or_default().to_vec();
-        extras.transaction = told
+        extras.key = user_reading.fields(Part::Key).unwrap_or_default().to_vec();
+        extras.transaction = user_reading
             .fields(Part::Transaction)
             .and_then(|fields| fields.first().cloned());
 
         Ok(Raw {
-            skips: conventions.rereads(),
+            has_user_instructions: conventions.rereads(),
             conventions,
             options,
             format,
@@ -131,28 +135,28 @@ impl<'a> Raw<'a> {
             header: Header::default(),
             order: Order::Lines,
             warnings: Vec::new(),
-            updates: Updates::new(&told),
-            ledger: Ledger::new(told),
+            updates: Updates::new(&user_reading),
+            ledger: Ledger::new(user_reading),
             packed: Packed::default(),
             has_clients: false,
-            has_stray_fields: false,
+            has_unread_fields_without_client: false,
             separates_clients: false,
             has_ids: false,
             needs_ids: false,
             pairing_field: None,
             linked: BTreeMap::new(),
-            answers_updates: false,
+            updates_answer_with_numbers: false,
             has_keyed_reads: false,
-            members: Vec::new(),
-            glance: Glance::default(),
+            unread_header_fields: Vec::new(),
+            statistics: FileStatistics::default(),
             extras,
             outcomes: Outcomes::default(),
             swaps: SwapAnswers::default(),
             actuals: NullActuals::default(),
             starts_as_empty_text: false,
             messages: Messages::default(),
-            open: Vec::new(),
-            spare: Vec::new(),
+            open_calls: Vec::new(),
+            spare_pairs: Vec::new(),
             unsorted: Vec::new(),
             latest_index: None,
             indices_rise: true,
@@ -162,8 +166,8 @@ impl<'a> Raw<'a> {
     }
 
     /// Takes a whole recording in an unambiguous format, for which nothing has to be inferred.
-    pub(crate) fn take_settled(&mut self, recording: Recording) -> Result<(), ReadError> {
-        self.shape = RecordShape::Settled;
+    pub(crate) fn take_unambiguous(&mut self, recording: Recording) -> Result<(), ReadError> {
+        self.shape = RecordShape::Unambiguous;
         self.order = recording.order;
         self.header = recording.header;
         self.warnings = recording.warnings;
@@ -209,7 +213,7 @@ impl<'a> Raw<'a> {
         self.ledger.account.zero = zero;
         self.packed.count_time_from(zero);
         let open = self
-            .open
+            .open_calls
             .iter_mut()
             .flatten()
             .flat_map(|(_, pair)| &mut pair.call)
@@ -220,38 +224,38 @@ impl<'a> Raw<'a> {
     }
 
     /// Notes syntactic evidence on whether the file's values are `[key value]` pairs.
-    pub(crate) fn note_pairs(&mut self, pairs: Pairs) {
-        self.glance.keys.pairs = self.glance.keys.pairs.max(pairs);
+    pub(crate) fn note_keyed_value_hint(&mut self, pairs: KeyedValueHint) {
+        self.statistics.keys.pairs = self.statistics.keys.pairs.max(pairs);
     }
 
     /// Takes the next event.
     pub(crate) fn event(
         &mut self,
         placed: Placed,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
-        self.take_event(&mut Some(placed), said)
+        self.take_event(&mut Some(placed), suggested)
     }
 
     /// Takes the next event out of a slot, which saves moving it twice.
     pub(crate) fn take_event(
         &mut self,
         slot: &mut Option<Placed>,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
         if !self.admit(placed)? {
             return Ok(());
         }
         if !self.options.sort_by_time {
-            return self.pair(slot, said);
+            return self.pair_event(slot, suggested);
         }
         if !placed.is_indexed {
             placed.event.index = self.unsorted.len() as u64;
             placed.is_indexed = true;
         }
         self.unsorted
-            .extend(slot.take().map(|placed| (placed, said)));
+            .extend(slot.take().map(|placed| (placed, suggested)));
         Ok(())
     }
 
@@ -263,7 +267,7 @@ impl<'a> Raw<'a> {
         if !self.rename_or_skip(&mut placed.event, placed.line) {
             return Ok(false);
         }
-        if self.shape == RecordShape::Settled || self.model() == Some(Model::Own) {
+        if self.shape == RecordShape::Unambiguous || self.model() == Some(Model::Own) {
             return Ok(true);
         }
         self.messages.unwrap(placed, &mut self.ledger)
@@ -282,7 +286,7 @@ impl<'a> Raw<'a> {
     pub(crate) fn operation(
         &mut self,
         pair: &mut Pair,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         self.ledger.account.records += 1;
         let Some(call) = &mut pair.call else {
@@ -293,13 +297,13 @@ impl<'a> Raw<'a> {
         }
         let code = self.packed.code(&call.event.process);
         let number = self.packed.reserve(code);
-        self.store(number, pair, said)
+        self.store(number, pair, suggested)
     }
 
     /// Renames an event's function to the one that the models know. Returns false if the user's
     /// options skip the event.
     fn rename_or_skip(&mut self, event: &mut Event, line: u32) -> bool {
-        if self.skips {
+        if self.has_user_instructions {
             let excluded = self
                 .conventions
                 .not_clients
@@ -311,7 +315,8 @@ impl<'a> Raw<'a> {
                 return false;
             }
 
-            match self.ledger.told.function(event.f.name()) {
+            match self.ledger.user_reading.function(event.f.name()) {
+                // The user has mapped this function to `skip`.
                 Some(None) => {
                     let why = Why::Skipped(event.f.name().into());
                     self.ledger.count(Counted::LeftOut, why, line);
@@ -319,7 +324,7 @@ impl<'a> Raw<'a> {
                 }
                 // Readers of records rename earlier, since the function selects the fields.
                 Some(Some(f))
-                    if matches!(self.shape, RecordShape::Settled | RecordShape::Jepsen) =>
+                    if matches!(self.shape, RecordShape::Unambiguous | RecordShape::Jepsen) =>
                 {
                     event.f = f.clone();
                 }
@@ -333,7 +338,7 @@ impl<'a> Raw<'a> {
             && self.model() != Some(Model::Own)
             && !is_read(&event.f)
             && !matches!(&**word, "put" | "set")
-            && let Some(known) = known(word).or_else(|| of_store(word))
+            && let Some(known) = known(word).or_else(|| store_command_function(word))
         {
             event.f = known;
         }
@@ -344,65 +349,81 @@ impl<'a> Raw<'a> {
         self.conventions.model.or(self.header.model)
     }
 
-    /// Pairs an event with the open call of its process and stores both, or keeps it as the new
-    /// open call.
-    fn pair(&mut self, slot: &mut Option<Placed>, said: SuggestedOutcome) -> Result<(), ReadError> {
+    /// Takes the event out of `slot`. A call becomes the open call of its process. A completion is
+    /// paired with that open call, and the two are stored as one operation.
+    fn pair_event(
+        &mut self,
+        slot: &mut Option<Placed>,
+        suggested: SuggestedOutcome,
+    ) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
 
-        let index = if placed.is_indexed {
-            placed.event.index
-        } else {
-            self.packed.steps.len() as u64
-        };
-        self.indices_rise &= self.latest_index.replace(index) < Some(index);
+        let process_code = self.packed.code(&placed.event.process);
+        self.track_indices_and_times(placed, process_code);
 
-        // Indices or times that start again suggest that the file holds several runs.
-        let code = self.packed.code(&placed.event.process);
-        if self.shape == RecordShape::Jepsen {
-            let Event { time, kind, .. } = placed.event;
-            self.restarts_of_indices.see(index, code, kind, placed.line);
-            if let Some(time) = time {
-                self.restarts_of_times.see(time, code, kind, placed.line);
-            }
+        if self.open_calls.len() <= process_code as usize {
+            self.open_calls
+                .resize_with(process_code as usize + 1, || None);
         }
-
-        if self.open.len() <= code as usize {
-            self.open.resize_with(code as usize + 1, || None);
-        }
-        let open = self.open[code as usize].take();
+        let open_call = self.open_calls[process_code as usize].take();
 
         // A completion closes the open call. Without one, it is stored as a pair of its own.
         if placed.event.kind != Kind::Invoke {
             let (number, mut pair) =
-                open.unwrap_or_else(|| (self.packed.reserve(code), self.blank()));
+                open_call.unwrap_or_else(|| (self.packed.reserve(process_code), self.empty_pair()));
             pair.end = slot.take();
-            self.packed.steps.push(PairEnd::new(number, true));
-            let stored = self.store(number, &mut pair, said);
+            self.packed.steps.push(PairEnd::completion(number));
+            let stored = self.store(number, &mut pair, suggested);
             // The emptied pair is kept for its memory.
             pair.call = None;
             pair.end = None;
-            self.spare.push(pair);
+            self.spare_pairs.push(pair);
             return stored;
         }
 
         // Store a call that is still open without a completion. Building the history reports the
         // error later.
-        if let Some((number, mut pair)) = open {
+        if let Some((number, mut pair)) = open_call {
             self.needs_ids |= !is_unnamed(&placed.event.process)
                 && is_client(&placed.event, self.model(), &self.conventions.not_clients);
             self.store(number, &mut pair, None)?;
         }
 
-        let number = self.packed.reserve(code);
-        self.packed.steps.push(PairEnd::new(number, false));
-        let mut pair = self.blank();
+        let number = self.packed.reserve(process_code);
+        self.packed.steps.push(PairEnd::call(number));
+        let mut pair = self.empty_pair();
         pair.call = slot.take();
-        self.open[code as usize] = Some((number, pair));
+        self.open_calls[process_code as usize] = Some((number, pair));
         Ok(())
     }
 
-    fn blank(&mut self) -> Box<Pair> {
-        self.spare.pop().unwrap_or_default()
+    /// Notes whether indices keep rising, and where indices or times start again, which suggests
+    /// that the file holds several runs.
+    #[inline]
+    fn track_indices_and_times(&mut self, placed: &Placed, process_code: u32) {
+        let index = if placed.is_indexed {
+            placed.event.index
+        } else {
+            self.packed.steps.len() as u64
+        };
+        if self.latest_index.is_some_and(|latest| index <= latest) {
+            self.indices_rise = false;
+        }
+        self.latest_index = Some(index);
+
+        if self.shape == RecordShape::Jepsen {
+            let Event { time, kind, .. } = placed.event;
+            self.restarts_of_indices
+                .observe(index, process_code, kind, placed.line);
+            if let Some(time) = time {
+                self.restarts_of_times
+                    .observe(time, process_code, kind, placed.line);
+            }
+        }
+    }
+
+    fn empty_pair(&mut self) -> Box<Pair> {
+        self.spare_pairs.pop().unwrap_or_default()
     }
 
     /// At the end of the file, stores the events held for sorting and the calls that never ended.
@@ -410,16 +431,16 @@ impl<'a> Raw<'a> {
         let mut latest = 0;
         let unsorted = std::mem::take(&mut self.unsorted).into_iter();
         // An event without a time stays behind the event before it.
-        let timed = unsorted.map(|(placed, said)| {
+        let timed = unsorted.map(|(placed, suggested)| {
             latest = placed.event.time.unwrap_or(latest);
-            (latest, (placed, said))
+            (latest, (placed, suggested))
         });
         let mut sorted: Vec<_> = timed.collect();
         sorted.sort_by_key(|(time, _)| time.cast_signed());
-        for (_, (placed, said)) in sorted {
-            self.pair(&mut Some(placed), said)?;
+        for (_, (placed, suggested)) in sorted {
+            self.pair_event(&mut Some(placed), suggested)?;
         }
-        for (number, mut pair) in std::mem::take(&mut self.open).into_iter().flatten() {
+        for (number, mut pair) in std::mem::take(&mut self.open_calls).into_iter().flatten() {
             self.store(number, &mut pair, None)?;
         }
         self.end_linked_calls()
@@ -430,43 +451,59 @@ impl<'a> Raw<'a> {
         &mut self,
         number: u32,
         pair: &mut Pair,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
-        if self.shape != RecordShape::Settled && self.model() != Some(Model::Own) {
-            self.updates.spell_out(pair);
+        if self.shape != RecordShape::Unambiguous && self.model() != Some(Model::Own) {
+            self.updates.rewrite_special_puts(pair);
         }
-        let not_clients = &self.conventions.not_clients;
-        let is_of_client = pair.events().next().is_some_and(|first| {
-            let has_names =
-                self.shape != RecordShape::Settled || self.conventions.has_named_clients;
-            let may_call = has_names && first.event.kind == Kind::Invoke;
-            let event = &first.event;
-            event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
-        });
+
+        let is_of_client = self.is_client_operation(pair);
         if !self.has_clients && !self.separates_clients {
-            self.has_stray_fields |= pair.events().any(|placed| placed.event.extra.is_some());
+            self.has_unread_fields_without_client |=
+                pair.events().any(|placed| placed.event.extra.is_some());
             self.has_clients = pair
                 .events()
                 .any(|placed| names_client(&placed.event, is_of_client));
         }
 
-        if is_of_client || said.is_some() {
-            self.conclude(number, pair, said);
+        if is_of_client || suggested.is_some() {
+            self.decide_outcome(number, pair, suggested);
         }
-        self.glance.see(number, pair, is_of_client);
+        self.statistics.observe(number, pair, is_of_client);
         self.packed.store(number, pair);
-        if number.is_multiple_of(1 << 12) {
-            self.reserve(COLUMNS_BYTES)?;
+        if number.is_multiple_of(MEMORY_CHECK_INTERVAL) {
+            self.check_memory_limit(COLUMNS_BYTES)?;
         }
         Ok(())
     }
 
+    /// Whether an operation is a client's. A process with a name can be a client only in a foreign
+    /// format, or if the user says so.
+    #[inline]
+    fn is_client_operation(&self, pair: &Pair) -> bool {
+        let Some(Placed { event, .. }) = pair.events().next() else {
+            return false;
+        };
+        if event.is_of_client() {
+            return true;
+        }
+        let allows_named_clients =
+            self.shape != RecordShape::Unambiguous || self.conventions.has_named_clients;
+        allows_named_clients
+            && event.kind == Kind::Invoke
+            && is_client(event, self.model(), &self.conventions.not_clients)
+    }
+
     /// Sets aside the answer of a write or a removal, and returns its condition if it has one.
-    fn prepare_update(&mut self, pair: &mut Pair, said: &mut SuggestedOutcome) -> Option<Value> {
-        let is_whole = self.shape == RecordShape::Operations;
+    fn prepare_update(
+        &mut self,
+        pair: &mut Pair,
+        suggested: &mut SuggestedOutcome,
+    ) -> Option<Value> {
+        let is_whole_operation = self.shape == RecordShape::Operations;
         let model = self.model();
         if let (Some(Model::Watch), Some(end)) = (model, &mut pair.end)
-            && is_whole
+            && is_whole_operation
         {
             end.event.result = end
                 .event
@@ -474,87 +511,127 @@ impl<'a> Raw<'a> {
                 .take_if(|value| matches!(value, Value::Int(_)));
         }
         // A user's own model and the watch model judge the answers of writes.
-        if is_whole || !matches!(model, Some(Model::Own | Model::Watch)) {
+        if is_whole_operation || !matches!(model, Some(Model::Own | Model::Watch)) {
             let is_judged =
                 model == Some(Model::Own) && pair.events().any(|placed| removes(&placed.event.f));
             if !is_judged {
                 self.updates
-                    .set_answer_aside(pair, is_whole, said, || self.extras.answer());
+                    .set_answer_aside(pair, is_whole_operation, suggested, || {
+                        self.extras.answer_field()
+                    });
             }
         }
         let expected = self.extras.condition(pair, &mut self.ledger)?;
         // Beside a condition, `applied=false` is its answer.
-        if let Some((Meaning::Unknown, Why::Unfamiliar(word))) = said
+        if let Some((Meaning::Unknown, Why::Unfamiliar(word))) = suggested
             && word.ends_with("=false")
         {
-            *said = Some((Meaning::Completed, Why::Stated));
+            *suggested = Some((Meaning::Completed, Why::Stated));
         }
         Some(expected)
     }
 
     /// Decides whether an operation ended `ok`, `fail` or `info`, and adds its extra fields to
     /// their statistics.
-    fn conclude(&mut self, number: u32, pair: &mut Pair, mut said: SuggestedOutcome) {
-        let is_foreign = self.shape != RecordShape::Settled;
+    fn decide_outcome(&mut self, number: u32, pair: &mut Pair, mut suggested: SuggestedOutcome) {
+        let is_foreign = self.shape != RecordShape::Unambiguous;
         if is_foreign {
             self.actuals
-                .read(pair, &said, self.options.failed_cas, &self.ledger);
+                .read(pair, &suggested, self.options.failed_cas, &self.ledger);
         }
 
-        let f = if is_foreign {
-            pair.events().next().map(|first| &first.event.f)
-        } else {
-            None
-        };
-        let replaces = f.is_some_and(|f| writes(f) || removes(f));
-        let compares = f == Some(&Function::Cas);
-        if f.is_some() && !replaces {
-            let is_whole = self.shape == RecordShape::Operations;
-            Updates::place_answer(pair, is_whole, self.model(), || self.extras.answer());
-            if matches!(self.model(), None | Some(Model::Log)) {
-                self.updates.see_offset(number, pair, &self.ledger.told);
+        // In a foreign file, the kind of function decides where the answer belongs.
+        let mut is_update_of_value = false;
+        let mut expected = None;
+        if is_foreign && let Some(first) = pair.call.as_ref().or(pair.end.as_ref()) {
+            let f = &first.event.f;
+            if writes(f) || removes(f) {
+                is_update_of_value = true;
+                expected = self.prepare_update(pair, &mut suggested);
+            } else if *f == Function::Cas {
+                is_update_of_value = true;
+                self.move_answer(number, pair);
+                suggested = self.read_cas_answer(pair, suggested);
+            } else {
+                self.move_answer(number, pair);
             }
         }
-        // A user's own model judges the answer of an event by itself.
-        if compares && (said.is_some() || self.model() != Some(Model::Own)) {
-            let field = self.extras.answer.as_deref().unwrap_or("result");
-            said = self.swaps.read(pair, said, field, &mut self.ledger);
-        }
-        let expected = if replaces {
-            self.prepare_update(pair, &mut said)
-        } else {
-            None
-        };
+
         self.outcomes.is_conditional = expected.is_some();
-        self.outcomes.is_set = self.model() == Some(Model::Set);
-        self.outcomes.knows_failed_cas = self.options.failed_cas != FailedCas::Detect;
-        self.outcomes.may_be_steps = self.extras.transaction.is_some()
-            || matches!(self.model(), Some(Model::Txn | Model::Own));
+        self.set_completion_kind(pair, suggested);
+
+        if is_update_of_value {
+            let answer_field = self.extras.answer.as_deref().unwrap_or("result");
+            self.updates.observe(pair, expected.as_ref(), answer_field);
+        }
+        self.observe_extra_fields(number, pair);
+        self.prune_extra_fields(pair);
+    }
+
+    /// Moves the answer of a call other than a write or a removal to where the model expects it.
+    #[inline]
+    fn move_answer(&mut self, number: u32, pair: &mut Pair) {
+        let is_whole_operation = self.shape == RecordShape::Operations;
+        Updates::place_answer(pair, is_whole_operation, self.model(), || {
+            self.extras.answer_field()
+        });
+        if matches!(self.model(), None | Some(Model::Log)) {
+            self.updates
+                .observe_offset(number, pair, &self.ledger.user_reading);
+        }
+    }
+
+    /// Interprets the answer of a compare-and-set, and returns the outcome that the record then
+    /// suggests.
+    fn read_cas_answer(
+        &mut self,
+        pair: &mut Pair,
+        suggested: SuggestedOutcome,
+    ) -> SuggestedOutcome {
+        // A user's own model judges the answer of an event by itself.
+        if suggested.is_none() && self.model() == Some(Model::Own) {
+            return None;
+        }
+        let answer_field = self.extras.answer.as_deref().unwrap_or("result");
+        self.swaps
+            .read(pair, suggested, answer_field, &mut self.ledger)
+    }
+
+    /// Makes the operation's completion `ok`, `fail` or `info`.
+    #[inline]
+    fn set_completion_kind(&mut self, pair: &mut Pair, suggested: SuggestedOutcome) {
+        self.refresh_outcome_settings();
+        let Some(end) = &mut pair.end else { return };
 
         let ledger = &mut self.ledger;
-        let is_whole = self.shape == RecordShape::Operations;
+        let mark = if self.shape == RecordShape::Unambiguous {
+            None
+        } else {
+            self.extras.mark(&end.event, end.line, ledger)
+        };
+        let call = match &pair.call {
+            Some(call) => &call.event,
+            None => &end.event.clone(),
+        };
+        self.outcomes
+            .decide_outcome(call, &mut end.event, end.line, suggested, mark, ledger);
+    }
+
+    /// Copies the settings on which outcomes depend. They can change while the file is read.
+    #[inline]
+    fn refresh_outcome_settings(&mut self) {
+        self.outcomes.is_set = self.model() == Some(Model::Set);
+        self.outcomes.knows_failed_cas = self.options.failed_cas != FailedCas::Detect;
+        self.outcomes.may_be_in_transaction = self.extras.transaction.is_some()
+            || matches!(self.model(), Some(Model::Txn | Model::Own));
         self.outcomes.starts_filled = self.conventions.starts_filled
             || !matches!(self.header.initial, None | Some(Value::Null));
-        self.outcomes.are_ours = self.shape == RecordShape::Settled;
-        if let Some(end) = &mut pair.end {
-            let mark = if is_foreign {
-                self.extras.mark(&end.event, end.line, ledger)
-            } else {
-                None
-            };
-            let conclude = |call: &Event, end: &mut Placed| {
-                self.outcomes
-                    .conclude(call, &mut end.event, end.line, said, mark, ledger);
-            };
-            match &pair.call {
-                Some(call) => conclude(&call.event, end),
-                None => conclude(&end.event.clone(), end),
-            }
-        }
-        if replaces || compares {
-            let answers = self.extras.answer.as_deref().unwrap_or("result");
-            self.updates.see(pair, expected.as_ref(), answers);
-        }
+        self.outcomes.is_native_format = self.shape == RecordShape::Unambiguous;
+    }
+
+    /// Adds the extra fields of an operation's events to their statistics.
+    #[inline]
+    fn observe_extra_fields(&mut self, number: u32, pair: &Pair) {
         for placed in pair.events().filter(|placed| placed.event.extra.is_some()) {
             let event = &placed.event;
             let is_update = !is_read(&event.f);
@@ -565,14 +642,21 @@ impl<'a> Raw<'a> {
                 _ if !is_update => Some(RecordClass::Unanswered),
                 _ => Some(RecordClass::Incomplete),
             };
-            let as_call = (is_whole || class.is_none()).then_some(is_update);
+            let is_call = self.shape == RecordShape::Operations || event.kind == Kind::Invoke;
             self.extras
-                .see(event, number, placed.line, as_call, class, ledger);
+                .observe(event, number, placed.line, is_call, class, &mut self.ledger);
         }
-        if is_whole && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
+    }
+
+    /// Drops the extra fields that no later step needs. Those of a whole operation move to its
+    /// call.
+    #[inline]
+    fn prune_extra_fields(&self, pair: &mut Pair) {
+        let is_whole_operation = self.shape == RecordShape::Operations;
+        if is_whole_operation && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.extra = end.event.extra.take();
         }
-        if is_whole || self.conventions.drops_extras {
+        if is_whole_operation || self.conventions.drops_extras {
             pair.events_mut()
                 .for_each(|event| self.extras.drop_unneeded(event));
         } else if self.shape == RecordShape::Events {
@@ -581,7 +665,7 @@ impl<'a> Raw<'a> {
     }
 
     /// Fails unless the memory limit leaves room for `bytes` more for each operation.
-    pub(super) fn reserve(&self, bytes: u64) -> Result<(), ReadError> {
+    pub(super) fn check_memory_limit(&self, bytes: u64) -> Result<(), ReadError> {
         let more = bytes * u64::from(self.packed.len());
         let limit = self.conventions.memory_limit.unwrap_or(u64::MAX);
         // The limit is at least 4 MiB, so that a short file can always be read.

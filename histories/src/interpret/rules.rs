@@ -17,7 +17,7 @@ pub(super) mod wrappers;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_core::{Contents, Function, Kind, Model, Process, ReadError, Value};
+use testimony_core::{Contents, Event, Function, Kind, Model, Process, ReadError, Value};
 
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
@@ -25,7 +25,7 @@ use crate::interpret::packed::{Packed, Pair};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::options::{FailedCas, Keyed};
 use answers::AnswerFacts;
-use arguments::{Chosen, Seen};
+use arguments::{MissingArguments, Seen};
 use clauses::Clauses;
 use clients::ClientNumbers;
 use expiry::Lifetimes;
@@ -38,22 +38,22 @@ pub(super) struct Rules {
     pub(super) numbers: ClientNumbers,
     /// Whether events lose the names of their clients when they get numbers.
     pub(super) drops_names: bool,
-    split: Split,
+    key_split: Split,
     /// The fields that form the key.
     pub(super) key: Vec<Arc<str>>,
     has_versions: bool,
-    member: Option<Arc<str>>,
-    absent: Option<Value>,
+    wrapper_path: Option<Arc<str>>,
+    absent_word: Option<Value>,
     model: Option<Model>,
     threads: Option<u64>,
-    chosen: Option<Chosen>,
+    missing_arguments: Option<MissingArguments>,
     answers: Option<AnswerFacts>,
     pub(super) failed_cas: Option<FailedCas>,
     pub(super) clauses: Option<Clauses>,
     /// The numbers of the operations that may have found their key expired.
     expired: FxHashSet<u32>,
     /// The extra fields that events kept only for inference, and lose once the rules are applied.
-    pub(super) carried: Vec<Arc<str>>,
+    pub(super) inference_only_fields: Vec<Arc<str>>,
 }
 
 impl Rules {
@@ -63,8 +63,8 @@ impl Rules {
         keyed: Keyed,
         packed: &Packed,
     ) -> Result<bool, ReadError> {
-        self.split = signs.split(keyed, packed)?;
-        Ok(self.split.is_keyed)
+        self.key_split = signs.split(keyed, packed)?;
+        Ok(self.key_split.is_keyed)
     }
 
     /// Infers whether values have the form `[version value]`, and how answers are wrapped.
@@ -90,9 +90,13 @@ impl Rules {
         self.has_versions = has_versions;
         if !has_versions {
             // The reads of a watched store answer with lists, which wrap nothing.
-            let holds_one = model
+            let holds_single_value = model
                 .is_some_and(|model| model.contents() == Contents::Value && model != Model::Watch);
-            shapes[usize::from(self.split.is_keyed)].conclude(holds_one, ledger);
+            let shapes = &shapes[usize::from(self.key_split.is_keyed)];
+            shapes.infer_wrapper(holds_single_value, ledger);
+            if holds_single_value {
+                shapes.doubt_stand_ins_for_null(ledger);
+            }
         }
         Ok(())
     }
@@ -100,7 +104,12 @@ impl Rules {
     /// Adopts the reading's `Unwrap` and `Absent` entries. An entry of the user that matches no
     /// answer is noted as idle. A word for "absent" may go unused, unless the answers have another
     /// such word, which would then count as a value.
-    pub(super) fn open_answers(&mut self, shapes: &Shapes, packed: &Packed, ledger: &mut Ledger) {
+    pub(super) fn adopt_answer_wrappers(
+        &mut self,
+        shapes: &Shapes,
+        packed: &Packed,
+        ledger: &mut Ledger,
+    ) {
         // A word for "absent" is compared with unwrapped answers, so those entries come last.
         let mut entries = ledger.account.reading.entries().to_vec();
         entries.sort_by_key(|entry| matches!(entry, Entry::Absent(_)));
@@ -111,7 +120,7 @@ impl Rules {
                 Entry::Absent(_) => shapes.has_unwritten_stand_in(),
                 _ => false,
             };
-            if must_fit && ledger.told.settles(&entry) {
+            if must_fit && ledger.user_reading.settles(&entry) {
                 let fits = self
                     .pairs(packed)
                     .flatten()
@@ -123,8 +132,8 @@ impl Rules {
             }
 
             match entry {
-                Entry::Unwrap(member) => self.member = Some(member),
-                Entry::Absent(value) => self.absent = Some(value),
+                Entry::Unwrap(member) => self.wrapper_path = Some(member),
+                Entry::Absent(value) => self.absent_word = Some(value),
                 _ => {}
             }
         }
@@ -134,7 +143,7 @@ impl Rules {
     /// reads.
     pub(super) fn unwrapped(&self, answer: &Value) -> Option<Value> {
         match answer {
-            Value::Str(_) => wrappers::inside(answer, self.member.as_ref()?),
+            Value::Str(_) => wrappers::inside(answer, self.wrapper_path.as_ref()?),
             _ => None,
         }
     }
@@ -161,37 +170,51 @@ impl Rules {
         }
 
         // Without a model, assume a set: it has the most functions that accept any argument.
-        let assumed = model.unwrap_or(Model::Set);
+        let assumed_model = model.unwrap_or(Model::Set);
         let lacks_arguments = functions
             .iter()
-            .any(|&(f, lacks)| lacks && arguments::needs_argument(f, assumed));
-        let mut unlearnt = Vec::new();
-        if lacks_arguments {
-            let mut chosen = Chosen::new(assumed);
-            self.for_each_pair(packed, &mut |number, pair| chosen.see(number, pair))?;
-            unlearnt = chosen.unlearnt();
-            self.chosen = Some(chosen);
-        }
-
-        // A call whose argument was never recorded is given a value that was seen later.
-        if !unlearnt.is_empty() {
-            let mut seen = Seen::default();
-            self.for_each_pair(packed, &mut |_, pair| seen.see(pair))?;
-            if let Some(chosen) = &mut self.chosen {
-                chosen.guess(seen);
-            }
-        }
+            .any(|&(f, lacks)| lacks && arguments::needs_argument(f, assumed_model));
+        let unrecorded_arguments = if lacks_arguments {
+            self.infer_missing_arguments(assumed_model, packed)?
+        } else {
+            Vec::new()
+        };
 
         let mut facts = AnswerFacts::default();
         if functions
             .iter()
             .any(|(f, _)| AnswerFacts::depends_on(f, model))
         {
-            self.for_each_pair(packed, &mut |_, pair| facts.see(pair, model))?;
-            facts.refuse_numbers_for_truth()?;
+            self.for_each_pair(packed, &mut |_, pair| facts.observe(pair, model))?;
+            facts.reject_ambiguous_lock_answers()?;
         }
         self.answers = Some(facts);
-        Ok(unlearnt)
+        Ok(unrecorded_arguments)
+    }
+
+    /// Infers the arguments that calls lack, from their completions or else by a guess. Returns the
+    /// numbers of the operations whose argument was never recorded.
+    fn infer_missing_arguments(
+        &mut self,
+        model: Model,
+        packed: &Packed,
+    ) -> Result<Vec<u32>, ReadError> {
+        let mut missing_arguments = MissingArguments::new(model);
+        self.for_each_pair(packed, &mut |number, pair| {
+            missing_arguments.observe(number, pair);
+        })?;
+        let unrecorded_arguments = missing_arguments.unrecorded_arguments();
+        self.missing_arguments = Some(missing_arguments);
+
+        // A call whose argument was never recorded is given a value that was seen later.
+        if !unrecorded_arguments.is_empty() {
+            let mut seen = Seen::default();
+            self.for_each_pair(packed, &mut |_, pair| seen.observe(pair))?;
+            if let Some(missing_arguments) = &mut self.missing_arguments {
+                missing_arguments.guess(seen);
+            }
+        }
+        Ok(unrecorded_arguments)
     }
 
     /// Doubts a pass if the answer of every addition equals its amount. The answers may be echoes,
@@ -200,9 +223,10 @@ impl Rules {
         let Some(answers) = &mut self.answers else {
             return;
         };
-        answers.balances |= ledger.told.clause_of(&field) == Some(Clause::Answer);
+        answers.additions_return_totals |=
+            ledger.user_reading.clause_of(&field) == Some(Clause::Answer);
         if let Some(line) = answers.first_number
-            && !answers.balances
+            && !answers.additions_return_totals
         {
             let question = format!("{field:?} may repeat the amount, or be the new total");
             let entry = |fields| Entry::Updates(Clause::Answer, fields);
@@ -219,7 +243,7 @@ impl Rules {
         packed: &Packed,
     ) -> Result<(), ReadError> {
         let mut lifetimes = Lifetimes::new(fields, has_unit);
-        self.for_each_pair(packed, &mut |number, pair| lifetimes.see(number, pair))?;
+        self.for_each_pair(packed, &mut |number, pair| lifetimes.observe(number, pair))?;
         self.expired = lifetimes.excused();
         Ok(())
     }
@@ -270,7 +294,7 @@ impl Rules {
     /// Applies all rules to one operation. Returns whether it is a compare-and-set that was read as
     /// a plain failure, but may be a mismatch.
     pub(super) fn apply(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
-        let is_silent = self.interpret(number, pair)?;
+        let may_be_mismatch = self.interpret(number, pair)?;
         if !self.expired.is_empty()
             && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end)
             && self.expired.contains(&number)
@@ -279,15 +303,15 @@ impl Rules {
         }
         for event in pair
             .events_mut()
-            .filter(|event| event.extra.is_some() && !self.carried.is_empty())
+            .filter(|event| event.extra.is_some() && !self.inference_only_fields.is_empty())
         {
             let extra = event.extra.take().into_iter().flatten();
             let kept: Box<[_]> = extra
-                .filter(|(name, _)| !self.carried.contains(name))
+                .filter(|(name, _)| !self.inference_only_fields.contains(name))
                 .collect();
             event.extra = (!kept.is_empty()).then_some(kept);
         }
-        Ok(is_silent)
+        Ok(may_be_mismatch)
     }
 
     /// Rewrites one operation of a foreign file as our format has it, by the rules inferred so far.
@@ -295,14 +319,7 @@ impl Rules {
     /// like a mismatch.
     #[inline]
     fn interpret(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
-        for event in pair.events_mut() {
-            if let Process::Named(_) = event.process {
-                self.numbers.apply(event, !self.drops_names);
-            }
-            if let Some(threads) = self.threads {
-                clients::give_to_thread(event, threads, !self.drops_names);
-            }
-        }
+        self.renumber_processes(pair);
 
         // The other rules are for the operations of clients only.
         let Some(placed) = pair.call.as_mut().filter(|call| call.event.is_of_client()) else {
@@ -311,7 +328,7 @@ impl Rules {
         let mut end = pair.end.as_mut().map(|end| &mut end.event);
 
         // The key is split off first, so that the later rules see the bare value.
-        self.split.apply(placed, end.as_deref_mut())?;
+        self.key_split.apply(placed, end.as_deref_mut())?;
         let call = &mut placed.event;
         if !self.key.is_empty() {
             keys::compose(&self.key, call, end.as_deref_mut());
@@ -325,42 +342,25 @@ impl Rules {
             }
         }
         if self.model.map(Model::contents) == Some(Contents::Number) {
-            synonyms::add_steps(call, end.as_deref_mut());
+            synonyms::rewrite_as_add(call, end.as_deref_mut());
         }
-        if let Some(chosen) = &self.chosen {
-            chosen.complete(number, call, end.as_deref());
+        if let Some(missing_arguments) = &self.missing_arguments {
+            missing_arguments.complete(number, call, end.as_deref());
         }
 
-        // Clauses read an update's extra fields, such as its expected value. If answers are
-        // wrapped, as in `Some(5)`, that of the update is unwrapped first.
+        // A write with a condition in an extra field becomes a compare-and-set.
         if let Some(clauses) = &self.clauses {
-            if self.member.is_some() {
-                let events = [Some(&mut *call), end.as_deref_mut()].into_iter().flatten();
-                let fields = events.flat_map(|event| event.extra.iter_mut().flatten());
-                for (_, answer) in fields.filter(|(name, _)| *name == clauses.answers) {
-                    if let Some(inner) = self.unwrapped(answer) {
-                        *answer = inner;
-                    }
-                }
+            if self.wrapper_path.is_some() {
+                self.unwrap_update_answer(&clauses.answer_field, call, end.as_deref_mut());
             }
             clauses.apply(call, end.as_deref_mut());
         }
 
-        // A compare-and-set that expects the file's word for "absent" expects null.
-        if let (Function::Cas, Some(Value::List(pair)), Some(absent)) =
-            (&call.f, &call.value, &self.absent)
-            && let [old, new] = &pair[..]
-            && old == absent
-        {
-            call.value = Some(Value::list([Value::Null, new.clone()]));
-            if let Some(end) = &mut end {
-                end.value.take_if(|value| matches!(value, Value::List(_)));
-            }
-        }
+        self.replace_absent_word_in_cas(call, end.as_deref_mut());
 
         let Some(end) = end else { return Ok(false) };
-        if self.member.is_some() || self.absent.is_some() {
-            wrappers::open(end, self.member.as_deref(), self.absent.as_ref());
+        if self.wrapper_path.is_some() || self.absent_word.is_some() {
+            wrappers::open(end, self.wrapper_path.as_deref(), self.absent_word.as_ref());
         }
         if end.kind == Kind::Ok
             && let Some(facts) = &self.answers
@@ -374,6 +374,47 @@ impl Rules {
             return Ok(comparisons::read(call, end, failed_cas));
         }
         Ok(false)
+    }
+
+    /// Replaces the name of a client by its number, and a Jepsen process by its thread.
+    #[inline]
+    fn renumber_processes(&self, pair: &mut Pair) {
+        for event in pair.events_mut() {
+            if let Process::Named(_) = event.process {
+                self.numbers.apply(event, !self.drops_names);
+            }
+            if let Some(threads) = self.threads {
+                clients::give_to_thread(event, threads, !self.drops_names);
+            }
+        }
+    }
+
+    /// Unwraps an answer such as `Some(5)` in an update's extra field `answer_field`.
+    fn unwrap_update_answer(&self, answer_field: &str, call: &mut Event, end: Option<&mut Event>) {
+        for event in [Some(call), end].into_iter().flatten() {
+            for (name, answer) in event.extra.iter_mut().flatten() {
+                if **name == *answer_field
+                    && let Some(inner) = self.unwrapped(answer)
+                {
+                    *answer = inner;
+                }
+            }
+        }
+    }
+
+    /// Makes a compare-and-set that expects the file's word for "absent" expect null.
+    #[inline]
+    fn replace_absent_word_in_cas(&self, call: &mut Event, end: Option<&mut Event>) {
+        if let (Function::Cas, Some(Value::List(pair)), Some(absent)) =
+            (&call.f, &call.value, &self.absent_word)
+            && let [old, new] = &pair[..]
+            && old == absent
+        {
+            call.value = Some(Value::list([Value::Null, new.clone()]));
+            if let Some(end) = end {
+                end.value.take_if(|value| matches!(value, Value::List(_)));
+            }
+        }
     }
 }
 

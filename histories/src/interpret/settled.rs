@@ -15,6 +15,7 @@ use testimony_core::{
 };
 
 use super::raw::{Raw, RecordShape};
+use super::rules::Rules;
 use super::rules::clients::{ClientNumbers, is_known};
 use super::transactions::{self, rows, start};
 use super::unpacking::Events;
@@ -33,7 +34,7 @@ const LACKS_TIMES: &str = "--clock-error and the order of times need a time on e
                            process that goes back in time";
 
 /// A foreign file, ready to give its events as our format has them.
-pub(crate) struct Settled {
+pub(crate) struct Interpreted {
     /// The file's header, order and warnings, and those events that have been unpacked.
     pub(crate) recording: Recording,
     pub(crate) account: Account,
@@ -50,13 +51,13 @@ pub(crate) struct Settled {
     is_too_large: bool,
 }
 
-impl Settled {
-    /// Whether the file's events are in [`Settled::recording`] already.
+impl Interpreted {
+    /// Whether the file's events are in [`Interpreted::recording`] already.
     pub(crate) fn is_unpacked(&self) -> bool {
         self.events.packed.len() == 0
     }
 
-    /// Puts all events into [`Settled::recording`], if they fit the memory limit.
+    /// Puts all events into [`Interpreted::recording`], if they fit the memory limit.
     pub(crate) fn unpack_all(&mut self) -> Result<(), ReadError> {
         if self.is_too_large {
             Err(ReadError::of_file(ReadProblem::OutOfMemory))
@@ -65,7 +66,7 @@ impl Settled {
         }
     }
 
-    /// Puts those events into [`Settled::recording`] that `keeps` asks for.
+    /// Puts those events into [`Interpreted::recording`] that `keeps` asks for.
     pub(crate) fn unpack(&mut self, keeps: &dyn Fn(&Placed) -> bool) -> Result<(), ReadError> {
         std::mem::take(&mut self.events).unpack(&mut self.recording, keeps)
     }
@@ -76,64 +77,113 @@ pub(super) fn cannot_obey(why: &str) -> ReadError {
 }
 
 impl Raw<'_> {
-    /// Finishes the file: orders its events, infers its rules and closes its account. O(n log n).
-    pub(crate) fn settle(mut self) -> Result<Settled, ReadError> {
+    /// Finishes a file after its last record: orders its events, infers the rules that convert them
+    /// to our format, and completes the report (`account`) on what was guessed. O(n log n).
+    pub(crate) fn finish(mut self) -> Result<Interpreted, ReadError> {
         self.flush()?;
         self.order_events()?;
         self.complete_header();
 
-        let transaction = self.transaction_field();
-        let has_transactions = self.glance.transaction.is_some()
-            || self.glance.audits.is_bank()
-            || transaction.is_some();
-        let is_txn = self
-            .model()
-            .map_or(has_transactions, |model| model == Model::Txn);
+        let transaction_id_field = self.transaction_field();
+        let is_txn = match self.model() {
+            Some(model) => model == Model::Txn,
+            None => {
+                self.statistics.first_transaction.is_some()
+                    || self.statistics.audits.is_bank()
+                    || transaction_id_field.is_some()
+            }
+        };
         let is_too_large = (is_txn || self.model() == Some(Model::Own))
-            && self.reserve(TRANSACTION_BYTES).is_err();
+            && self.check_memory_limit(TRANSACTION_BYTES).is_err();
 
         let mut events = Events {
             packed: std::mem::take(&mut self.packed),
             ..Events::default()
         };
         self.renumber_repeated(&mut events);
-        let is_foreign = self.shape != RecordShape::Settled;
+        let is_foreign = self.shape != RecordShape::Unambiguous;
         let is_keyed = if is_txn {
             false
         } else {
-            self.infer(&mut events)?
+            self.infer_rules(&mut events)?
         };
 
         // Transactions that already have our format need only numbers for their clients, so they
         // stay packed.
-        let are_usual = !self.glance.has_unusual_transactions
-            && self.extras.key.is_empty()
-            && transaction.is_none()
-            && !self.conventions.is_excerpt;
-        if is_txn && is_foreign && are_usual {
+        let needs_rewriting = self.statistics.has_unusual_transactions
+            || !self.extras.key.is_empty()
+            || transaction_id_field.is_some()
+            || self.conventions.is_excerpt;
+        if is_txn && !is_foreign {
+            self.number_clients(&mut events);
+        } else if is_txn && !needs_rewriting {
             self.header.model = Some(Model::Txn);
-        }
-        if is_txn && (are_usual || !is_foreign) {
             self.number_clients(&mut events);
         }
 
+        self.raise_doubts(&events.packed, is_keyed, is_txn)?;
+        events.rules.inference_only_fields = self.inference_only_fields();
+        self.describe_reading(&events);
+
+        let key_fields = std::mem::take(&mut self.extras.key);
+        let conventions = self.conventions;
+        let has_clients = self.has_clients;
+        let mut interpreted = self.into_interpreted(events, is_too_large);
+
+        // Any other transactions are rewritten across operations, which needs all their events.
+        if is_txn && needs_rewriting {
+            interpreted.events.rules.key = key_fields;
+            interpreted.unpack_all()?;
+            if let Some(field) = &transaction_id_field {
+                rows::join(&mut interpreted.recording, field, has_clients)?;
+            }
+            if is_foreign {
+                transactions::normalize(&mut interpreted.recording, &conventions.not_clients);
+            }
+            if conventions.is_excerpt {
+                start::restore_calls(&mut interpreted.recording);
+            }
+            interpreted.tells_initial |= interpreted.recording.header.starts_by_key();
+        }
+
+        interpreted.account.lacks_initial = !interpreted.tells_initial;
+        Ok(interpreted)
+    }
+
+    /// Raises the doubts about fields that only the whole file can show.
+    fn raise_doubts(
+        &mut self,
+        packed: &Packed,
+        is_keyed: bool,
+        is_txn: bool,
+    ) -> Result<(), ReadError> {
         self.actuals.doubt(&mut self.ledger);
         self.doubt_fields(is_keyed, is_txn)?;
-        self.doubt_clients(&events.packed);
-        events.rules.carried = self.carried();
-        self.infer_functions();
-        if is_foreign {
-            self.ledger.account.examples = examples::describe(&self.glance, &events);
-        }
-        self.find_idle_entries();
+        self.doubt_clients(packed);
+        Ok(())
+    }
 
-        let functions = &self.glance.functions;
+    /// Adds the file's functions to the report, with an example of each, and the user's
+    /// instructions that had no effect.
+    fn describe_reading(&mut self, events: &Events) {
+        self.infer_functions();
+        if self.shape != RecordShape::Unambiguous {
+            self.ledger.account.examples = examples::describe(&self.statistics, events);
+        }
+        self.list_unused_instructions();
+    }
+
+    /// Closes the report, and bundles it with the events and the facts that pairing them needs.
+    fn into_interpreted(self, events: Events, is_too_large: bool) -> Interpreted {
+        let is_foreign = self.shape != RecordShape::Unambiguous;
+        let functions = &self.statistics.functions;
         let unknown_function = functions
             .iter()
             .filter(|(f, _)| !is_known(None, f))
             .map(|(f, calls)| (f.clone(), calls.place))
             .min_by_key(|(_, place)| *place);
-        let mut settled = Settled {
+
+        Interpreted {
             suggested: Words::of_functions(functions.keys()).suggested_model(),
             unknown_function,
             tells_initial: !is_foreign || self.header.initial.is_some(),
@@ -149,35 +199,17 @@ impl Raw<'_> {
                 .close(|f| functions.get(f).is_some_and(|calls| calls.has_completed)),
             events,
             is_too_large,
-        };
-
-        // Any other transactions are rewritten across operations, which needs all their events.
-        if is_txn && !are_usual {
-            settled.events.rules.key = self.extras.key;
-            settled.unpack_all()?;
-            if let Some(field) = &transaction {
-                rows::join(&mut settled.recording, field, self.has_clients)?;
-            }
-            if is_foreign {
-                transactions::settle(&mut settled.recording, &self.conventions.not_clients);
-            }
-            if self.conventions.is_excerpt {
-                start::restore_calls(&mut settled.recording);
-            }
-            settled.tells_initial |= settled.recording.header.starts_by_key();
         }
-
-        settled.account.lacks_initial = !settled.tells_initial;
-        Ok(settled)
     }
 
-    /// Orders the events by time or by line, and raises a doubt if times contradict the lines.
+    /// Puts the events in order, by time or by line, as the user and the shape of the records
+    /// demand. Fails if the file cannot have the order that the user asked for.
     fn order_events(&mut self) -> Result<(), ReadError> {
-        let told = self.ledger.told.order();
-        let is_whole = self.shape == RecordShape::Operations;
-        let needs_times = self.conventions.clock_error > 0 || told == Some(Order::Time);
-        let clients = self.packed.processes.len();
-        if told == Some(Order::Lines) && (is_whole || needs_times) {
+        let user_order = self.ledger.user_reading.order();
+        let is_whole_operation = self.shape == RecordShape::Operations;
+        let needs_times = self.conventions.clock_error > 0 || user_order == Some(Order::Time);
+        let client_count = self.packed.processes.len();
+        if user_order == Some(Order::Lines) && (is_whole_operation || needs_times) {
             return Err(cannot_obey(
                 "times order these records, so their lines cannot",
             ));
@@ -186,21 +218,26 @@ impl Raw<'_> {
 
         let not_clients = &self.conventions.not_clients;
         let locks = [Function::Acquire, Function::Release];
-        let has_holders = locks.iter().any(|f| self.glance.functions.contains_key(f));
-        if is_whole {
+        let has_locks = locks
+            .iter()
+            .any(|f| self.statistics.functions.contains_key(f));
+        if is_whole_operation {
+            // A record of a whole operation has a start and an end time, which order its two
+            // events.
             self.warnings
-                .extend(self.packed.sequence(not_clients, has_holders)?);
+                .extend(self.packed.order_operations(not_clients, has_locks)?);
         } else if self.has_ids {
-            self.order = told.unwrap_or(Order::Time);
+            // Ids have paired the events, so the calls of one client may overlap.
+            self.order = user_order.unwrap_or(Order::Time);
             let is_by_times = self.order == Order::Time && self.packed.is_timed();
             if needs_times && !is_by_times {
                 return Err(cannot_obey(LACKS_TIMES));
             }
             let overlap = self
                 .packed
-                .sequence_events(is_by_times, not_clients, has_holders)?;
+                .order_linked_events(is_by_times, not_clients, has_locks)?;
             self.warnings.extend(overlap);
-        } else if needs_times || (self.shape == RecordShape::Events && told.is_none()) {
+        } else if needs_times || (self.shape == RecordShape::Events && user_order.is_none()) {
             // Lines may be out of order, since a client reads the clock before it gets to write.
             if self.packed.can_be_sorted() {
                 self.packed.sort_by_time();
@@ -209,28 +246,36 @@ impl Raw<'_> {
             }
 
             self.order = Order::Time;
-        } else if let Some(order) = told {
+        } else if let Some(order) = user_order {
             self.order = order;
         } else if self.shape == RecordShape::Jepsen {
-            self.doubt_lines();
+            self.doubt_line_order();
         }
-        if self.order == Order::Time && !is_whole && !self.options.sort_by_time {
+
+        if self.order == Order::Time && !is_whole_operation && !self.options.sort_by_time {
             self.packed.refuse_backwards()?;
         }
-        let Occurrences { line, times } = self.outcomes.open;
+        self.warn_of_weak_evidence(client_count);
+        Ok(())
+    }
+
+    /// Warns of operations without an explicit success, and of a clock too coarse to order the
+    /// calls.
+    fn warn_of_weak_evidence(&mut self, client_count: usize) {
+        let Occurrences { line, times } = self.outcomes.without_success;
         if times > 0 && self.shape != RecordShape::Jepsen {
             self.warnings.push(Warning::NoSuccess { line, times });
         }
         if matches!(self.shape, RecordShape::Events | RecordShape::Operations) {
-            self.warnings.extend(self.packed.coarseness(clients));
+            self.warnings
+                .extend(self.packed.coarse_clock_warning(client_count));
         }
-        Ok(())
     }
 
     /// Notes where further runs may begin. A stated order says that the file is one history.
     fn find_restarts(&mut self) {
         let restarts = &mut self.ledger.account.restarts;
-        if self.ledger.told.order().is_some() {
+        if self.ledger.user_reading.order().is_some() {
             restarts.clear();
         } else if self.shape == RecordShape::Operations || self.has_ids {
             *restarts = self.packed.restarts();
@@ -242,7 +287,7 @@ impl Raw<'_> {
     }
 
     /// Raises a doubt if the timestamps order the operations differently from the lines.
-    fn doubt_lines(&mut self) {
+    fn doubt_line_order(&mut self) {
         let mut orders = Disagreements::default();
         let mut open = vec![None; self.packed.processes.len()];
         for TimedEvent {
@@ -275,16 +320,17 @@ impl Raw<'_> {
         }
         if self.format == Format::PorcupineKv || self.starts_as_empty_text {
             header.model.get_or_insert(Model::Kv);
-            let shapes = &self.glance.shapes[0];
+            let shapes = &self.statistics.shapes[0];
             // Porcupine's map returns only strings, so any other answer means that keys need not
             // start as "".
-            if header.initial.is_some() || (self.glance.gets_no_text && !self.starts_as_empty_text)
+            if header.initial.is_some()
+                || (self.statistics.gets_no_text && !self.starts_as_empty_text)
             {
                 return;
             }
             if shapes.reads_null() {
                 header.initial = Some(Value::Null);
-            } else if self.glance.has_removals() && !shapes.writes_empty_text() {
+            } else if self.statistics.has_removals() && !shapes.writes_empty_text() {
                 // A key that was removed reads as one that was never written.
                 header.initial = Some(Value::Null);
                 self.ledger.infer(Entry::Absent(Value::str("")));
@@ -298,17 +344,17 @@ impl Raw<'_> {
     /// The field that joins several records into one transaction, if any does.
     fn transaction_field(&mut self) -> Option<Arc<str>> {
         let field = self.extras.transaction.clone()?;
-        let is_told = self.ledger.told.fields(Part::Transaction).is_some();
+        let is_named_by_user = self.ledger.user_reading.fields(Part::Transaction).is_some();
         let mut seen = FxHashSet::default();
         let calls = (0..self.packed.len()).filter_map(|number| self.packed.pair(number).call);
         let mut names = calls.filter_map(|call| rows::name(&call.event, &field, self.has_clients));
-        let may_join = self.glance.transaction.is_none()
-            && self.shape != RecordShape::Settled
+        let may_join = self.statistics.first_transaction.is_none()
+            && self.shape != RecordShape::Unambiguous
             && self
                 .conventions
                 .model
                 .is_none_or(|model| model == Model::Txn);
-        if !may_join || !(is_told || names.any(|name| !seen.insert(name))) {
+        if !may_join || !(is_named_by_user || names.any(|name| !seen.insert(name))) {
             self.ledger.account.unread.push(field);
             return None;
         }
@@ -320,7 +366,7 @@ impl Raw<'_> {
 
     /// Adds the operations that the models know to the reading, each under the name that it has.
     fn infer_functions(&mut self) {
-        let mut functions: Vec<_> = self.glance.functions.iter().collect();
+        let mut functions: Vec<_> = self.statistics.functions.iter().collect();
         functions.sort_by_key(|(_, calls)| calls.place);
         for (f, _) in functions.into_iter().filter(|(f, _)| is_known(None, f)) {
             self.ledger
@@ -329,8 +375,8 @@ impl Raw<'_> {
     }
 
     /// Finds the entries of the user's reading that cannot be applied to this file.
-    fn find_idle_entries(&mut self) {
-        for entry in self.ledger.told.entries() {
+    fn list_unused_instructions(&mut self) {
+        for entry in self.ledger.user_reading.entries() {
             if !self.can_apply(entry) {
                 self.ledger.account.idle.push(entry.clone());
             }
@@ -350,7 +396,7 @@ impl Raw<'_> {
                 is_text || familiar_mark(field).is_some() || self.has_field(field)
             }
             Entry::Updates(_, names) => {
-                let answers = self.extras.answer();
+                let answers = self.extras.answer_field();
                 let has_answers = self.has_field(&answers) || !self.updates.offsets.is_empty();
                 names.is_empty()
                     || names.iter().any(|name| self.extras.has(name))
@@ -382,28 +428,32 @@ impl Raw<'_> {
         self.warnings.extend(warning);
     }
 
-    /// Infers the rules of a history of objects. Returns whether its values have keys.
-    fn infer(&mut self, events: &mut Events) -> Result<bool, ReadError> {
+    /// Infers the rules that convert a history without transactions to our format: first for keys,
+    /// then for values and answers, and last for the conditions of updates. Returns whether the
+    /// file's values have the form `[key value]`.
+    fn infer_rules(&mut self, events: &mut Events) -> Result<bool, ReadError> {
         self.number_clients(events);
         let rules = &mut events.rules;
         let packed = &events.packed;
 
         // In our own formats, and for the user's model, nothing is guessed from the words.
-        let guesses = self.shape != RecordShape::Settled && self.model() != Some(Model::Own);
-        if guesses && let Some(place) = self.glance.transaction {
+        let may_guess = self.shape != RecordShape::Unambiguous && self.model() != Some(Model::Own);
+        if may_guess && let Some(place) = self.statistics.first_transaction {
             let problem = ReadProblem::Transactions;
             return Err(ReadError { place, problem });
         }
-        if guesses && self.model().is_none() {
-            self.header.model = self.glance.store(!self.extras.key.is_empty());
+        if may_guess && self.model().is_none() {
+            self.header.model = self
+                .statistics
+                .guess_store_model(!self.extras.key.is_empty());
         }
 
         // Keys come first, since the shape of a value depends on whether it holds its key.
         let keyed = match self.options.keyed {
-            Keyed::Detect if !guesses && !self.has_keyed_reads => Keyed::No,
+            Keyed::Detect if !may_guess && !self.has_keyed_reads => Keyed::No,
             keyed => keyed,
         };
-        let is_keyed = rules.infer_keys(&self.glance.keys, keyed, packed)?;
+        let is_keyed = rules.infer_keys(&self.statistics.keys, keyed, packed)?;
         if is_keyed {
             self.warnings.push(Warning::KeyedValues);
         }
@@ -411,72 +461,93 @@ impl Raw<'_> {
 
         let model = self
             .model()
-            .or_else(|| Words::of_functions(self.glance.functions.keys()).suggested_model());
-        if guesses {
-            rules.infer_values(&self.glance.shapes, model, packed, &mut self.ledger)?;
+            .or_else(|| Words::of_functions(self.statistics.functions.keys()).suggested_model());
+        if may_guess {
+            rules.infer_values(&self.statistics.shapes, model, packed, &mut self.ledger)?;
         }
-        let [whole, unkeyed] = &self.glance.shapes;
-        let shapes = if is_keyed { unkeyed } else { whole };
-        rules.open_answers(shapes, packed, &mut self.ledger);
-        if guesses && model.is_some_and(|model| model.contents() == Contents::Value) {
-            self.refuse_other_reads(is_keyed)?;
+        let shapes = self.statistics.value_shapes(is_keyed);
+        rules.adopt_answer_wrappers(shapes, packed, &mut self.ledger);
+        if may_guess && model.is_some_and(|model| model.contents() == Contents::Value) {
+            self.reject_unsupported_reads(is_keyed)?;
         }
 
         let functions: Vec<_> = self
-            .glance
+            .statistics
             .functions
             .iter()
             .map(|(f, calls)| (f, calls.lacks_argument))
             .collect();
-        let unlearnt = if guesses {
+        let unrecorded_arguments = if may_guess {
             rules.infer_operations(model, &functions, packed)?
         } else {
             Vec::new()
         };
-        if self.shape == RecordShape::Operations || self.answers_updates {
-            rules.doubt_echoes(self.extras.answer(), &mut self.ledger);
+        if self.shape == RecordShape::Operations || self.updates_answer_with_numbers {
+            rules.doubt_echoes(self.extras.answer_field(), &mut self.ledger);
         }
 
-        if self.shape != RecordShape::Settled {
-            // If reads return null for a missing key, their unclear errors do not mean "no such
-            // key".
-            let unclear = if shapes.reads_null() {
-                Vec::new()
-            } else {
-                self.outcomes.unclear_errors()
-            };
-            let of_unwritten = rules.find_unwritten_keys(&unclear, packed)?;
-            self.outcomes
-                .doubt_absence(&of_unwritten, shapes, &mut self.ledger);
+        if self.shape != RecordShape::Unambiguous {
+            self.doubt_missing_key_errors(rules, packed, is_keyed)?;
         }
 
-        let failed_cas = self.options.failed_cas;
-        rules.failed_cas = (guesses || failed_cas != FailedCas::Detect).then_some(failed_cas);
-
-        if let Some(first) = unlearnt.first() {
-            let calls = packed
-                .steps
-                .iter()
-                .zip(events.indices())
-                .filter(|(step, _)| !step.is_end() && unlearnt.binary_search(&step.pair()).is_ok());
-            self.warnings.push(Warning::UnlearntArguments {
-                line: events.packed.line(*first),
-                calls: calls.map(|(_, (index, _))| index).collect(),
-            });
+        if may_guess || self.options.failed_cas != FailedCas::Detect {
+            rules.failed_cas = Some(self.options.failed_cas);
         }
+
+        self.warn_of_guessed_arguments(&unrecorded_arguments, events);
 
         // The conditions and answers of updates can be inferred only when all other rules are
         // known.
-        if guesses {
+        if may_guess {
             self.infer_clauses(events, model)?;
         }
         Ok(is_keyed)
     }
 
+    /// Raises doubts about the errors that may or may not mean "no such key".
+    fn doubt_missing_key_errors(
+        &mut self,
+        rules: &Rules,
+        packed: &Packed,
+        is_keyed: bool,
+    ) -> Result<(), ReadError> {
+        let shapes = self.statistics.value_shapes(is_keyed);
+        // If reads return null for a missing key, their unclear errors do not mean "no such
+        // key".
+        let unclear = if shapes.reads_null() {
+            Vec::new()
+        } else {
+            self.outcomes.unclear_errors()
+        };
+        let unwritten_key_lines = rules.find_unwritten_keys(&unclear, packed)?;
+        self.outcomes
+            .doubt_absence(&unwritten_key_lines, shapes, &mut self.ledger);
+        Ok(())
+    }
+
+    /// Warns of the operations whose argument was never recorded. Their numbers must be sorted.
+    fn warn_of_guessed_arguments(&mut self, unrecorded_arguments: &[u32], events: &Events) {
+        let Some(first) = unrecorded_arguments.first() else {
+            return;
+        };
+        let calls = events
+            .packed
+            .steps
+            .iter()
+            .zip(events.indices())
+            .filter(|(step, _)| {
+                !step.is_end() && unrecorded_arguments.binary_search(&step.pair()).is_ok()
+            });
+        self.warnings.push(Warning::UnlearntArguments {
+            line: events.packed.line(*first),
+            calls: calls.map(|(_, (index, _))| index).collect(),
+        });
+    }
+
     /// Refuses reads of several values, and answers in Base64. Judged as the values of a register,
     /// they would cause false violations.
-    fn refuse_other_reads(&self, is_keyed: bool) -> Result<(), ReadError> {
-        if let Some(line) = self.glance.shapes[usize::from(is_keyed)].encoded_answer() {
+    fn reject_unsupported_reads(&self, is_keyed: bool) -> Result<(), ReadError> {
+        if let Some(line) = self.statistics.shapes[usize::from(is_keyed)].encoded_answer() {
             let why = "this answer is a written value in Base64, and no reading decodes it; \
                        convert the file as `testimony manual recording` shows";
             return Err(ReadError {
@@ -484,14 +555,14 @@ impl Raw<'_> {
                 ..cannot_obey(why)
             });
         }
-        let may_be_values = is_keyed || self.glance.shapes[0].writes_lists();
+        let may_be_values = is_keyed || self.statistics.shapes[0].writes_lists();
         let lists = if may_be_values {
             None
         } else {
-            self.glance.asks_for_lists
+            self.statistics.asks_for_lists
         };
-        let lists = lists.or(self.glance.reads_several_keys());
-        self.glance.asks_for_keys.or(lists).map_or(Ok(()), |place| {
+        let lists = lists.or(self.statistics.reads_several_keys());
+        self.statistics.asks_for_keys.or(lists).map_or(Ok(()), |place| {
         let why = "this read asks for several values at once, and no bundled model has such reads; \
                        judge them with a model of your own (--model-program)";
         Err(ReadError { place, problem: ReadProblem::CannotObey(why.into()) })
@@ -499,7 +570,7 @@ impl Raw<'_> {
     }
 
     fn number_clients(&mut self, Events { rules, packed, .. }: &mut Events) {
-        let mut names: Vec<(&Arc<str>, &u32)> = self.glance.named.iter().collect();
+        let mut names: Vec<(&Arc<str>, &u32)> = self.statistics.named_clients.iter().collect();
         names.sort_by_key(|(_, first)| **first);
         let names = self.with_further_processes(names.into_iter().map(|(name, _)| name), packed);
         let (numbers, warning) = ClientNumbers::assign(names, packed.processes.iter());
@@ -518,7 +589,7 @@ impl Raw<'_> {
         if self.shape != RecordShape::Operations && !self.has_ids {
             return names.cloned().collect();
         }
-        let is_client = |name: &str| self.glance.named.contains_key(name);
+        let is_client = |name: &str| self.statistics.named_clients.contains_key(name);
         let processes = packed.processes.iter().filter_map(|process| match process {
             Process::Named(name) => Some(name),
             Process::Client(_) => None,

@@ -8,57 +8,55 @@ use crate::reading::definition::Entry;
 use crate::reading::fields::Unit;
 
 impl Raw<'_> {
-    /// The file has ended. Makes its times nanoseconds from zero on, and doubts their unit if they
-    /// look like dates. O(n).
-    pub(crate) fn settle_times(&mut self) -> Result<(), ReadError> {
+    /// Converts all times to non-negative nanoseconds, once the file has ended. Raises a doubt
+    /// about their unit if they look like dates. O(n).
+    pub(crate) fn normalize_times(&mut self) -> Result<(), ReadError> {
         self.flush()?;
         let Some((earliest, latest)) = self.packed.time_range() else {
             return Ok(());
         };
 
-        let unit_if_dates = Unit::of_date(earliest.into());
-        let stated_unit = if self.shape == RecordShape::Settled {
-            None
-        } else {
-            self.ledger.told.unit()
-        };
-        let factor = stated_unit.map_or(1, |unit| u64::try_from(unit.nanoseconds()).unwrap_or(1));
+        // Our own files count nanoseconds in all 64 bits, and have no time below zero.
+        if self.shape == RecordShape::Unambiguous {
+            return Ok(());
+        }
 
-        // Our own files have all 64 bits, and no time below zero.
-        let is_below_zero = earliest < 0 && self.shape != RecordShape::Settled;
-        if is_below_zero || factor > 1 {
-            let zero = if is_below_zero || unit_if_dates.is_some() {
+        let unit_if_dates = Unit::of_date(earliest.into());
+        let nanoseconds_per_unit = match self.ledger.user_reading.unit() {
+            Some(unit) => u64::try_from(unit.nanoseconds()).unwrap_or(1),
+            None => 1,
+        };
+        if earliest < 0 || nanoseconds_per_unit > 1 {
+            let origin = if earliest < 0 || unit_if_dates.is_some() {
                 earliest.cast_unsigned()
             } else {
                 0
             };
-            self.packed
-                .change_times(|time| time.wrapping_sub(zero).saturating_mul(factor));
+            self.packed.change_times(|time| {
+                time.wrapping_sub(origin)
+                    .saturating_mul(nanoseconds_per_unit)
+            });
         }
 
-        // Two seconds in nanoseconds look like a date in seconds. But no test ends within a
-        // millisecond.
-        let plausible_unit = unit_if_dates.filter(|unit| match unit {
-            Unit::Nanoseconds => false,
-            Unit::Seconds => latest - earliest < 1_000_000,
-            _ => true,
-        });
-        if let Some(unit) = plausible_unit
-            && self.shape != RecordShape::Settled
-        {
-            let question = format!(
-                "the times look like {} since 1970, and were read as nanoseconds",
-                unit.name()
-            );
-            let doubt = Doubt::new(
-                Concern::Durations,
-                self.packed.line(0),
-                question,
-                Entry::Unit(unit),
-            );
-            self.ledger
-                .doubt(doubt.confirmed_by(Entry::Unit(Unit::Nanoseconds)));
+        match unit_if_dates {
+            None | Some(Unit::Nanoseconds) => {}
+            // Two seconds in nanoseconds look like a date in seconds. Nanoseconds are plausible if
+            // the test then lasts at least a millisecond.
+            Some(Unit::Seconds) if latest - earliest >= 1_000_000 => {}
+            Some(unit) => self.doubt_time_unit(unit),
         }
         Ok(())
+    }
+
+    /// Raises the doubt that the times are dates in `unit`, and not nanoseconds.
+    fn doubt_time_unit(&mut self, unit: Unit) {
+        let question = format!(
+            "the times look like {} since 1970, and were read as nanoseconds",
+            unit.name()
+        );
+        let line = self.packed.line(0);
+        let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(unit));
+        self.ledger
+            .doubt(doubt.confirmed_by(Entry::Unit(Unit::Nanoseconds)));
     }
 }

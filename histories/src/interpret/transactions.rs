@@ -16,7 +16,7 @@ use testimony_core::{
 use super::rules::clients::{self, ClientNumbers};
 use crate::interpret::packed::Pair;
 
-/// The process of a transaction that names none, until [`settle`] numbers it.
+/// The process of a transaction that names none, until [`normalize`] numbers it.
 pub(crate) fn unnamed_process() -> Process {
     Process::Named(Arc::from(""))
 }
@@ -37,7 +37,7 @@ pub(super) fn is_transaction_event(event: &Event) -> bool {
     calls && (names_one || event.value.as_ref().is_some_and(has_steps)) && !is_nemesis(event)
 }
 
-/// Whether an operation already has our format, so that [`settle`] would only number its client.
+/// Whether an operation already has our format, so that [`normalize`] would only number its client.
 pub(super) fn is_usual(pair: &Pair) -> bool {
     let is_usual = |event: &Event| {
         let has_steps = match (&event.value, event.kind) {
@@ -70,7 +70,7 @@ pub(super) struct Audits {
 }
 
 impl Audits {
-    pub(super) fn see(&mut self, event: &Event) {
+    pub(super) fn observe(&mut self, event: &Event) {
         if self.has_others || !event.is_of_client() {
             return;
         }
@@ -94,7 +94,7 @@ impl Audits {
 }
 
 /// Brings the events into the form of our own format. O(n).
-pub(super) fn settle(recording: &mut Recording, not_clients: &[Arc<str>]) {
+pub(super) fn normalize(recording: &mut Recording, not_clients: &[Arc<str>]) {
     recording.header.model = Some(Model::Txn);
     let of_clients = || recording.events.iter().filter(|event| !is_nemesis(event));
     let only_reads = of_clients().all(|event| event.f == Function::Read);
@@ -103,7 +103,7 @@ pub(super) fn settle(recording: &mut Recording, not_clients: &[Arc<str>]) {
     }
     number_unnamed(recording);
     start::take_first_rows(recording);
-    name_functions(&mut recording.events);
+    rename_to_txn(&mut recording.events);
     number_named(recording, not_clients);
     if only_reads {
         add_writers(recording);
@@ -196,11 +196,13 @@ fn number_unnamed(recording: &mut Recording) {
     }
 }
 
-/// Whatever has micro-operations is a `txn`: Jepsen's long fork calls them `read` and `write`.
-fn name_functions(events: &mut [Event]) {
-    let mut open: FxHashMap<Process, usize> = FxHashMap::default();
+/// Sets the function of every operation that has micro-operations to `txn`, since Jepsen's long
+/// fork test calls them `read` and `write`. A call without micro-operations gets those of its
+/// completion.
+fn rename_to_txn(events: &mut [Event]) {
+    let mut open_calls: FxHashMap<Process, usize> = FxHashMap::default();
     for at in 0..events.len() {
-        let (before, [event, ..]) = events.split_at_mut(at) else {
+        let (earlier_events, [event, ..]) = events.split_at_mut(at) else {
             break;
         };
         if is_nemesis(event) {
@@ -212,15 +214,15 @@ fn name_functions(events: &mut [Event]) {
             event.f = Function::Txn;
         }
         if event.kind == Kind::Invoke {
-            open.insert(event.process.clone(), at);
+            open_calls.insert(event.process.clone(), at);
             continue;
         }
 
         // An operation is a transaction if either of its two events is one.
-        let Some(called_at) = open.remove(&event.process) else {
+        let Some(called_at) = open_calls.remove(&event.process) else {
             continue;
         };
-        let call = &mut before[called_at];
+        let call = &mut earlier_events[called_at];
         if call.f != Function::Txn && event.f != Function::Txn {
             continue;
         }
@@ -274,15 +276,15 @@ fn add_writers(recording: &mut Recording) {
     }
 
     // Each write is a call that never completes, with a process and an index of its own.
-    let mut keys = FxHashSet::default();
-    let seen = micros
+    let mut seen_keys = FxHashSet::default();
+    let first_read_of_each_key = micros
         .into_iter()
-        .filter(|read| read.value != Value::Null && keys.insert(read.key.clone()));
-    let used: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
-    let names =
-        unused_processes(&recording.events).zip((0..).filter(|index| !used.contains(index)));
-    let writes: Vec<Event> = seen
-        .zip(names)
+        .filter(|read| read.value != Value::Null && seen_keys.insert(read.key.clone()));
+    let used_indices: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
+    let fresh_processes_and_indices = unused_processes(&recording.events)
+        .zip((0..).filter(|index| !used_indices.contains(index)));
+    let writes: Vec<Event> = first_read_of_each_key
+        .zip(fresh_processes_and_indices)
         .map(|(read, (process, index))| Event {
             index,
             value: Some(Micro::encode(&[Micro {

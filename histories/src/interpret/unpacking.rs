@@ -20,11 +20,15 @@ pub(crate) struct Events {
 
 /// Counts the compare-and-sets that were read as plain failures, but may be mismatches.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Silent(Option<Occurrences>);
+pub(crate) struct PossibleMismatches(Option<Occurrences>);
 
-impl Silent {
-    pub(crate) fn add(&mut self, more: Silent) {
-        if let Silent(Some(Occurrences { line, times })) = more {
+impl PossibleMismatches {
+    fn add_line(&mut self, line: u32) {
+        self.add(PossibleMismatches(Some(Occurrences { line, times: 1 })));
+    }
+
+    pub(crate) fn add(&mut self, more: PossibleMismatches) {
+        if let PossibleMismatches(Some(Occurrences { line, times })) = more {
             let total = self.0.get_or_insert(Occurrences { line, times: 0 });
             total.line = line.min(total.line);
             total.times += times;
@@ -96,17 +100,18 @@ impl Events {
 }
 
 impl Unpacker<'_> {
-    /// Unpacks the events at these positions, and shows each to `see`, in order and with its
-    /// position. The rules need a call and its completion together, so the two are unpacked as a
-    /// pair. Returns the count of compare-and-sets that were read as plain failures, but may be
-    /// mismatches.
+    /// Unpacks the events at `positions`, converts them to our format, and calls `visit` on each in
+    /// order. Returns the count of failed compare-and-sets that may really be mismatches.
+    ///
+    /// The conversion needs a call and its completion together. So both are unpacked at the call,
+    /// and the completion waits until its position comes.
     pub(crate) fn each(
         &self,
         positions: Range<usize>,
-        mut see: impl FnMut(usize, &Placed),
-    ) -> Result<Silent, ReadError> {
+        mut visit: impl FnMut(usize, &Placed),
+    ) -> Result<PossibleMismatches, ReadError> {
         let Events { packed, rules, .. } = self.events;
-        let mut possible_mismatches = Silent::default();
+        let mut possible_mismatches = PossibleMismatches::default();
         let mut waiting_ends = FxHashMap::default();
 
         let mut steps = positions.clone().zip(&packed.steps[positions]).peekable();
@@ -116,26 +121,27 @@ impl Unpacker<'_> {
             if step.is_end()
                 && let Some(end) = &mut waiting_ends.remove(&number)
             {
-                see(position, self.indexed(position, end));
+                visit(position, self.with_index(position, end));
                 continue;
             }
 
             let mut pair = packed.pair_with(number, &self.names);
-            // A pair is unpacked twice if its call lies in an earlier range, and counted once.
-            if rules.apply(number, &mut pair)? && !step.is_end() {
-                possible_mismatches.add(Silent(pair.end.as_ref().map(|end| Occurrences {
-                    line: end.line,
-                    times: 1,
-                })));
+            let may_be_mismatch = rules.apply(number, &mut pair)?;
+            // A pair that spans two ranges is unpacked twice, so it is counted only at its call.
+            if may_be_mismatch
+                && !step.is_end()
+                && let Some(end) = &pair.end
+            {
+                possible_mismatches.add_line(end.line);
             }
 
-            let half = if step.is_end() {
+            let current_event = if step.is_end() {
                 &mut pair.end
             } else {
                 &mut pair.call
             };
-            if let Some(placed) = half {
-                see(position, self.indexed(position, placed));
+            if let Some(placed) = current_event {
+                visit(position, self.with_index(position, placed));
             }
 
             // Keep the unpacked completion until its position comes, unless it is the next event.
@@ -143,7 +149,7 @@ impl Unpacker<'_> {
                 && let Some(end) = &mut pair.end
             {
                 match steps.next_if(|(_, next)| next.pair() == number) {
-                    Some((position, _)) => see(position, self.indexed(position, end)),
+                    Some((position, _)) => visit(position, self.with_index(position, end)),
                     None => waiting_ends.extend(pair.end.map(|end| (number, end))),
                 }
             }
@@ -153,7 +159,7 @@ impl Unpacker<'_> {
 
     /// Gives an event its position as its index, unless it can keep an index of its own.
     #[inline]
-    fn indexed<'p>(&self, position: usize, placed: &'p mut Placed) -> &'p Placed {
+    fn with_index<'p>(&self, position: usize, placed: &'p mut Placed) -> &'p Placed {
         if self.events.renumbers || !placed.is_indexed {
             placed.event.index = position as u64;
         }

@@ -5,28 +5,31 @@ use std::sync::Arc;
 
 use testimony_core::{Function, Model, Place, ReadError, ReadProblem, Warning};
 
+use super::extras::Extras;
 use super::outcomes::WordAt;
 use super::raw::{Raw, RecordShape};
 use super::rules::clauses::Clauses;
 use super::rules::roles::Role;
-use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, finds, writes};
+use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, returns_value_or_null, writes};
 use super::settled::cannot_obey;
 use super::unpacking::Events;
 use super::updates::inference::ClauseInference;
 use crate::account::unread::{self, FileFacts, Profile};
-use crate::account::{Concern, Doubt};
+use crate::account::{Account, Concern, Doubt};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::{Part, Unit};
 use crate::reading::outcomes::Meaning;
 
 impl Raw<'_> {
-    /// Infers the conditions and the answers of updates, when all other rules are known.
+    /// Infers which extra fields are clauses of updates, and adds the rules that apply them. A
+    /// clause is a part of an update besides its key and argument, such as an expected value or a
+    /// time to live. All other rules must be known already.
     pub(super) fn infer_clauses(
         &mut self,
         events: &mut Events,
         model: Option<Model>,
     ) -> Result<(), ReadError> {
-        let compares = matches!(
+        let model_has_cas = matches!(
             model,
             Some(Model::Register | Model::CasRegister | Model::Kv)
         );
@@ -37,9 +40,9 @@ impl Raw<'_> {
             ledger: &mut self.ledger,
             clock_error: self.conventions.clock_error,
             starts_filled: self.outcomes.starts_filled,
-            has_answers: self.glance.has_answers,
+            has_answers: self.statistics.has_answers,
             clauses: Clauses {
-                compares,
+                model_has_cas,
                 model,
                 ..Clauses::default()
             },
@@ -51,8 +54,9 @@ impl Raw<'_> {
             .fields
             .iter()
             .any(|(clause, _)| !matches!(clause, Clause::Answer | Clause::Expiry));
-        let is_named = self.extras.has(PUT_IF_ABSENT) || self.extras.has(GET_AND_SET);
-        if model == Some(Model::Register) && (is_named || has_value_clauses) {
+        let has_conditional_functions =
+            self.extras.has(PUT_IF_ABSENT) || self.extras.has(GET_AND_SET);
+        if model == Some(Model::Register) && (has_conditional_functions || has_value_clauses) {
             if self.conventions.model.is_some() {
                 return Err(cannot_obey(
                     "these writes have a condition or tell the value that they replaced, and a \
@@ -64,14 +68,20 @@ impl Raw<'_> {
 
         // Most files have no clauses, so the rule is skipped for their operations.
         let has_fields = !clauses.fields.is_empty() || !clauses.other_conditions.is_empty();
-        let has_any = has_fields
-            || is_named
-            || clauses.silence_refuses_cas
+        let needs_clause_rule = has_fields
+            || has_conditional_functions
+            || clauses.unanswered_cas_is_refused
             || clauses.drops_offsets
-            || self.updates.has_flags;
-        events.rules.clauses = has_any.then_some(clauses);
+            || self.updates.has_swap_flags;
+        events.rules.clauses = needs_clause_rule.then_some(clauses);
 
-        if let Some(fields @ [_, ..]) = self.ledger.told.clause(Clause::Expiry) {
+        self.infer_expiry(events)
+    }
+
+    /// Finds the operations that may have seen an expired key, if the user has named fields for the
+    /// time to live.
+    fn infer_expiry(&self, events: &mut Events) -> Result<(), ReadError> {
+        if let Some(fields @ [_, ..]) = self.ledger.user_reading.clause(Clause::Expiry) {
             // The unit of the file's times is known unless there is a doubt about it.
             let has_unit = !self
                 .ledger
@@ -88,29 +98,28 @@ impl Raw<'_> {
 
     /// The extra fields to remove from events once the conditions and answers of updates have been
     /// read. Other extra fields stay as recorded, if the file's extra fields are kept.
-    pub(super) fn carried(&self) -> Vec<Arc<str>> {
+    pub(super) fn inference_only_fields(&self) -> Vec<Arc<str>> {
         let drops_all = self.shape == RecordShape::Operations || self.conventions.drops_extras;
         let is_read = |name: &str| self.ledger.account.reading.clause_of(name).is_some();
-        let carried = self.extras.usages().filter(|(name, usage)| {
-            usage.is_carried()
+        let fields = self.extras.usages().filter(|(name, usage)| {
+            usage.is_needed_for_inference()
                 && (drops_all
                     || is_read(name)
-                    || matches!(usage.role, Role::Answers | Role::Told(_)))
+                    || matches!(usage.role, Role::Answers | Role::Certain(_)))
         });
-        let mut carried: Vec<_> = carried.map(|(name, _)| Arc::clone(name)).collect();
+        let mut fields: Vec<_> = fields.map(|(name, _)| Arc::clone(name)).collect();
         // An ignored field of answers is missing from `usages`, so add it separately.
-        carried.extend(
-            Some(self.extras.answer())
-                .filter(|name| self.extras.has(name) && self.shape != RecordShape::Settled),
+        fields.extend(
+            Some(self.extras.answer_field())
+                .filter(|name| self.extras.has(name) && self.shape != RecordShape::Unambiguous),
         );
-        carried
+        fields
     }
 
-    /// Raises a doubt if a lock call's value may be the lock's name, if an increment's value may be
-    /// the new total, or if no read completed and an outcome word may be a read's answer.
-    fn doubt_functions(&mut self, is_keyed: bool) {
+    /// Raises a doubt if the value of lock calls may be the name of the lock.
+    fn doubt_lock_names(&mut self, is_keyed: bool) {
         // Without a key, the calls of several locks would be judged as those of one.
-        if let Some(line) = self.glance.locks.may_be_keys()
+        if let Some(line) = self.statistics.locks.may_be_keys()
             && !is_keyed
             && self.extras.key.is_empty()
         {
@@ -118,7 +127,7 @@ impl Raw<'_> {
                 Some([first, ..]) => first,
                 _ => "value",
             };
-            let field: Arc<str> = match &self.glance.locks.member {
+            let field: Arc<str> = match &self.statistics.locks.member {
                 Some(member) => format!("{field}.{member}").into(),
                 None => field.into(),
             };
@@ -130,13 +139,16 @@ impl Raw<'_> {
                 self.ledger.doubt(doubt.confirmed_by(as_read));
             }
         }
+    }
 
+    /// Raises a doubt if the value of an increment may be the new total, and not the step.
+    fn doubt_increment_values(&mut self) {
         // A record with one field for values may hold the argument there, or the answer.
         let reading = &self.ledger.account.reading;
         let has_one_field =
             self.shape == RecordShape::Operations && reading.fields(Part::Output).is_none();
         if has_one_field
-            && let Some(calls) = self.glance.functions.get(&Function::Increment)
+            && let Some(calls) = self.statistics.functions.get(&Function::Increment)
             && !calls.lacks_argument
             && let Some([field]) = reading.fields(Part::Value)
         {
@@ -147,13 +159,19 @@ impl Raw<'_> {
             let doubt = Doubt::new(Concern::Violation, calls.place.line, question, otherwise);
             self.ledger.doubt(doubt.confirmed_by(as_read));
         }
+    }
 
+    /// Raises a doubt if no read completed, and the outcome word of a read may really be its
+    /// answer.
+    fn doubt_read_outcomes(&mut self) {
         let has_read = self
-            .glance
+            .statistics
             .functions
             .iter()
-            .any(|(f, calls)| finds(f) && calls.has_completed);
-        if !has_read && let Some(WordAt { word, line }) = self.outcomes.misread.clone() {
+            .any(|(f, calls)| returns_value_or_null(f) && calls.has_completed);
+        if !has_read
+            && let Some(WordAt { word, line }) = self.outcomes.first_possible_read_answer.clone()
+        {
             let question = format!(
                 "no read completed, and the outcome {word:?} of this one may be its answer"
             );
@@ -165,89 +183,66 @@ impl Raw<'_> {
     }
 
     fn file_facts(&self, is_keyed: bool, is_txn: bool) -> FileFacts {
-        let has_keys = is_keyed || self.glance.has_keyed_calls() || !self.extras.key.is_empty();
+        let has_keys = is_keyed || self.statistics.has_keyed_calls() || !self.extras.key.is_empty();
         let key = self.ledger.account.reading.fields(Part::Key);
         FileFacts {
-            calls: if is_txn { u64::MAX } else { self.glance.calls },
-            completed: self.glance.completed,
+            calls: if is_txn {
+                u64::MAX
+            } else {
+                self.statistics.calls
+            },
+            completed: self.statistics.completed,
             key: has_keys.then(|| key.map_or_else(|| vec!["key".into()], <[_]>::to_vec)),
             has_clients: self.has_clients,
-            has_answers: self.glance.has_answers,
-            has_arguments: self.glance.has_arguments,
+            has_answers: self.statistics.has_answers,
+            has_arguments: self.statistics.has_arguments,
             has_overlaps: self
                 .warnings
                 .iter()
                 .any(|warning| matches!(warning, Warning::CallsOverlap { .. })),
             lacks_arguments: self
-                .glance
+                .statistics
                 .functions
                 .iter()
                 .any(|(f, calls)| writes(f) && calls.lacks_argument),
         }
     }
 
-    /// Reports the ambiguities that unread fields leave, and fails if the user named a field that
-    /// the file lacks.
+    /// Adds the unread fields to the file's report, and raises a doubt for each that could change
+    /// the verdict. Fails if the user named a field that the file lacks.
     pub(super) fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
-        let is_of_records = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
-        for name in self.extras.key.iter().chain(&self.extras.transaction) {
-            let member = self.glance.locks.member.as_deref();
-            let is_member = member.is_some() && name.strip_prefix("value.") == member;
-            let is_own = matches!(&**name, "key" | "value") || is_member;
-            let is_present = self.extras.has(name) || (is_own && !is_of_records);
-            if !is_present {
-                let problem = ReadProblem::MissingColumn(name.as_ref().into());
-                return Err(ReadError::of_file(problem));
-            }
-        }
+        let has_custom_field_names =
+            matches!(self.shape, RecordShape::Events | RecordShape::Operations);
+        self.require_named_fields(has_custom_field_names)?;
 
         // An unambiguous format leaves nothing to doubt.
-        if self.shape == RecordShape::Settled {
+        if self.shape == RecordShape::Unambiguous {
             return Ok(());
         }
-        self.doubt_functions(is_keyed);
+        self.doubt_lock_names(is_keyed);
+        self.doubt_increment_values();
+        self.doubt_read_outcomes();
 
         let file = self.file_facts(is_keyed, is_txn);
-        let reading = &self.ledger.account.reading;
-        let answers = self.extras.answer();
-        let mut fields = self.extras.unread();
-        fields.retain(|&(field, _)| {
-            reading.clause_of(field).is_none() && !matches!(&**field, PUT_IF_ABSENT | GET_AND_SET)
-        });
+        let fields = wholly_unread_fields(&self.extras, &mut self.ledger.account);
 
-        // Fields that may hold an update's condition or answer were already checked for ambiguity,
-        // so skip them.
-        let (partly, fields): (Vec<_>, Vec<_>) = fields.into_iter().partition(|&(field, _)| {
-            *field == answers
-                || reading
-                    .part_of(field)
-                    .is_some_and(|named| matches!(named.part, Part::Old | Part::New))
-        });
-        self.ledger.account.partly_read = partly
-            .into_iter()
-            .filter(|(_, profile)| profile.has_informative_value())
-            .map(|(name, _)| Arc::clone(name))
-            .collect();
-        let others: Vec<_> = fields
+        // Fields that may hold an update's condition have had their doubts already.
+        let fields_to_doubt: Vec<_> = fields
             .iter()
             .copied()
             .filter(|(name, _)| !self.may_be_clause(name, &file))
             .collect();
 
         if self.model() != Some(Model::Own) {
-            refuse_buried_keys(&others, &file)?;
+            reject_keys_inside_urls(&fields_to_doubt, &file)?;
         }
-        unread::doubt_all(&others, &file, &mut self.ledger);
-        self.swaps.doubt(self.extras.answer(), &mut self.ledger);
+        unread::doubt_all(&fields_to_doubt, &file, &mut self.ledger);
+        self.swaps
+            .doubt(self.extras.answer_field(), &mut self.ledger);
         self.outcomes.doubt_successes(&mut self.ledger);
 
-        // Of the fields that may hold the missing answers, prefer one that updates leave empty.
-        if let Some(line) = self.outcomes.unanswered {
-            let field = fields
-                .iter()
-                .filter(|(name, profile)| profile.may_be_answer(name))
-                .min_by_key(|(_, profile)| !profile.is_empty_on_updates());
-            let doubt = missing_answers(line, field.map(|(name, _)| *name), file.has_answers);
+        if let Some(line) = self.outcomes.first_unanswered_read {
+            let doubt = missing_answers(line, likeliest_answer_field(&fields), file.has_answers);
             self.ledger.doubt(doubt);
         }
 
@@ -255,13 +250,28 @@ impl Raw<'_> {
         account
             .unread
             .extend(fields.iter().map(|(name, _)| Arc::clone(name)));
-        for name in self.pairing_field.iter().chain(&self.members) {
+        for name in self.pairing_field.iter().chain(&self.unread_header_fields) {
             if !account.reading.ignores(name) && !account.unread.contains(name) {
                 account.unread.push(Arc::clone(name));
             }
         }
-        if is_of_records {
+        if has_custom_field_names {
             self.warnings.extend(account.unread_warning());
+        }
+        Ok(())
+    }
+
+    /// Fails if the file lacks a field that the user named for the key or the transaction.
+    fn require_named_fields(&self, has_custom_field_names: bool) -> Result<(), ReadError> {
+        for name in self.extras.key.iter().chain(&self.extras.transaction) {
+            let member = self.statistics.locks.member.as_deref();
+            let is_member = member.is_some() && name.strip_prefix("value.") == member;
+            let is_standard = matches!(&**name, "key" | "value") || is_member;
+            let is_present = self.extras.has(name) || (is_standard && !has_custom_field_names);
+            if !is_present {
+                let problem = ReadProblem::MissingColumn(name.as_ref().into());
+                return Err(ReadError::of_file(problem));
+            }
         }
         Ok(())
     }
@@ -277,7 +287,7 @@ impl Raw<'_> {
         }
         matches!(
             usage.role,
-            Role::Named(Clause::Expected | Clause::IfAbsent | Clause::Previous)
+            Role::Guessed(Clause::Expected | Clause::IfAbsent | Clause::Previous)
                 | Role::OtherCondition
         )
     }
@@ -301,7 +311,10 @@ fn missing_answers(line: u32, field: Option<&Arc<str>>, has_answers: bool) -> Do
 
 /// An error if keys stand in URLs beside hosts or operations. No reading takes them out, and
 /// without them all calls would be judged as those of one object.
-fn refuse_buried_keys(fields: &[(&Arc<str>, &Profile)], file: &FileFacts) -> Result<(), ReadError> {
+fn reject_keys_inside_urls(
+    fields: &[(&Arc<str>, &Profile)],
+    file: &FileFacts,
+) -> Result<(), ReadError> {
     let buried = fields
         .iter()
         .find_map(|(name, profile)| Some((name, profile.buries_keys(file)?)));
@@ -316,4 +329,45 @@ fn refuse_buried_keys(fields: &[(&Arc<str>, &Profile)], file: &FileFacts) -> Res
     let place = Place { line, column: 1 };
     let problem = ReadProblem::CannotObey(why.into());
     Err(ReadError { place, problem })
+}
+
+/// Returns the extra fields of which nothing was read. Fields that are read on some operations
+/// only, such as that of answers, are listed in `account.partly_read` instead.
+fn wholly_unread_fields<'a>(
+    extras: &'a Extras,
+    account: &mut Account,
+) -> Vec<(&'a Arc<str>, &'a Profile)> {
+    let answer_field = extras.answer_field();
+    let mut unread = Vec::new();
+    let mut partly_read = Vec::new();
+    for (name, profile) in extras.unread() {
+        if account.reading.clause_of(name).is_some()
+            || matches!(&**name, PUT_IF_ABSENT | GET_AND_SET)
+        {
+            continue;
+        }
+
+        let part = account.reading.part_of(name).map(|named| named.part);
+        let is_partly_read = *name == answer_field || matches!(part, Some(Part::Old | Part::New));
+        if !is_partly_read {
+            unread.push((name, profile));
+        } else if profile.has_informative_value() {
+            partly_read.push(Arc::clone(name));
+        }
+    }
+    account.partly_read = partly_read;
+    unread
+}
+
+/// Picks the unread field that may hold the answers which reads lack, preferring one that updates
+/// leave empty.
+fn likeliest_answer_field<'a>(fields: &[(&'a Arc<str>, &Profile)]) -> Option<&'a Arc<str>> {
+    let mut candidates = fields
+        .iter()
+        .filter(|(name, profile)| profile.may_be_answer(name));
+    let preferred = candidates
+        .clone()
+        .find(|(_, profile)| profile.is_empty_on_updates());
+    let (name, _) = preferred.or_else(|| candidates.next())?;
+    Some(*name)
 }

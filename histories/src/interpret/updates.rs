@@ -23,7 +23,7 @@ use super::outcomes::{SuggestedOutcome, has_succeeded};
 use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::{SAMPLES_MAX, holds_previous};
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, has_result, removes, writes};
-use crate::account::words::OF_REMOVALS;
+use crate::account::words::REMOVAL_WORDS;
 use crate::interpret::packed::Pair;
 use crate::reading::definition::{Clause, Reading};
 use crate::reading::outcomes::{is_zero, truth};
@@ -37,22 +37,22 @@ const DENIALS_MAX: usize = 8;
 pub(super) struct Updates {
     /// How many writes were called, and how many of those without a condition have completed.
     writes: u64,
-    completed: u64,
+    completed_plain_writes: u64,
     /// Whether any write has a map as its argument.
-    has_maps: bool,
+    writes_maps: bool,
     /// Whether any write was answered with a word such as `OK`.
     has_plain_acks: bool,
     /// Whether a write or a removal says whether it swapped.
-    pub(super) has_flags: bool,
+    pub(super) has_swap_flags: bool,
     /// Whether any unconditional write was answered with 1, and whether any with a greater number.
-    has_one: bool,
-    has_more: bool,
+    has_answer_one: bool,
+    has_answer_above_one: bool,
     /// Whether a write has a name like that of Java's `putIfAbsent`, which answers with the value
     /// that it found.
     has_put_if_absent: bool,
     denials: Vec<Denial>,
-    comparisons: Replies,
-    conditional: Replies,
+    cas_replies: Replies,
+    conditional_replies: Replies,
     /// How many conditional writes have a value in the field of answers.
     conditional_answers: u64,
     /// The first line on which a conditional write is answered with its own argument.
@@ -82,11 +82,11 @@ struct Replies {
     has_expected: bool,
     /// The first line of a conditional update without an answer, and of a put-if-absent without
     /// one.
-    silent: Option<u32>,
-    silent_if_absent: Option<u32>,
+    first_unanswered: Option<u32>,
+    first_unanswered_if_absent: Option<u32>,
 }
 
-fn push(event: &mut Event, name: Arc<str>, value: Value) {
+fn push_extra_field(event: &mut Event, name: Arc<str>, value: Value) {
     let mut extra = event.extra.take().map(Vec::from).unwrap_or_default();
     extra.push((name, value));
     event.extra = Some(extra.into());
@@ -97,7 +97,7 @@ fn has_removed(answer: &Value) -> Option<Value> {
     let Value::Map(members) = answer else {
         return None;
     };
-    let is_count = |name: &str| words(name).iter().any(|word| lists(OF_REMOVALS, word));
+    let is_count = |name: &str| words(name).iter().any(|word| lists(REMOVAL_WORDS, word));
     let (_, count) = members
         .iter()
         .find(|(name, value)| matches!(value, Value::Int(0 | 1)) && is_count(name))?;
@@ -105,9 +105,9 @@ fn has_removed(answer: &Value) -> Option<Value> {
 }
 
 impl Updates {
-    pub(super) fn new(told: &Reading) -> Self {
+    pub(super) fn new(user_reading: &Reading) -> Self {
         Updates {
-            slots: AnswerSlots::new(told),
+            slots: AnswerSlots::new(user_reading),
             ..Updates::default()
         }
     }
@@ -120,7 +120,7 @@ impl Updates {
     }
 
     /// Rewrites `put-if-absent` and `get-and-set` as a `put` with a flag of that name.
-    pub(super) fn spell_out(&mut self, pair: &mut Pair) {
+    pub(super) fn rewrite_special_puts(&mut self, pair: &mut Pair) {
         let Some(Function::Other(name)) = pair.call.as_ref().map(|call| &call.event.f) else {
             return;
         };
@@ -134,61 +134,70 @@ impl Updates {
             event.f = Function::from_name("put");
         }
         if let Some(last) = pair.events_mut().last() {
-            push(last, flag, Value::Bool(true));
+            push_extra_field(last, flag, Value::Bool(true));
         }
     }
 
-    /// Moves an update's answer to the extra fields, if no model has such an answer. A record of a
-    /// whole operation has its answer in the value of its completion.
+    /// Moves the answer of a write or a removal to the extra field `answer_field`, where its
+    /// meaning is inferred later. A removal's yes or no stays in place, since the models judge it.
+    ///
+    /// `is_whole_operation` says that one record holds both the call and the completion. The answer
+    /// is then in the completion's `value`.
     pub(super) fn set_answer_aside(
         &mut self,
         pair: &mut Pair,
-        is_whole: bool,
-        said: &SuggestedOutcome,
-        name: impl FnOnce() -> Arc<str>,
+        is_whole_operation: bool,
+        suggested: &SuggestedOutcome,
+        answer_field: impl FnOnce() -> Arc<str>,
     ) {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
             return;
         };
         let call = &call.event;
-        if !is_whole && has_succeeded(&end.event, said) {
-            self.slots.see(call, end);
+        if !is_whole_operation && has_succeeded(&end.event, suggested) {
+            self.slots.observe(call, end);
         }
 
         let end = &mut end.event;
-        let slot = if is_whole || self.slots.is_in_value(call, end) {
+        let answer_slot = if is_whole_operation || self.slots.is_in_value(call, end) {
             &mut end.value
         } else {
             &mut end.result
         };
+        // An answer such as `{"deletedCount":1}` is reduced to true or false.
         if removes(&call.f)
-            && let Some(found) = slot.as_ref().and_then(has_removed)
+            && let Some(found) = answer_slot.as_ref().and_then(has_removed)
         {
-            *slot = Some(found);
+            *answer_slot = Some(found);
         }
-        let is_of_key = call.value.as_ref().is_none_or(is_zero);
-        let Some(answer) =
-            slot.take_if(|answer| writes(&call.f) || (is_of_key && truth(answer).is_none()))
-        else {
+
+        // A removal without an argument removes a key, and not an element of a set.
+        let removes_key = call.value.as_ref().is_none_or(is_zero);
+        let is_unjudged =
+            |answer: &mut Value| writes(&call.f) || (removes_key && truth(answer).is_none());
+        let Some(answer) = answer_slot.take_if(is_unjudged) else {
             return;
         };
-        self.has_plain_acks |= writes(&call.f) && is_plain_ack(&answer) && !is_zero(&answer);
+
         // A plain acknowledgement such as `OK` matters only if the write may have a condition.
-        if !is_plain_ack(&answer)
-            || (answer != Value::Null && (call.extra.is_some() || end.extra.is_some()))
-        {
-            push(end, name(), answer);
+        if is_plain_ack(&answer) {
+            self.has_plain_acks |= writes(&call.f) && !is_zero(&answer);
+            let may_have_condition = call.extra.is_some() || end.extra.is_some();
+            if answer == Value::Null || !may_have_condition {
+                return;
+            }
         }
+        push_extra_field(end, answer_field(), answer);
     }
 
-    /// Moves the answer of a call other than a write or a removal: to `result` if the model judges
-    /// it, or else to the extra fields, where it is listed and doubted. A number from `add` or
-    /// `append` may be a count, an offset, a length or a code.
+    /// Moves the answer of a call other than a write or a removal out of the completion's `value`:
+    /// to `result` if the model judges it, or to the extra field `answer_field` if its meaning is
+    /// unclear. `is_whole_operation` says that one record holds both the call and the completion.
     pub(super) fn place_answer(
         pair: &mut Pair,
-        is_whole: bool,
+        is_whole_operation: bool,
         model: Option<Model>,
-        name: impl FnOnce() -> Arc<str>,
+        answer_field: impl FnOnce() -> Arc<str>,
     ) {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
             return;
@@ -201,7 +210,7 @@ impl Updates {
 
         // A completion of its own may echo the argument, so only a different number is an answer.
         let is_number = matches!(end.value, Some(Value::Int(_)));
-        let has_answer = is_whole
+        let has_answer = is_whole_operation
             || (is_number
                 && end.value != call.value
                 && !matches!(call.value, None | Some(Value::Null | Value::List(_))));
@@ -209,49 +218,51 @@ impl Updates {
             return;
         }
 
+        if is_whole_operation && is_number && call.f == Function::Contains {
+            end.result = end
+                .value
+                .take()
+                .map(|found| truth(&found).map_or(found, Value::Bool));
+            return;
+        }
+        if is_whole_operation && has_result(&call.f) {
+            end.result = end.value.take();
+            return;
+        }
+
+        // The answer of these functions may be a count, an offset, a length or a code.
         let is_ambiguous = match &call.f {
             Function::Add => model == Some(Model::Set),
             Function::Append => {
-                model != Some(Model::Txn) && (is_whole || model == Some(Model::Log))
+                model != Some(Model::Txn) && (is_whole_operation || model == Some(Model::Log))
             }
-            Function::Enqueue | Function::Release => is_whole,
-            Function::Contains if is_number && is_whole => {
-                end.result = end
-                    .value
-                    .take()
-                    .map(|found| truth(&found).map_or(found, Value::Bool));
-                false
-            }
-            f if is_whole && has_result(f) => {
-                end.result = end.value.take();
-                false
-            }
+            Function::Enqueue | Function::Release => is_whole_operation,
             _ => false,
         };
 
         // A call without an argument takes that of its completion.
         let has_argument =
             call.f == Function::Release || !matches!(call.value, None | Some(Value::Null));
+        let is_boolean = matches!(end.value, Some(Value::Bool(_)));
         if is_ambiguous
             && has_argument
-            && let Some(answer) = end
-                .value
-                .take_if(|answer| !matches!(answer, Value::Bool(_)))
+            && !is_boolean
+            && let Some(answer) = end.value.take()
         {
-            push(end, name(), answer);
+            push_extra_field(end, answer_field(), answer);
         }
     }
 
     /// Samples the `result` that the model takes for the offset of an append, or drops it if the
     /// user says that it is none.
-    pub(super) fn see_offset(&mut self, number: u32, pair: &mut Pair, told: &Reading) {
+    pub(super) fn observe_offset(&mut self, number: u32, pair: &mut Pair, user_reading: &Reading) {
         let Some(end) = &mut pair.end else { return };
         let end = &mut end.event;
         let (Function::Append, Some(offset @ Value::Int(_))) = (&end.f, &end.result) else {
             return;
         };
 
-        if matches!(told.clause(Clause::Answer), Some([])) {
+        if matches!(user_reading.clause(Clause::Answer), Some([])) {
             end.result = None;
         } else if self.offsets.len() < SAMPLES_MAX {
             self.offsets.push((number, offset.clone()));
@@ -260,13 +271,13 @@ impl Updates {
 
     /// Adds an update's answer to the file's statistics. `expected` is the update's condition, if
     /// it has one.
-    pub(super) fn see(&mut self, pair: &Pair, expected: Option<&Value>, answers: &str) {
+    pub(super) fn observe(&mut self, pair: &Pair, expected: Option<&Value>, answer_field: &str) {
         let Some(first) = pair.events().next() else {
             return;
         };
         let call = &first.event;
         self.writes += u64::from(writes(&call.f));
-        self.has_maps |= matches!(call.value, Some(Value::Map(_)));
+        self.writes_maps |= matches!(call.value, Some(Value::Map(_)));
 
         let Some(placed) = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok) else {
             return;
@@ -275,31 +286,32 @@ impl Updates {
         let line = placed.line;
 
         // An answer that equals the argument may tell of success, or be the value that was found.
-        if expected.is_some() && writes(&end.f) && field(end, answers).is_some() {
+        if expected.is_some() && writes(&end.f) && field(end, answer_field).is_some() {
             self.conditional_answers += 1;
-            if self.first_echo.is_none() && reply(call, end, answers) == call.value {
+            if self.first_echo.is_none() && reply(call, end, answer_field) == call.value {
                 self.first_echo = Some(line);
             }
         }
-        self.has_flags |= end.swapped.is_some() && end.f != Function::Cas;
+        self.has_swap_flags |= end.swapped.is_some() && end.f != Function::Cas;
 
         if end.f == Function::Cas {
-            self.comparisons.see(reply(call, end, answers), None, line);
+            self.cas_replies
+                .observe(reply(call, end, answer_field), None, line);
         } else if expected.is_some() {
-            self.conditional
-                .see(reply(call, end, answers), expected, line);
+            self.conditional_replies
+                .observe(reply(call, end, answer_field), expected, line);
         } else if !removes(&end.f) {
-            self.completed += 1;
-            if let Some(answer) = field(end, answers) {
-                self.see_plain(answer, line);
+            self.completed_plain_writes += 1;
+            if let Some(answer) = field(end, answer_field) {
+                self.observe_plain_write_answer(answer, line);
             }
         }
     }
 
     /// Notes the answer of an unconditional write, and counts those that may mean "had no effect".
-    fn see_plain(&mut self, answer: &Value, line: u32) {
-        self.has_one |= *answer == Value::Int(1);
-        self.has_more |= matches!(answer, Value::Int(2..));
+    fn observe_plain_write_answer(&mut self, answer: &Value, line: u32) {
+        self.has_answer_one |= *answer == Value::Int(1);
+        self.has_answer_above_one |= matches!(answer, Value::Int(2..));
         if matches!(answer, Value::Int(..=0)) || denies(answer) || yes_or_no(answer) == Some(false)
         {
             match self
@@ -322,11 +334,11 @@ impl Updates {
 }
 
 impl Replies {
-    fn see(&mut self, answer: Option<Value>, expected: Option<&Value>, line: u32) {
+    fn observe(&mut self, answer: Option<Value>, expected: Option<&Value>, line: u32) {
         let Some(answer) = answer else {
-            self.silent.get_or_insert(line);
+            self.first_unanswered.get_or_insert(line);
             if expected == Some(&Value::Null) {
-                self.silent_if_absent.get_or_insert(line);
+                self.first_unanswered_if_absent.get_or_insert(line);
             }
             return;
         };
@@ -340,13 +352,15 @@ impl Replies {
     }
 
     /// Whether 0 and 1 are no and yes. Java's `putIfAbsent` answers null, or the value it found.
-    fn are_bits(&self) -> bool {
-        !self.has_values && (self.has_bits[0] || self.silent_if_absent.is_none())
+    fn are_zero_or_one(&self) -> bool {
+        !self.has_values && (self.has_bits[0] || self.first_unanswered_if_absent.is_none())
     }
 
     /// Whether some answers are yes and none is no, so that a missing answer means no.
-    fn omit_no(&self, has_plain_acks: bool) -> bool {
-        let [has_0, has_1] = self.has_bits.map(|is_seen| is_seen && self.are_bits());
+    fn has_yes_but_never_no(&self, has_plain_acks: bool) -> bool {
+        let [has_0, has_1] = self
+            .has_bits
+            .map(|is_seen| is_seen && self.are_zero_or_one());
         (self.has_yes || has_1 || has_plain_acks) && !self.has_no && !has_0
     }
 }

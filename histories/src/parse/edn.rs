@@ -22,7 +22,7 @@ mod syntax;
 mod writer;
 
 pub(crate) use events::{error_value, function, process};
-pub(crate) use reader::{event_of_line, first_operation, forms, own_header, read};
+pub(crate) use reader::{event_of_line, first_operation, forms, native_header, read};
 pub(crate) use syntax::{Form, FormKind, SyntaxError};
 pub(crate) use writer::write;
 

@@ -27,16 +27,16 @@ use testimony_core::recording::Counted;
 use testimony_core::words::{lists, words};
 use testimony_core::{Function, Model, Order, Place, ReadError, ReadProblem, Value, Warning};
 
-use crate::account::ledger::Why;
+use crate::account::ledger::{Ledger, Why};
 use crate::account::words::NO_VALUE;
 use crate::account::{Concern, Doubt, DraftReading};
 use crate::decode::window::Window;
-use crate::interpret::{Raw, RecordShape, is_known, known, names_fault, of_store};
+use crate::interpret::{Raw, RecordShape, is_known, known, names_fault, store_command_function};
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::options::Format;
 use clock::{Clock, Moment, WrittenTime};
-use event::returns::Returns;
+use event::returns::CallLinks;
 use inference::{SAMPLE, Sample};
 use layout::Layout;
 use outcome::{EMPTY_ERROR, RecordOutcomes};
@@ -86,7 +86,7 @@ struct RecordCollector<'a, 'r> {
     /// The first records, until the layout has been inferred from them.
     sample: Option<Vec<Record>>,
     /// Where the first event or operation stands.
-    first: Option<Place>,
+    first_operation_place: Option<Place>,
     /// The records before the first event or operation.
     skipped: Occurrences,
     clock: Clock,
@@ -95,46 +95,48 @@ struct RecordCollector<'a, 'r> {
     key_fields: usize,
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
     /// string.
-    are_numbered: bool,
+    has_numbered_functions: bool,
     /// Whether the first records have an operation. If not, records that seem to mark test phases
     /// may be misread operations.
     has_operations: bool,
     /// Whether calls have the type `invoke`, as in Jepsen.
-    are_invoked: bool,
+    uses_jepsen_types: bool,
     /// Whether any operation has a field for its end.
     has_ends: bool,
     /// An unread field that may hold the end times of operations.
-    possible_end: Option<Arc<str>>,
+    possible_end_field: Option<Arc<str>>,
     /// Whether any record is of a compare-and-set.
-    has_compared: bool,
+    has_cas: bool,
     /// Whether reads have their answers in the field of values, and leave that of answers empty.
     reads_into_values: bool,
     /// How completions name their calls, if they do not repeat them.
-    returns: Option<Returns>,
+    call_links: Option<CallLinks>,
 }
 
 impl<'a, 'r> RecordCollector<'a, 'r> {
     fn new(raw: &'a mut Raw<'r>) -> Self {
         raw.has_read_the_key();
         raw.order = Order::Time;
-        let told = &raw.ledger.told;
-        raw.separates_clients = told.fields(Part::Process).is_some_and(<[_]>::is_empty);
+        let user_reading = &raw.ledger.user_reading;
+        raw.separates_clients = user_reading
+            .fields(Part::Process)
+            .is_some_and(<[_]>::is_empty);
         RecordCollector {
-            layout: Layout::new(told.clone()).for_file(raw),
+            layout: Layout::new(user_reading.clone()).for_file(raw),
             sample: Some(Vec::new()),
-            first: None,
+            first_operation_place: None,
             skipped: Occurrences::default(),
             clock: Clock::default(),
             outcomes: RecordOutcomes::default(),
-            key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
-            are_numbered: false,
+            key_fields: user_reading.fields(Part::Key).map_or(0, <[_]>::len),
+            has_numbered_functions: false,
             has_operations: false,
-            are_invoked: false,
+            uses_jepsen_types: false,
             has_ends: false,
-            possible_end: None,
-            has_compared: false,
+            possible_end_field: None,
+            has_cas: false,
             reads_into_values: false,
-            returns: None,
+            call_links: None,
             raw,
         }
     }
@@ -151,63 +153,83 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
     }
 
-    /// Infers what the first records show, and then reads them.
+    /// Infers the file's layout (which field is the key, the answer, a time and so on) from the
+    /// records that were held back as a sample, and then reads those records.
+    ///
+    /// Each step may change the layout, so the layout is applied to the sample again after it.
     fn take_sample(&mut self) -> Result<(), ReadError> {
         let Some(mut rows) = self.sample.take() else {
             return Ok(());
         };
 
         // The first operation shows whether the records are events or whole operations.
-        let mut records = self.arranged(&rows);
+        let mut records = self.apply_layout(&rows);
         let first_operation = records
             .iter()
-            .find(|record| record.called().is_some() && !self.is_marker(record));
+            .find(|record| record.operation_name().is_some() && !self.is_phase_marker(record));
         self.has_operations = first_operation.is_some();
         let are_events = first_operation.is_some_and(event::is_event);
 
         // Arrange the records again, since a later one may have shown how to split an earlier one's
         // maps.
-        records = self.arranged(&rows);
+        records = self.apply_layout(&rows);
         if are_events {
-            // A completion with only an id looks like a phase marker. Keep it if calls have the
-            // same field.
-            let ids: FxHashSet<u32> = records
-                .iter()
-                .filter(|record| event::invokes(record).is_some() && !self.is_marker(record))
-                .flat_map(|call| &call.cells)
-                .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index))
-                .map(|cell| cell.field)
-                .collect();
-            records.retain(|record| {
-                !self.is_marker(record)
-                    || record
-                        .cells
-                        .iter()
-                        .any(|cell| ids.contains(&cell.field) && cell.value != Value::Null)
-            });
-            self.returns = Returns::infer(&records, self.raw.needs_ids);
+            self.drop_markers_without_call_id(&mut records);
+            self.call_links = CallLinks::infer(&records, self.raw.needs_ids);
         }
-        if self.returns.is_some() {
-            records = self.arranged(&rows);
+        if self.call_links.is_some() {
+            records = self.apply_layout(&rows);
         }
 
         // The values of a foreign file may show other parts than the names of its fields suggest.
-        if !self.outcomes.are_ours {
-            let sample = Sample::new(&records);
-            sample.correct(&mut self.layout, are_events);
-            self.raw.swaps.are_values = sample.compares_to_values();
-            self.reads_into_values = sample.reads_into_values();
-            self.outcomes.writes_error_texts = sample.writes_error_texts();
-            self.outcomes.has_empty_errors =
-                sample.omits_errors() || self.raw.ledger.told_meaning(EMPTY_ERROR).is_some();
-            records = self.arranged(&rows);
+        if !self.outcomes.is_native_format {
+            self.learn_from_values(&records, are_events);
+            records = self.apply_layout(&rows);
             if !are_events {
-                durations::settle(&records, &mut self.layout, &mut self.raw.ledger);
-                records = self.arranged(&rows);
+                durations::infer_timestamp_part(&records, &mut self.layout, &mut self.raw.ledger);
+                records = self.apply_layout(&rows);
             }
         }
 
-        // The field of answers is taken from an update if possible, and from one with a value.
+        self.choose_answer_field(&records);
+        records.retain(|record| !self.is_phase_marker(record));
+        self.learn_times_and_outcomes(&records, are_events)?;
+
+        rows.iter_mut().try_for_each(|row| self.apply(row))
+    }
+
+    /// Drops the records that only mark a phase of the test. A completion with nothing but an id
+    /// looks like one, so it is kept if calls have the same field.
+    fn drop_markers_without_call_id(&self, records: &mut Vec<Record>) {
+        let ids: FxHashSet<u32> = records
+            .iter()
+            .filter(|record| event::invokes(record).is_some() && !self.is_phase_marker(record))
+            .flat_map(|call| &call.cells)
+            .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index))
+            .map(|cell| cell.field)
+            .collect();
+        records.retain(|record| {
+            !self.is_phase_marker(record)
+                || record
+                    .cells
+                    .iter()
+                    .any(|cell| ids.contains(&cell.field) && cell.value != Value::Null)
+        });
+    }
+
+    /// Corrects the layout, and notes how answers and errors are written, from the sampled values.
+    fn learn_from_values(&mut self, records: &[Record], are_events: bool) {
+        let sample = Sample::new(records);
+        sample.correct(&mut self.layout, are_events);
+        self.raw.swaps.answers_are_values = sample.compares_to_values();
+        self.reads_into_values = sample.reads_into_values();
+        self.outcomes.writes_error_texts = sample.writes_error_texts();
+        self.outcomes.has_empty_errors =
+            sample.omits_errors() || self.raw.ledger.user_meaning(EMPTY_ERROR).is_some();
+    }
+
+    /// Chooses the field of answers: that of an update if possible, and then one with a value.
+    fn choose_answer_field(&mut self, records: &[Record]) {
         let answered = records
             .iter()
             .filter_map(|record| Some((record.reads(), record.cell(Part::Output)?)))
@@ -218,13 +240,21 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 .any(|record| record.reads() && record.value(Part::Output).is_some());
             self.name_answers(cell, has_fillers, records[0].line);
         }
+    }
 
-        records.retain(|record| !self.is_marker(record));
+    /// Learns the unit of times and the spelling of outcomes. Fails if whole nanoseconds cannot
+    /// tell the times apart.
+    fn learn_times_and_outcomes(
+        &mut self,
+        records: &[Record],
+        are_events: bool,
+    ) -> Result<(), ReadError> {
         // Recorders that write `invoke`, as Jepsen does, count in nanoseconds.
-        self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
-        self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
+        self.uses_jepsen_types =
+            are_events && records.iter().find_map(event::invokes) == Some(true);
+        self.clock.format_unit = self.uses_jepsen_types.then_some(Unit::Nanoseconds);
         let mut times = Vec::new();
-        for record in &records {
+        for record in records {
             self.preview(record, are_events);
             for part in [Part::Time, Part::Start, Part::End] {
                 times.extend(record.cell(part).map(|cell| WrittenTime {
@@ -234,21 +264,19 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 }));
             }
         }
-        self.clock.settle(&times)?;
-
-        rows.iter_mut().try_for_each(|row| self.apply(row))
+        self.clock.settle(&times)
     }
 
     /// Copies of the sampled rows, with the parts that the present layout gives them.
-    fn arranged(&mut self, rows: &[Record]) -> Vec<Record> {
+    fn apply_layout(&mut self, rows: &[Record]) -> Vec<Record> {
         let mut records = rows.to_vec();
         for record in &mut records {
             self.layout.arrange(record);
         }
-        if let Some(mut returns) = self.returns.clone() {
+        if let Some(mut links) = self.call_links.clone() {
             for record in &mut records {
                 // Ignore errors here; they are reported when the record is really read.
-                drop(returns.link(record));
+                drop(links.link(record));
             }
         }
         records
@@ -279,7 +307,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     /// Uses a sampled record to learn how the file spells times and outcomes.
     fn preview(&mut self, record: &Record, are_events: bool) {
         let Some(f) = &record.f else { return };
-        self.raw.answers_updates |= !record.reads()
+        self.raw.updates_answer_with_numbers |= !record.reads()
             && matches!(
                 record.value(Part::Output),
                 Some(Value::Int(_) | Value::Number(_))
@@ -288,24 +316,24 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             self.outcomes.preview(record, f, &mut self.raw.ledger);
         }
 
-        let Ok((start, end)) = self.layout.moments(record) else {
+        let Ok((start, end)) = self.layout.start_and_end(record) else {
             return;
         };
-        if self.clock.knows(start) {
-            self.clock.see(start, record.place(Part::Start));
+        if self.clock.is_real_time(start) {
+            self.clock.observe(start, record.place(Part::Start));
         }
         if !are_events && let Some(end) = end {
-            self.clock.see(end, record.place(Part::End));
+            self.clock.observe(end, record.place(Part::End));
         }
 
         // An unread field with a time may hold the ends of operations.
-        if self.possible_end.is_none() {
+        if self.possible_end_field.is_none() {
             let cell = record
                 .cells
                 .iter()
                 .filter(|cell| cell.named.is_none())
                 .rfind(|cell| matches!(Moment::parse(&cell.value, None), Ok(Some(_))));
-            self.possible_end =
+            self.possible_end_field =
                 cell.map(|cell| Arc::clone(&self.layout.fields[cell.field as usize].name));
         }
     }
@@ -313,8 +341,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     /// Reads a record. Those before the first event or operation may hold settings of the run.
     fn apply(&mut self, record: &mut Record) -> Result<(), ReadError> {
         self.layout.arrange(record);
-        if self.first.is_none() {
-            let shape = if self.has_operations && self.is_marker(record) {
+        if self.first_operation_place.is_none() {
+            let shape = if self.has_operations && self.is_phase_marker(record) {
                 None
             } else {
                 shape_of(record)?
@@ -322,15 +350,15 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let Some(shape) = shape else {
                 self.skipped.note(record.line);
                 self.leave_out(record)?;
-                let listed = self.raw.members.len();
+                let listed = self.raw.unread_header_fields.len();
                 self.take_settings(record);
                 // Do not list the record's fields as unread, since the whole record is counted as
                 // left out.
-                self.raw.members.truncate(listed);
+                self.raw.unread_header_fields.truncate(listed);
                 return Ok(());
             };
             self.raw.shape = shape;
-            self.first = Some(record.start());
+            self.first_operation_place = Some(record.start());
             let skipped = self
                 .skipped
                 .warning(|line, times| Warning::LinesSkipped { line, times });
@@ -339,21 +367,22 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         self.read(record)
     }
 
-    /// Counts a record that is no operation, and refuses one that may hold some.
+    /// Counts a record that is no operation as left out. Fails if one of its fields may hold
+    /// operations, unless the user has said to skip the record or to ignore the field.
     fn leave_out(&mut self, record: &Record) -> Result<(), ReadError> {
-        let told = &self.raw.ledger.told;
+        let user_reading = &self.raw.ledger.user_reading;
         let f = record.f.as_ref().map(Function::name);
-        let is_skipped = f.is_some_and(|f| told.function(f) == Some(None));
+        let is_skipped = f.is_some_and(|f| user_reading.skips(f));
 
         // Lists and maps are harmless in a header, which holds settings, and in a fault, which
         // lists nodes.
-        let may_have_data = self.first.is_none()
-            || f.is_some_and(names_fault)
-            || record.value(Part::Process).is_some();
+        let is_header = self.first_operation_place.is_none();
+        let expects_nested_data =
+            is_header || f.is_some_and(names_fault) || record.value(Part::Process).is_some();
 
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
-            let is_data = match &cell.value {
+            let is_nested_data = match &cell.value {
                 Value::List(items) => !items.is_empty(),
                 Value::Map(members) => !members.is_empty(),
                 // A word such as `read` suggests an operation only in a record with many fields. In
@@ -365,8 +394,9 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             };
 
             // Leaving out operations could change the verdict, so the user has to ask for it.
-            let is_suspect = (is_data && !may_have_data) || holds_operation(&cell.value);
-            if is_suspect && !is_skipped && !told.ignores(name) {
+            let is_suspect =
+                (is_nested_data && !expects_nested_data) || holds_operation(&cell.value);
+            if is_suspect && !is_skipped && !user_reading.ignores(name) {
                 let why = format!(
                     "this record is no operation, but {name:?} may hold some; convert the file as \
                      `testimony manual recording` shows. If it holds none, a reading says so with \
@@ -388,7 +418,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 
     /// Reads an event or an operation that has its parts.
     fn read(&mut self, record: &mut Record) -> Result<(), ReadError> {
-        if self.has_operations && self.is_marker(record) {
+        if self.has_operations && self.is_phase_marker(record) {
             return self.leave_out(record);
         }
         self.layout.note_read(record);
@@ -398,13 +428,13 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
     }
 
-    /// Takes file-wide settings from a record that is not an operation, and notes its other
-    /// members.
+    /// Copies file-wide settings, such as the model or the initial value, from a record that is no
+    /// operation into the header. Its other fields are noted as unread.
     fn take_settings(&mut self, record: &Record) {
         let header = &mut self.raw.header;
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
-            if self.raw.ledger.told.ignores(name) {
+            if self.raw.ledger.user_reading.ignores(name) {
                 continue;
             }
 
@@ -421,24 +451,13 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 ("initial" | "initialvalue", value) if is_one_value(value) => {
                     header.initial = Some(value.clone());
 
-                    // That meaning is a guess, so a violation must not rest on it.
-                    let question = format!(
-                        "{name:?} may mean something else than the initial value of every key, \
-                         which --initial states"
-                    );
-                    let otherwise = Entry::Ignore(vec![Arc::clone(name)]);
-                    let doubt = Doubt::new(Concern::Violation, record.line, question, otherwise);
-                    let doubts = &self.raw.ledger.account.doubts;
-                    if !doubts
-                        .iter()
-                        .any(|known| known.otherwise == doubt.otherwise)
-                    {
-                        self.raw.ledger.doubt(doubt);
-                    }
+                    doubt_initial_value(name, record.line, &mut self.raw.ledger);
                 }
                 _ => {
-                    if self.raw.members.len() < MEMBERS_MAX && !self.raw.members.contains(name) {
-                        self.raw.members.push(Arc::clone(name));
+                    if self.raw.unread_header_fields.len() < MEMBERS_MAX
+                        && !self.raw.unread_header_fields.contains(name)
+                    {
+                        self.raw.unread_header_fields.push(Arc::clone(name));
                     }
                 }
             }
@@ -447,16 +466,46 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 
     /// Finishes the file: reads the records still held as the sample, checks the fields and times,
     /// and raises the remaining doubts. An error in a held record takes precedence over one in
-    /// `read`.
-    fn finish(mut self, read: Result<(), ReadError>) -> Result<(), ReadError> {
+    /// `read_result`.
+    fn finish(mut self, read_result: Result<(), ReadError>) -> Result<(), ReadError> {
         self.take_sample()?;
-        read?;
-        if let Some(name) = self.layout.missing() {
+        read_result?;
+        let first_place = self.check_required_fields()?;
+
+        let raw = &mut *self.raw;
+        raw.count_time_from(self.clock.origin()?);
+        raw.ledger.fields = self
+            .layout
+            .fields
+            .iter()
+            .map(|field| Arc::clone(&field.name))
+            .collect();
+        raw.starts_as_empty_text = self.has_numbered_functions;
+
+        let unit_warning = self
+            .clock
+            .doubt(first_place, raw.clock_error(), &mut raw.ledger)?;
+        let success_warning = self.outcomes.doubt(&mut raw.ledger);
+        raw.warnings
+            .extend(unit_warning.into_iter().chain(success_warning));
+
+        self.report_layout();
+        if let Some(field) = self.call_links.and_then(|links| links.possible_client()) {
+            let name = &self.layout.fields[field as usize].name;
+            self.raw.pairing_field = Some(Arc::clone(name));
+        }
+        Ok(())
+    }
+
+    /// Fails if the file lacks a field that the user named, has no operation, or has no end times.
+    /// Returns the place of the first operation.
+    fn check_required_fields(&self) -> Result<Place, ReadError> {
+        if let Some(name) = self.layout.missing_user_field() {
             return Err(ReadError::of_file(ReadProblem::MissingColumn(
                 name.as_ref().into(),
             )));
         }
-        let Some(first) = self.first else {
+        let Some(first_place) = self.first_operation_place else {
             let place = Place {
                 line: self.skipped.line.max(1),
                 column: 1,
@@ -465,28 +514,20 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             return Err(ReadError { place, problem });
         };
 
-        let raw = self.raw;
-        if raw.shape == RecordShape::Operations && !self.has_ends {
+        if self.raw.shape == RecordShape::Operations && !self.has_ends {
             let problem =
-                ReadProblem::NoEnd(self.possible_end.as_deref().unwrap_or("FIELD").into());
+                ReadProblem::NoEnd(self.possible_end_field.as_deref().unwrap_or("FIELD").into());
             return Err(ReadError {
-                place: first,
+                place: first_place,
                 problem,
             });
         }
-        raw.count_time_from(self.clock.zero()?);
-        raw.ledger.fields = self
-            .layout
-            .fields
-            .iter()
-            .map(|field| Arc::clone(&field.name))
-            .collect();
-        raw.starts_as_empty_text = self.are_numbered;
-        let unit = self
-            .clock
-            .doubt(first, raw.clock_error(), &mut raw.ledger)?;
-        let successes = self.outcomes.doubt(&mut raw.ledger);
-        raw.warnings.extend(unit.into_iter().chain(successes));
+        Ok(first_place)
+    }
+
+    /// Adds the fields that were read to the reading that is printed for the user.
+    fn report_layout(&mut self) {
+        let raw = &mut *self.raw;
         for entry in self.layout.entries().entries() {
             let is_of_cas = matches!(entry, Entry::Fields(Part::Old | Part::Actual, ..));
             // Leave a doubted answer field out of the printed reading, or reusing that reading
@@ -494,22 +535,17 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let mut doubts = raw.ledger.account.doubts.iter();
             let is_doubted = matches!(entry, Entry::Fields(Part::Output, ..))
                 && doubts.any(|doubt| doubt.as_read.as_ref() == Some(entry));
-            if (self.has_compared || !is_of_cas) && !is_doubted {
+            if (self.has_cas || !is_of_cas) && !is_doubted {
                 raw.ledger.infer(entry.clone());
             }
         }
-        if let Some(field) = self.returns.and_then(|returns| returns.possible_client()) {
-            let name = &self.layout.fields[field as usize].name;
-            raw.pairing_field = Some(Arc::clone(name));
-        }
-        Ok(())
     }
 }
 
 /// Classifies a record; `None` if it has no part of an operation.
 fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
     let has = |part| record.cell(part).is_some();
-    let is_called = has(Part::F) || has(Part::Type) || record.has_micros();
+    let is_called = has(Part::F) || has(Part::Type) || record.has_micro_operations();
     if event::is_event(record) {
         return Ok(Some(RecordShape::Events));
     }
@@ -529,7 +565,8 @@ fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
 
 fn names_operation(word: &str) -> bool {
     let word = word.to_lowercase();
-    is_known(None, &Function::from_name(&word)) || known(&word).or(of_store(&word)).is_some()
+    is_known(None, &Function::from_name(&word))
+        || known(&word).or(store_command_function(&word)).is_some()
 }
 
 /// Whether a map in a value names a known operation, with its client or its time.
@@ -557,5 +594,19 @@ fn is_one_value(initial: &Value) -> bool {
         Value::List(items) => !items.is_empty(),
         Value::Str(word) => !word.is_empty() && !lists(NO_VALUE, &word.to_lowercase()),
         _ => true,
+    }
+}
+
+/// Keeps a violation from resting on the guess that the field `name` holds the initial value.
+fn doubt_initial_value(name: &Arc<str>, line: u32, ledger: &mut Ledger) {
+    let question = format!(
+        "{name:?} may mean something else than the initial value of every key, which --initial \
+         states"
+    );
+    let otherwise = Entry::Ignore(vec![Arc::clone(name)]);
+    let doubts = &ledger.account.doubts;
+    let is_doubted = doubts.iter().any(|known| known.otherwise == otherwise);
+    if !is_doubted {
+        ledger.doubt(Doubt::new(Concern::Violation, line, question, otherwise));
     }
 }

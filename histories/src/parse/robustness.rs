@@ -127,7 +127,7 @@ struct Unjudged {
 }
 
 impl Robustness {
-    fn pass_over(&mut self, what: &'static str) {
+    fn note_unjudged(&mut self, what: &'static str) {
         let first = || Unjudged {
             times: 0,
             first: self.place.clone(),
@@ -166,19 +166,20 @@ impl Robustness {
             "range" => return self.range(input.at("Range"), output, client, times),
             "txn" => return self.transaction(input.at("Txn"), output, client, times),
             "leaseRevoke" => {
-                self.pass_over("revocations of leases, which may remove any of their keys");
+                self.note_unjudged("revocations of leases, which may remove any of their keys");
                 let lease = input.at("LeaseRevoke").at("LeaseID").0.clone();
                 self.begin(Function::Batch, times).revokes = Some(lease);
             }
-            "leaseGrant" => self.pass_over("grants of leases"),
-            "compact" => self.pass_over("compactions"),
-            "defragment" => self.pass_over("defragmentations"),
+            "leaseGrant" => self.note_unjudged("grants of leases"),
+            "compact" => self.note_unjudged("compactions"),
+            "defragment" => self.note_unjudged("defragmentations"),
             other => return Err(format!("a request of type {other:?} cannot be judged")),
         }
         Ok(())
     }
 
-    /// Adds a range request as a read of the keys that it covered.
+    /// Adds an etcd range request as a read. Its key is the half-open range of keys that the
+    /// response covered, and its answer lists `[revision, key, value]` for each key that was found.
     fn range(
         &mut self,
         range: GoJson<'_>,
@@ -189,7 +190,7 @@ impl Robustness {
         let output = match output {
             Some(output) if !range.at("KeysOnly").is_set() => output,
             _ => {
-                self.pass_over("ranges that failed, or asked only for keys");
+                self.note_unjudged("ranges that failed, or asked only for keys");
                 return Ok(());
             }
         };
@@ -199,19 +200,19 @@ impl Robustness {
         let start = range.at("Start").text();
         let found = output.at("Range").at("KVs");
         let limit = range.number("Limit").ok().filter(|limit| *limit > 0);
-        let is_cut = limit.is_some_and(|limit| found.items().count() as u64 >= limit);
+        let reached_limit = limit.is_some_and(|limit| found.items().count() as u64 >= limit);
         let end = match (&*range.at("End").text(), found.items().last()) {
             ("", _) => key_after(&start),
-            (_, Some(last)) if is_cut => key_after(&last.at("Key").text()),
+            (_, Some(last)) if reached_limit => key_after(&last.at("Key").text()),
             ("\0", _) => Value::Null,
             (end, _) => Value::str(end),
         };
 
-        let mut listed = Vec::new();
+        let mut answer = Vec::new();
         for entry in found.items() {
             let key = Value::Str(entry.at("Key").text());
             let value = entry.at("Value").stored();
-            listed.push(Value::list([
+            answer.push(Value::list([
                 entry.number("ModRevision")?.into(),
                 key,
                 value,
@@ -219,20 +220,20 @@ impl Robustness {
         }
 
         // Unless the call names a past revision, the answer ends with the revision that it shows.
-        let past = range
+        let past_revision = range
             .number("Revision")
             .ok()
             .filter(|revision| *revision > 0);
-        if past.is_none() {
-            listed.push(Value::list([output.number("Revision")?.into()]));
+        if past_revision.is_none() {
+            answer.push(Value::list([output.number("Revision")?.into()]));
         }
 
         let read = self.begin(Function::Read, times);
         read.call.key = Some(Value::list([Value::Str(start), end]));
-        read.call.value = past.map(Value::from);
+        read.call.value = past_revision.map(Value::from);
         read.process = Some(client);
         read.ending = Kind::Ok;
-        read.answer = Some(Value::list(listed));
+        read.answer = Some(Value::list(answer));
         Ok(())
     }
 
@@ -271,7 +272,7 @@ impl Robustness {
 
         let changes = self.changes(branch, Some(response.at("Results")))?;
         if changes.is_empty() {
-            self.pass_over("transactions that changed nothing");
+            self.note_unjudged("transactions that changed nothing");
             return Ok(());
         }
         let has_conditions = txn.at("Conditions").items().next().is_some();
@@ -280,7 +281,9 @@ impl Robustness {
                 .items()
                 .any(|step| &*step.at("Type").text() == "range-operation")
         {
-            self.pass_over("the conditions and ranges of transactions, whose changes are judged");
+            self.note_unjudged(
+                "the conditions and ranges of transactions, whose changes are judged",
+            );
         }
 
         let operation = self.begin(Function::Batch, times);
@@ -321,7 +324,7 @@ impl Robustness {
     /// Adds a watch with the events that it received. A report does not say when a watch was
     /// opened, so the operation begins with its first response.
     fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
-        let mut listed = Vec::new();
+        let mut received = Vec::new();
         let mut times = None::<[u64; 2]>;
         for response in record.at("Responses").items() {
             if response.at("Error").is_set() {
@@ -331,7 +334,7 @@ impl Robustness {
             let start = times.map_or(time, |[start, _]| start.min(time));
             times = Some([start, time]);
 
-            let mut reached = None;
+            let mut reached_revision = None;
             for event in response.at("Events").items() {
                 let value = match &*event.at("Type").text() {
                     "put-operation" => event.at("Value").stored(),
@@ -340,30 +343,30 @@ impl Robustness {
                 };
                 let revision = event.number("Revision")?;
                 let key = event.at("Key").text();
-                listed.push(Value::list([revision.into(), Value::Str(key), value]));
-                reached = Some(revision);
+                received.push(Value::list([revision.into(), Value::Str(key), value]));
+                reached_revision = Some(revision);
                 if event.at("IsCreate").is_set() || event.at("PrevValue").is_set() {
-                    self.pass_over("`IsCreate` and `PrevValue` of events");
+                    self.note_unjudged("`IsCreate` and `PrevValue` of events");
                 }
             }
 
             // A revision by itself marks how far the watch has come.
             if response.at("IsProgressNotify").is_set() {
-                reached = Some(response.number("Revision")?);
+                reached_revision = Some(response.number("Revision")?);
             }
-            if let Some(revision) = reached {
-                listed.push(Value::list([revision.into()]));
+            if let Some(revision) = reached_revision {
+                received.push(Value::list([revision.into()]));
             }
         }
 
         let Some(times) = times else {
-            self.pass_over("watches that received nothing");
+            self.note_unjudged("watches that received nothing");
             return Ok(());
         };
 
         let request = record.at("Request");
         // The tests also ask for revisions below 0. etcd cancels those watches at once.
-        let from = Some(request.number("Revision")?).filter(|revision| *revision > 0);
+        let start_revision = Some(request.number("Revision")?).filter(|revision| *revision > 0);
         let key = request.at("Key").text();
 
         let watch = self.begin(Function::Watch, times);
@@ -372,9 +375,9 @@ impl Robustness {
         } else {
             Value::list([Value::str(&key), key_after(&key)])
         });
-        watch.call.value = from.map(Value::from);
+        watch.call.value = start_revision.map(Value::from);
         watch.ending = Kind::Ok;
-        watch.answer = Some(Value::list(listed));
+        watch.answer = Some(Value::list(received));
         Ok(())
     }
 

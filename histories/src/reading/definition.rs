@@ -179,6 +179,18 @@ impl Reading {
         })
     }
 
+    pub(crate) fn missing_answer_is_null(&self) -> Option<bool> {
+        self.find(|entry| match entry {
+            Entry::MissingAnswerIsNull(is_null) => Some(*is_null),
+            _ => None,
+        })
+    }
+
+    /// Whether the reading leaves out the operations with this name.
+    pub(crate) fn skips(&self, operation: &str) -> bool {
+        self.function(operation) == Some(None)
+    }
+
     pub(crate) fn order(&self) -> Option<Order> {
         self.find(|entry| match entry {
             Entry::Order(order) => Some(*order),

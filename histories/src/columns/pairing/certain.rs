@@ -12,17 +12,18 @@ use crate::columns::batch::NumberedBatch;
 use crate::columns::row::{Datum, EventRow};
 
 impl ColumnPairing {
-    /// The fast path for a call: checks its key and argument against what the model's function
-    /// takes, and interns them. `None` if the row may be invalid and needs the general rules.
-    pub(super) fn certain_call(
+    /// Decodes a call on the fast path: checks its key and argument against what the model's
+    /// function takes, and interns them. Returns `None` if the row may be invalid and needs the
+    /// general rules.
+    pub(super) fn decode_call_fast(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
     ) -> Option<Placement> {
         let (action, takes) = self.rules.calls[row.word as usize]?;
         let values = &mut self.history.values;
-        let key = match row.key.told() {
-            Some(key) => batch.id(key, values),
+        let key = match row.key.non_null() {
+            Some(key) => batch.intern(key, values),
             None if self.rules.needs_key => return None,
             None => ValueId::ABSENT,
         };
@@ -32,8 +33,8 @@ impl ColumnPairing {
             Takes::Nothing => ValueId::ABSENT,
             Takes::Needed(Shape::Pair) => {
                 let [old, new] = batch.pair(row.value)?;
-                let old = batch.id(old, values);
-                replacement = batch.id(new, values);
+                let old = batch.intern(old, values);
+                replacement = batch.intern(new, values);
                 old
             }
             Takes::Needed(shape) => {
@@ -41,20 +42,21 @@ impl ColumnPairing {
                 if !batch.admits(shape, given) {
                     return None;
                 }
-                batch.id(given, values)
+                batch.intern(given, values)
             }
-            Takes::Optional(shape) => match row.value.told() {
+            Takes::Optional(shape) => match row.value.non_null() {
                 None => ValueId::ABSENT,
-                Some(given) if batch.admits(shape, given) => batch.id(given, values),
+                Some(given) if batch.admits(shape, given) => batch.intern(given, values),
                 Some(_) => return None,
             },
-            Takes::Step(by) => match row.value {
-                Datum::Absent | Datum::Null | Datum::Int(1) => values.intern_integer(by),
+            // An increment or a decrement is stored as an addition of a signed amount.
+            Takes::Step(sign) => match row.value {
+                Datum::Absent | Datum::Null | Datum::Int(1) => values.intern_integer(sign),
                 _ => return None,
             },
-            Takes::Steps(by) => match row.value {
-                Datum::Absent | Datum::Null => values.intern_integer(by),
-                Datum::Int(number) => values.intern_integer(number.checked_mul(by)?),
+            Takes::Steps(sign) => match row.value {
+                Datum::Absent | Datum::Null => values.intern_integer(sign),
+                Datum::Int(number) => values.intern_integer(number.checked_mul(sign)?),
                 _ => return None,
             },
         };
@@ -68,7 +70,7 @@ impl ColumnPairing {
     }
 
     /// Whether a completion certainly names its invocation's function, and its key if any.
-    pub(super) fn certainly_same(
+    pub(super) fn certainly_matches_call(
         &self,
         row: &EventRow,
         batch: &NumberedBatch<'_>,
@@ -79,7 +81,7 @@ impl ColumnPairing {
         if functions[row.word as usize] != functions[called as usize] {
             return false;
         }
-        match row.key.told() {
+        match row.key.non_null() {
             Some(key) if row.kind == Kind::Ok => {
                 batch.find(key, &self.history.values) == Some(self.history.rows[open].key)
             }
@@ -88,7 +90,12 @@ impl ColumnPairing {
     }
 
     /// Whether a completion repeats its invocation's argument, as far as it says anything about it.
-    pub(super) fn repeats(&self, row: &EventRow, batch: &NumberedBatch<'_>, open: usize) -> bool {
+    pub(super) fn repeats_argument(
+        &self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        open: usize,
+    ) -> bool {
         let history = &self.history;
         let values = &self.history.values;
         let compact::Row {
@@ -97,7 +104,7 @@ impl ColumnPairing {
             replacement,
             ..
         } = history.rows[open];
-        let Some(told) = row.value.told() else {
+        let Some(told) = row.value.non_null() else {
             return true;
         };
         if self.rules.silent[action as usize][rule_index(argument)]
@@ -131,30 +138,31 @@ impl ColumnPairing {
         let call = &self.history.rows[open];
         let tells = self.rules.tells[call.action as usize][rule_index(call.argument)];
         let is_compared = matches!(tells, Tells::Nothing | Tells::Value(_));
-        let told = |datum: Datum| {
+        let compared_value = |datum: Datum| {
             (is_compared && datum != Datum::Absent).then(|| batch.scanned.value(datum))
         };
-        let value = told(row.value);
-        let result = told(row.result);
+        let value = compared_value(row.value);
+        let result = compared_value(row.result);
         vocabulary::is_unjudged(tells, value.as_ref(), result.as_ref(), row.swapped)
     }
 
-    /// The fast path for a successful completion of the operation `open`: takes the answer from the
-    /// field in which the model's function tells it. `None` if the row may be invalid or ambiguous,
-    /// and needs the general rules.
-    pub(super) fn certain_answer(
+    /// Decodes a successful completion on the fast path: takes the answer from the field in which
+    /// the model expects it. Returns `None` if the row may be invalid or ambiguous, and needs the
+    /// general rules.
+    pub(super) fn decode_answer_fast(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
-        open: usize,
+        operation_index: usize,
     ) -> Option<(Fate, ValueId)> {
         let history = &mut self.history;
         let compact::Row {
             action, argument, ..
-        } = history.rows[open];
+        } = history.rows[operation_index];
 
-        let answer = match self.rules.tells[action as usize][rule_index(argument)] {
-            Tells::Nothing if may_deny(row, batch) => return None,
+        let expected_answer = self.rules.tells[action as usize][rule_index(argument)];
+        let answer = match expected_answer {
+            Tells::Nothing if may_report_failure(row, batch) => return None,
             Tells::Nothing => None,
             Tells::Value(shape) => {
                 let value = row.value.present()?;
@@ -164,12 +172,12 @@ impl ColumnPairing {
                 Some(value)
             }
             Tells::Element => Some(row.result.present()?),
-            Tells::Result(shape) => match row.result.told() {
+            Tells::Result(shape) => match row.result.non_null() {
                 Some(result) if !batch.admits(shape, result) => return None,
                 Some(result) => Some(result),
                 None => {
                     // The answer may be misplaced in `value`, which the general rules report.
-                    if let Some(value) = row.value.told()
+                    if let Some(value) = row.value.non_null()
                         && batch.find(value, &history.values) != Some(argument)
                     {
                         return None;
@@ -180,32 +188,32 @@ impl ColumnPairing {
             // A successful compare-and-set that also reports an actual value is left to the general
             // rules.
             Tells::Comparison if row.swapped? => {
-                if row.actual.told().is_some() || may_deny(row, batch) {
+                if row.actual.non_null().is_some() || may_report_failure(row, batch) {
                     return None;
                 }
                 return Some((Fate::Swapped, ValueId::ABSENT));
             }
             Tells::Comparison => {
                 let actual = match row.actual.present() {
-                    Some(actual) => batch.id(actual, &mut history.values),
+                    Some(actual) => batch.intern(actual, &mut history.values),
                     None => ValueId::ABSENT,
                 };
                 return Some((Fate::NotSwapped, actual));
             }
         };
 
-        let id = answer.map(|answer| batch.id(answer, &mut history.values));
+        let id = answer.map(|answer| batch.intern(answer, &mut history.values));
         Some((Fate::Completed, id.unwrap_or(ValueId::ABSENT)))
     }
 }
 
 /// Whether the answer of an `ok` completion may say that its update did not happen.
 #[inline]
-fn may_deny(row: &EventRow, batch: &NumberedBatch<'_>) -> bool {
+fn may_report_failure(row: &EventRow, batch: &NumberedBatch<'_>) -> bool {
     row.value == Datum::Truth(false)
         || row
             .result
-            .told()
+            .non_null()
             .is_some_and(|result| denies(&batch.scanned.value(result)))
 }
 

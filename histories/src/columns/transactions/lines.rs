@@ -18,8 +18,8 @@ pub(super) struct Scanned {
     pub(super) lines: Vec<Line>,
     /// The line number of each unpacked event. It is empty for scanned text, whose lines are
     /// counted.
-    pub(super) numbers: Vec<u32>,
-    pub(super) parts: Vec<MicroOperation>,
+    pub(super) line_numbers: Vec<u32>,
+    pub(super) micro_operations: Vec<MicroOperation>,
     pub(super) values: Vec<Value>,
     strings: Strings,
 }
@@ -35,7 +35,7 @@ pub(super) struct ClientLine {
     pub(super) process: u64,
     pub(super) index: Option<u64>,
     pub(super) time: Option<u64>,
-    pub(super) parts: Range<usize>,
+    pub(super) micro_operations: Range<usize>,
 }
 
 /// A micro-operation.
@@ -51,8 +51,8 @@ pub(super) struct MicroOperation {
 impl Scanned {
     fn clear(&mut self) {
         self.lines.clear();
-        self.numbers.clear();
-        self.parts.clear();
+        self.line_numbers.clear();
+        self.micro_operations.clear();
         self.values.clear();
     }
 
@@ -62,9 +62,9 @@ impl Scanned {
         self.clear();
         let count = positions.len();
         let unpacked = events.each(positions, |_, placed| {
-            let line = self.line(&placed.event, Some(placed.event.index));
+            let line = self.store_event(&placed.event, Some(placed.event.index));
             self.lines.extend(line);
-            self.numbers.push(placed.line);
+            self.line_numbers.push(placed.line);
         });
         (unpacked.is_ok() && self.lines.len() == count).then_some(())
     }
@@ -114,11 +114,11 @@ impl Scanned {
         if event.result == Some(Value::Bool(false)) {
             return None;
         }
-        self.line(&event, is_indexed.then_some(event.index))
+        self.store_event(&event, is_indexed.then_some(event.index))
     }
 
     /// Stores a parsed event as a scanned line. Returns `None` if it needs the general reader.
-    fn line(&mut self, event: &Event, index: Option<u64>) -> Option<Line> {
+    fn store_event(&mut self, event: &Event, index: Option<u64>) -> Option<Line> {
         let Process::Client(process) = event.process else {
             if event.kind != Kind::Info || event.f == Function::Txn {
                 return None;
@@ -130,26 +130,13 @@ impl Scanned {
         }
 
         // A transaction that did not complete takes its micro-operations from its call.
-        let first = self.parts.len();
+        let first = self.micro_operations.len();
         if matches!(event.kind, Kind::Invoke | Kind::Ok) {
-            for Micro { verb, key, value } in Micro::decode(&event.value.as_ref()?.canonical())? {
-                if verb == Verb::Select {
+            for micro in Micro::decode(&event.value.as_ref()?.canonical())? {
+                if micro.verb == Verb::Select {
                     return None;
                 }
-
-                let start = self.values.len();
-                self.values.push(key);
-                let is_list = verb == Verb::Read && matches!(value, Value::List(_));
-                match value {
-                    Value::List(elements) if is_list => self.values.extend_from_slice(&elements),
-                    value => self.values.push(value),
-                }
-                let values = start..self.values.len();
-                self.parts.push(MicroOperation {
-                    verb,
-                    is_list,
-                    values,
-                });
+                self.push_micro_operation(micro);
             }
         }
 
@@ -158,8 +145,27 @@ impl Scanned {
             process,
             index,
             time: event.time,
-            parts: first..self.parts.len(),
+            micro_operations: first..self.micro_operations.len(),
         }))
+    }
+
+    /// Appends a micro-operation. A list that was read is stored element by element.
+    #[inline]
+    fn push_micro_operation(&mut self, micro: Micro) {
+        let Micro { verb, key, value } = micro;
+        let start = self.values.len();
+        self.values.push(key);
+        let is_list = verb == Verb::Read && matches!(value, Value::List(_));
+        match value {
+            Value::List(elements) if is_list => self.values.extend_from_slice(&elements),
+            value => self.values.push(value),
+        }
+        let values = start..self.values.len();
+        self.micro_operations.push(MicroOperation {
+            verb,
+            is_list,
+            values,
+        });
     }
 }
 
@@ -175,20 +181,19 @@ fn is_comment(text: &[u8]) -> bool {
 struct TransactionCursor<'a, const EDN: bool>(&'a [u8]);
 
 impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
-    /// Scans a whole line. Returns `None` unless it is certainly a usual event of a client.
+    /// Scans a line such as `{"type":"ok","f":"txn","process":1,"value":[...]}` on the fast path,
+    /// and appends its micro-operations to `into`. Returns `None` if the line needs the general
+    /// parser, as it does if a key is unknown, repeated or missing.
     fn event(&mut self, into: &mut Scanned) -> Option<ClientLine> {
-        // A key must not repeat. Those whose values are not kept below have a bit in `seen`.
-        const F: u8 = 1;
-        const VALUE: u8 = 2;
-        const NODE: u8 = 4;
-        const ERROR: u8 = 8;
-
-        let first = into.parts.len();
+        let first = into.micro_operations.len();
         let mut kind = None;
         let mut process = None;
         let mut index = None;
         let mut time = None;
-        let mut seen = 0_u8;
+        let mut node = None;
+        let mut error = None;
+        let mut is_txn = false;
+        let mut has_value = false;
 
         self.expect(b'{')?;
         loop {
@@ -197,28 +202,33 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
                 self.expect(b':')?;
             }
 
-            let (bit, is_valid) = match name {
-                b"f" => (F, self.word()? == b"txn"),
-                b"value" => (VALUE, self.micros(into).is_some()),
-                b"type" => (0, kind.replace(tokens::kind(self.word()?)?).is_none()),
-                b"process" => (0, process.replace(self.natural()?).is_none()),
-                b"index" => (0, index.replace(self.natural()?).is_none()),
-                b"time" => (0, time.replace(self.natural()?).is_none()),
-                b"node" => (NODE, self.string().is_some()),
-                b"error" => (ERROR, self.string().or_else(|| self.word()).is_some()),
+            match name {
+                b"f" if !is_txn => {
+                    is_txn = self.word()? == b"txn";
+                    if !is_txn {
+                        return None;
+                    }
+                }
+                b"value" if !has_value => {
+                    self.micros(into)?;
+                    has_value = true;
+                }
+                b"type" if kind.is_none() => kind = Some(tokens::kind(self.word()?)?),
+                b"process" if process.is_none() => process = Some(self.natural()?),
+                b"index" if index.is_none() => index = Some(self.natural()?),
+                b"time" if time.is_none() => time = Some(self.natural()?),
+                b"node" if node.is_none() => node = Some(self.string()?),
+                b"error" if error.is_none() => error = Some(self.string().or_else(|| self.word())?),
                 _ => return None,
-            };
-            if !is_valid || seen & bit != 0 {
-                return None;
             }
-            seen |= bit;
 
             if self.closes(b'}')? {
                 break;
             }
         }
 
-        if seen & (F | VALUE) != F | VALUE || !jsonl::is_blank(self.0) {
+        let rest_of_line = self.0;
+        if !is_txn || !has_value || !jsonl::is_blank(rest_of_line) {
             return None;
         }
         Some(ClientLine {
@@ -226,7 +236,7 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
             process: process?,
             index,
             time,
-            parts: first..into.parts.len(),
+            micro_operations: first..into.micro_operations.len(),
         })
     }
 
@@ -253,24 +263,37 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
                 self.separator()?;
             }
 
-            // Only a read may have a list as its value, and that list may be empty.
+            // Only a read may have a list as its value.
             let is_list = verb == Verb::Read && self.expect(b'[').is_some();
             if verb == Verb::Delete {
                 into.values.push(Value::Null);
-            } else if !is_list || self.expect(b']').is_none() {
+            } else if is_list {
+                self.list_elements(into)?;
+            } else {
                 self.atom(into)?;
-                while is_list && !self.closes(b']')? {
-                    self.atom(into)?;
-                }
             }
             self.expect(b']')?;
 
             let values = start..into.values.len();
-            into.parts.push(MicroOperation {
+            into.micro_operations.push(MicroOperation {
                 verb,
                 is_list,
                 values,
             });
+            if self.closes(b']')? {
+                return Some(());
+            }
+        }
+    }
+
+    /// Scans the rest of a list after its opening bracket. The list may be empty.
+    #[inline(always)]
+    fn list_elements(&mut self, into: &mut Scanned) -> Option<()> {
+        if self.expect(b']').is_some() {
+            return Some(());
+        }
+        loop {
+            self.atom(into)?;
             if self.closes(b']')? {
                 return Some(());
             }

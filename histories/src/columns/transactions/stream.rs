@@ -17,10 +17,10 @@ use super::lines::{ClientLine, Line, Scanned};
 use crate::account::Account;
 use crate::account::order::{Called, Disagreements, Restarts};
 use crate::columns::blocks::Blocks;
-use crate::columns::{CompactOptions, CompactRecording, Intake, ModelFrom, told_model};
+use crate::columns::{CompactOptions, CompactRecording, Intake, ModelFrom, explicit_model};
 use crate::decode::relay;
 use crate::decode::window::PART;
-use crate::interpret::Settled;
+use crate::interpret::Interpreted;
 use crate::parse::{edn, jsonl};
 use crate::reading::options::Format;
 
@@ -40,10 +40,79 @@ pub fn scan_transactions(
 /// A longer first line is left to the general readers.
 const HEADER_MAX: usize = 1 << 28;
 
-/// The fast path for a file of transactions in JSON lines or EDN: reads its header, scans blocks of
-/// lines in parallel, and pairs them in order. `None` for any other file, and for one with an
-/// error, which the general readers then report.
+/// Reads a file of transactions in JSON lines or EDN on the fast path: parses its header, scans
+/// blocks of lines in parallel, and pairs them in order. Returns `None` for any other file, and for
+/// one with an error, which the general readers then report.
 pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
+    let (start, format) = read_start(source, options)?;
+
+    let (native_header, events_start) = match format {
+        Format::Edn => (
+            edn::native_header(&String::from_utf8_lossy(&start)).ok()?,
+            0,
+        ),
+        Format::JsonLines => {
+            let line = memchr::memchr(b'\n', &start)?;
+            let header = jsonl::header(&start[..line], &mut Strings::default()).ok()?;
+            (Some((header, Order::Time)), line + 1)
+        }
+        _ => return None,
+    };
+
+    let is_native_format = native_header.is_some();
+    let (header, order) = native_header.unwrap_or((Header::default(), Order::Lines));
+    let (model, model_from) =
+        explicit_model(&header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
+    if model != Model::Txn || options.read.sort_by_time {
+        return None;
+    }
+
+    let is_edn = format == Format::Edn;
+    let mut pairing = TransactionPairing::new(&header, order)?;
+    pairing.is_edn = is_edn;
+    // The header of JSON lines is not scanned, but it counts as a line.
+    if format == Format::JsonLines {
+        pairing.line = 1;
+    }
+
+    let blocks = Blocks::new(start[events_start..].chain(source), options.block.min(PART));
+    relay::run(
+        &mut relay::scanners(options.threads, Scanned::default),
+        blocks.all(),
+        |scanned, block: io::Result<Vec<u8>>| {
+            let block = block.ok()?;
+            scanned.scan(&block, is_edn)?;
+            Some(block.ends_with(b"\n"))
+        },
+        |scanned, scan_result| match scan_result {
+            Some(ends_with_newline) => pairing.take(scanned, ends_with_newline).ok_or(()),
+            None => Err(()),
+        },
+    )
+    .ok()?;
+
+    // Our own files state their order and their start, so only foreign ones need a report.
+    let account = if is_native_format {
+        None
+    } else {
+        Some(pairing.account())
+    };
+    let (transactions, recording) = pairing.finish(header, model_from)?;
+    Some(Intake {
+        tells_initial: is_native_format,
+        account,
+        transactions: Some(transactions),
+        is_by_lines: true,
+        ..Intake::stated(recording)
+    })
+}
+
+/// Reads the first bytes of a file and detects its format. Returns `None` if reading fails, or JSON
+/// lines end within their header.
+fn read_start(
+    source: &mut (dyn Read + Send),
+    options: &CompactOptions,
+) -> Option<(Vec<u8>, Format)> {
     let mut start = Vec::new();
     source.take(1 << 12).read_to_end(&mut start).ok()?;
     let format = options
@@ -61,70 +130,17 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
             return None;
         }
     }
-
-    let (own_header, events_start) = match format {
-        Format::Edn => (edn::own_header(&String::from_utf8_lossy(&start)).ok()?, 0),
-        Format::JsonLines => {
-            let line = memchr::memchr(b'\n', &start)?;
-            let header = jsonl::header(&start[..line], &mut Strings::default()).ok()?;
-            (Some((header, Order::Time)), line + 1)
-        }
-        _ => return None,
-    };
-
-    let is_ours = own_header.is_some();
-    let (header, order) = own_header.unwrap_or((Header::default(), Order::Lines));
-    let (model, model_from) =
-        told_model(&header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
-    if model != Model::Txn || options.read.sort_by_time {
-        return None;
-    }
-
-    let is_edn = format == Format::Edn;
-    let mut pairing = TransactionPairing::new(&header, order)?;
-    pairing.is_edn = is_edn;
-    // The header of JSON lines is not scanned, but it counts as a line.
-    pairing.line = u32::from(!is_edn);
-
-    let blocks = Blocks::new(start[events_start..].chain(source), options.block.min(PART));
-    relay::run(
-        &mut relay::scanners(options.threads, Scanned::default),
-        blocks.all(),
-        |scanned, block: io::Result<Vec<u8>>| {
-            let block = block.ok()?;
-            scanned.scan(&block, is_edn)?;
-            Some(block.ends_with(b"\n"))
-        },
-        |scanned, has_newline| pairing.take(scanned, has_newline.ok_or(())?).ok_or(()),
-    )
-    .ok()?;
-
-    // Our own files state their order and their start, so only foreign ones need an account.
-    let account = (!is_ours).then(|| Account {
-        records: pairing.events.into(),
-        doubts: pairing.orders.doubts().collect(),
-        restarts: pairing.restarts.lines.clone(),
-        lacks_initial: true,
-        ..Account::default()
-    });
-    let (transactions, recording) = pairing.finish(header, model_from)?;
-    Some(Intake {
-        tells_initial: is_ours,
-        account,
-        transactions: Some(transactions),
-        is_by_lines: true,
-        ..Intake::stated(recording)
-    })
+    Some((start, format))
 }
 
 /// The transactions of a foreign file whose events are packed; `None` as for [`scan_transactions`].
 pub(crate) fn scan_events(
-    settled: &Settled,
+    interpreted: &Interpreted,
     model_from: ModelFrom,
     threads: usize,
 ) -> Option<(Transactions, CompactRecording)> {
-    let events = &settled.events;
-    let recording = &settled.recording;
+    let events = &interpreted.events;
+    let recording = &interpreted.recording;
     let mut pairing = TransactionPairing::new(&recording.header, recording.order)?;
     pairing.warnings.clone_from(&recording.warnings);
     let threads = threads.min(events.len() / EVENTS);
@@ -150,7 +166,7 @@ const EVENTS: usize = 1024;
 struct SessionCall {
     /// The transaction's number, until it ends.
     open: Option<u32>,
-    asked: Vec<Micro>,
+    invoked_operations: Vec<Micro>,
 }
 
 /// Pairs scanned lines into transactions. Its methods return `None` to leave the file to the
@@ -164,8 +180,8 @@ struct TransactionPairing {
     processes: Processes,
     open: Vec<SessionCall>,
     /// By session: its open call, if that has a time.
-    called: Vec<Option<Called>>,
-    orders: Disagreements,
+    call_times: Vec<Option<Called>>,
+    order_conflicts: Disagreements,
     restarts: Restarts,
     ranks: Ranks,
     warnings: Vec<Warning>,
@@ -192,7 +208,8 @@ impl TransactionPairing {
     /// `None` leaves the file to the general readers.
     fn take(&mut self, scanned: &Scanned, has_newline: bool) -> Option<()> {
         for (at, line) in scanned.lines.iter().enumerate() {
-            self.line = match scanned.numbers.get(at) {
+            // Events that were unpacked from memory know their line. Lines of text are counted.
+            self.line = match scanned.line_numbers.get(at) {
                 Some(number) => {
                     // The indices of unpacked events are known to differ, and need not rise.
                     self.index = None;
@@ -204,7 +221,7 @@ impl TransactionPairing {
             match line {
                 Line::Blank => continue,
                 Line::Named(event, index) => {
-                    let index = self.place(*index, event.time)?;
+                    let index = self.record_position(*index, event.time)?;
                     let event = Event {
                         index,
                         ..(**event).clone()
@@ -212,10 +229,10 @@ impl TransactionPairing {
                     self.nemesis.push((self.line, event));
                 }
                 Line::Client(line) => {
-                    self.place(line.index, line.time)?;
+                    self.record_position(line.index, line.time)?;
                     match line.kind {
-                        Kind::Invoke => self.call(line, scanned)?,
-                        _ => self.end(line, scanned)?,
+                        Kind::Invoke => self.begin_transaction(line, scanned)?,
+                        _ => self.end_transaction(line, scanned)?,
                     }
                 }
             }
@@ -229,8 +246,19 @@ impl TransactionPairing {
         Some(())
     }
 
+    /// Builds the report on how a foreign file was read.
+    fn account(&self) -> Account {
+        Account {
+            records: self.events.into(),
+            doubts: self.order_conflicts.doubts().collect(),
+            restarts: self.restarts.lines.clone(),
+            lacks_initial: true,
+            ..Account::default()
+        }
+    }
+
     /// Notes where the next event stands, and returns its index.
-    fn place(&mut self, index: Option<u64>, time: Option<u64>) -> Option<u64> {
+    fn record_position(&mut self, index: Option<u64>, time: Option<u64>) -> Option<u64> {
         let index = index.unwrap_or(self.events.into());
         let line = self.line;
         let history = &mut self.builder.history;
@@ -249,7 +277,7 @@ impl TransactionPairing {
         (self.index.replace(index) < Some(index)).then_some(index)
     }
 
-    fn rank(&mut self, step: RankStep, line: &ClientLine) {
+    fn add_to_time_order(&mut self, step: RankStep, line: &ClientLine) {
         let is_timed = line.time.is_some() && self.is_timed;
         self.ranks
             .take(step, is_timed, &mut self.builder.history.spans);
@@ -257,31 +285,38 @@ impl TransactionPairing {
 
     /// Opens the transaction that a line invokes. `None`, which leaves the file to the general
     /// readers, if it is empty or its process has one open already.
-    fn call(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
+    fn begin_transaction(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let operation = self.builder.history.numbers().end;
         let caller = self.processes.call(line.process, operation);
         let session = caller.code as usize;
         if self.open.len() == session {
             self.open.push(SessionCall::default());
-            self.called.push(None);
+            self.call_times.push(None);
         }
 
         // The times may contradict the order of the lines, or show that another run begins.
-        self.called[session] = line.time.map(|time| self.orders.call(time, self.line));
+        self.call_times[session] = line
+            .time
+            .map(|time| self.order_conflicts.call(time, self.line));
         if let Some(time) = line.time {
-            self.restarts.see(time, caller.code, line.kind, self.line);
+            self.restarts
+                .observe(time, caller.code, line.kind, self.line);
         }
 
         // The steps depend on the outcome, so the micro-operations wait for the completion.
-        let SessionCall { open, asked } = &mut self.open[session];
-        if open.replace(operation).is_some() || line.parts.is_empty() {
+        let SessionCall {
+            open,
+            invoked_operations,
+        } = &mut self.open[session];
+        let earlier_open_call = open.replace(operation);
+        if earlier_open_call.is_some() || line.micro_operations.is_empty() {
             return None;
         }
-        asked.clear();
-        for part in &scanned.parts[line.parts.clone()] {
+        invoked_operations.clear();
+        for part in &scanned.micro_operations[line.micro_operations.clone()] {
             let (key, values) = scanned.values[part.values.clone()].split_first()?;
             let value = values.first().cloned().unwrap_or_default();
-            asked.push(Micro::new(part.verb, key.clone(), value));
+            invoked_operations.push(Micro::new(part.verb, key.clone(), value));
         }
 
         self.builder.call(caller.code);
@@ -290,18 +325,19 @@ impl TransactionPairing {
             operation,
             completed: None,
         };
-        self.rank(step, line);
+        self.add_to_time_order(step, line);
         Some(())
     }
 
     /// Ends the open transaction of a line's process, and adds its micro-operations to the history.
     /// `None` leaves the file to the general readers.
-    fn end(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
+    fn end_transaction(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let state = self.processes.state(line.process);
         let operation = state.open?;
         let session = state.code as usize;
         if let Some(time) = line.time {
-            self.restarts.see(time, state.code, line.kind, self.line);
+            self.restarts
+                .observe(time, state.code, line.kind, self.line);
         }
         self.builder
             .history
@@ -311,22 +347,39 @@ impl TransactionPairing {
         // A transaction of unknown outcome never returns, so only its call is ranked.
         if line.kind == Kind::Info {
             self.processes.end_unknown(line.process);
-            return self.unanswered(session, Fate::Unknown);
+            return self.store_uncommitted(session, Fate::Unknown);
         }
 
         self.processes.end(line.process, line.kind == Kind::Ok);
-        self.rank(RankStep::Return { operation }, line);
+        self.add_to_time_order(RankStep::Return { operation }, line);
         if line.kind == Kind::Fail {
-            return self.unanswered(session, Fate::Failed);
+            return self.store_uncommitted(session, Fate::Failed);
         }
-        if let (Some(call), Some(time)) = (self.called[session], line.time) {
-            self.orders.complete(call, time);
+        if let (Some(call), Some(time)) = (self.call_times[session], line.time) {
+            self.order_conflicts.complete(call, time);
         }
 
-        // A completion that does not repeat its call step by step is left to the general readers.
-        let SessionCall { open, asked } = &mut self.open[session];
+        self.store_committed(session, line, scanned)
+    }
+
+    /// Adds the micro-operations of a session's committed transaction to the history. Returns
+    /// `None` unless the completion repeats its call step by step.
+    #[inline]
+    fn store_committed(
+        &mut self,
+        session: usize,
+        line: &ClientLine,
+        scanned: &Scanned,
+    ) -> Option<()> {
+        let SessionCall {
+            open,
+            invoked_operations,
+        } = &mut self.open[session];
         self.builder.begin(open.take()?, Fate::Completed);
-        for (part, invoked) in scanned.parts[line.parts.clone()].iter().zip(&*asked) {
+        for (part, invoked) in scanned.micro_operations[line.micro_operations.clone()]
+            .iter()
+            .zip(&*invoked_operations)
+        {
             let (key, values) = scanned.values[part.values.clone()].split_first()?;
             let is_same = part.verb == invoked.verb && *key == invoked.key;
             if !is_same || !(part.verb.reads() || values[0] == invoked.value) {
@@ -342,19 +395,24 @@ impl TransactionPairing {
             }
         }
 
-        if line.parts.len() != asked.len() {
+        if line.micro_operations.len() != invoked_operations.len() {
             return None;
         }
         Some(())
     }
 
-    fn unanswered(&mut self, session: usize, fate: Fate) -> Option<()> {
-        let SessionCall { open, asked } = &mut self.open[session];
+    fn store_uncommitted(&mut self, session: usize, fate: Fate) -> Option<()> {
+        let SessionCall {
+            open,
+            invoked_operations,
+        } = &mut self.open[session];
         let Some(transaction) = open.take() else {
             return Some(());
         };
         self.builder.begin(transaction, fate);
-        let mut writes = asked.iter().filter(|micro| !micro.verb.reads());
+        let mut writes = invoked_operations
+            .iter()
+            .filter(|micro| !micro.verb.reads());
         writes.try_for_each(|micro| match micro.verb {
             // A failed write of null may be no delete, but one whose value was not chosen yet.
             Verb::Write if fate == Fate::Failed && micro.deletes() => None,
@@ -373,7 +431,7 @@ impl TransactionPairing {
             return None;
         }
         for session in 0..self.open.len() {
-            self.unanswered(session, Fate::Unknown)?;
+            self.store_uncommitted(session, Fate::Unknown)?;
         }
         self.ranks.finish(&mut self.builder.history.spans);
         self.builder.history.processes = self.processes.numbers();

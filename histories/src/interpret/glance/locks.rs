@@ -17,20 +17,20 @@ const TOKENS_MIN: usize = 8;
 #[derive(Default)]
 pub(in crate::interpret) struct LockNames {
     names: FxHashSet<Value>,
-    acquired: usize,
+    acquire_count: usize,
     line: Option<u32>,
     /// Whether any call lacks a value that could name a lock.
-    has_unnamed: bool,
+    has_call_without_name: bool,
     /// Whether any value is something other than the number or the name of a client.
-    has_objects: bool,
+    has_non_holder_names: bool,
     /// Where the values are maps: the member that may be the name.
     pub(in crate::interpret) member: Option<Arc<str>>,
 }
 
 impl LockNames {
     /// Notes whether the value of an `acquire` or a `release` may name a lock, or only its holder.
-    pub(super) fn see(&mut self, pair: &Pair) {
-        if self.has_unnamed {
+    pub(super) fn observe(&mut self, pair: &Pair) {
+        if self.has_call_without_name {
             return;
         }
         let Some(call) = &pair.call else {
@@ -52,13 +52,13 @@ impl LockNames {
 
         // The value can name a lock only if the call has no key, and it is a text or an integer.
         if call.event.key.is_some() {
-            self.has_unnamed = true;
+            self.has_call_without_name = true;
             return;
         }
         let Some(name @ (Value::Str(_) | Value::Int(_))) =
-            name.and_then(|value| self.within(value))
+            name.and_then(|value| self.possible_name_in(value))
         else {
-            self.has_unnamed = true;
+            self.has_call_without_name = true;
             return;
         };
 
@@ -67,17 +67,17 @@ impl LockNames {
             (Process::Named(client), Value::Str(name)) if client == name => true,
             _ => names_no_object(name),
         };
-        self.has_objects |= !is_holder;
+        self.has_non_holder_names |= !is_holder;
 
         self.line.get_or_insert(call.line);
         if self.names.len() < NAMES_MAX {
-            self.acquired += usize::from(call.event.f == Function::Acquire);
+            self.acquire_count += usize::from(call.event.f == Function::Acquire);
             self.names.insert(name.clone());
         }
     }
 
     /// A value, or the member of a map that may name a lock.
-    fn within<'a>(&mut self, value: &'a Value) -> Option<&'a Value> {
+    fn possible_name_in<'a>(&mut self, value: &'a Value) -> Option<&'a Value> {
         let Value::Map(members) = value else {
             return Some(value);
         };
@@ -92,9 +92,11 @@ impl LockNames {
 
     /// The first line, if the values may be the names of several locks.
     pub(in crate::interpret) fn may_be_keys(&self) -> Option<u32> {
-        let are_tokens = self.acquired >= TOKENS_MIN && self.names.len() >= self.acquired;
-        let are_names =
-            !self.has_unnamed && self.has_objects && self.names.len() > 1 && !are_tokens;
+        let are_tokens = self.acquire_count >= TOKENS_MIN && self.names.len() >= self.acquire_count;
+        let are_names = !self.has_call_without_name
+            && self.has_non_holder_names
+            && self.names.len() > 1
+            && !are_tokens;
         if are_names { self.line } else { None }
     }
 }

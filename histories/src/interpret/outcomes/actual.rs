@@ -17,7 +17,7 @@ pub(crate) struct NullActuals {
     /// Whether they are the empty cells of a table, which has no way to leave a field out.
     pub(crate) are_empty_cells: bool,
     /// Whether one stands where no comparison can have found it, as on a read.
-    pub(crate) has_default: bool,
+    pub(crate) has_null_as_default: bool,
     /// The first line whose null was read as an absent key.
     first_kept: Option<u32>,
     /// The first line whose null was dropped, although it may mean that.
@@ -25,41 +25,45 @@ pub(crate) struct NullActuals {
 }
 
 impl NullActuals {
-    /// Drops the null `actual` of an operation, unless it says that a comparison found nothing.
+    /// Decides what a null in the field `actual` means. That field holds the value that a failed
+    /// compare-and-set found. The null is kept if it says that the key was absent, and dropped if
+    /// it is only the default of an unused field.
     pub(crate) fn read(
         &mut self,
         pair: &mut Pair,
-        said: &SuggestedOutcome,
+        suggested: &SuggestedOutcome,
         failed_cas: FailedCas,
         ledger: &Ledger,
     ) {
         if let Some(call) = &mut pair.call {
-            self.has_default |= take_null(&mut call.event);
+            self.has_null_as_default |= remove_null_actual(&mut call.event);
         }
         let Some(placed) = &mut pair.end else { return };
         let end = &mut placed.event;
-        if !take_null(end) {
+        let had_null = remove_null_actual(end);
+        if !had_null {
             return;
         }
 
         // A table has an empty cell on every failure, so only a mismatch may mean something by it.
-        let has_failed = match said {
+        let has_failed = match suggested {
             Some((meaning, _)) => *meaning != Meaning::Completed,
             None => end.kind == Kind::Fail,
         };
-        let is_mismatch = is_mismatch(end, said, failed_cas, ledger);
-        let may_have_found = is_mismatch || (has_failed && !self.are_empty_cells);
-        if end.f != Function::Cas || !may_have_found {
-            self.has_default = true;
+        let is_mismatch = is_mismatch(end, suggested, failed_cas, ledger);
+        let may_report_found_value = is_mismatch || (has_failed && !self.are_empty_cells);
+        if end.f != Function::Cas || !may_report_found_value {
+            self.has_null_as_default = true;
             return;
         }
 
-        let told = ledger.told.find(|entry| match entry {
-            Entry::MissingAnswerIsNull(is_null) => Some(*is_null),
-            _ => None,
-        });
-        let is_stated = !self.are_empty_cells && (is_mismatch || has_no_other_cause(end, said));
-        if told.unwrap_or(is_stated) {
+        // The user's choice comes first. Without one, the null has to be written out, and the
+        // comparison has to be what failed.
+        let means_absent = match ledger.user_reading.missing_answer_is_null() {
+            Some(is_null) => is_null,
+            None => !self.are_empty_cells && (is_mismatch || has_no_other_cause(end, suggested)),
+        };
+        if means_absent {
             end.actual = Some(Value::Null);
             self.first_kept.get_or_insert(placed.line);
         } else {
@@ -74,7 +78,7 @@ impl NullActuals {
         if let Some(line) = self.first_dropped {
             ledger.doubt(doubt_null(Concern::Pass, line));
         }
-        if self.has_default
+        if self.has_null_as_default
             && let Some(line) = self.first_kept
         {
             ledger.doubt(doubt_null(Concern::Violation, line));
@@ -83,7 +87,7 @@ impl NullActuals {
 }
 
 /// Removes an event's `actual` if it is null, and returns whether it was.
-fn take_null(event: &mut Event) -> bool {
+fn remove_null_actual(event: &mut Event) -> bool {
     event
         .actual
         .take_if(|actual| matches!(actual, Value::Null))
@@ -93,16 +97,16 @@ fn take_null(event: &mut Event) -> bool {
 /// Whether a completion says that its comparison found another value than it expected.
 fn is_mismatch(
     end: &Event,
-    said: &SuggestedOutcome,
+    suggested: &SuggestedOutcome,
     failed_cas: FailedCas,
     ledger: &Ledger,
 ) -> bool {
     let answer = end.result.as_ref().or(end.value.as_ref());
     let swapped = end.swapped.or(answer.and_then(truth));
-    if swapped == Some(false) || matches!(said, Some((Meaning::Refused, _))) {
+    if swapped == Some(false) || matches!(suggested, Some((Meaning::Refused, _))) {
         return true;
     }
-    if end.kind != Kind::Fail && !matches!(said, Some((Meaning::Failed, _))) {
+    if end.kind != Kind::Fail && !matches!(suggested, Some((Meaning::Failed, _))) {
         return false;
     }
     if failed_cas == FailedCas::Mismatch {
@@ -113,14 +117,14 @@ fn is_mismatch(
         return false;
     };
     let word = word_of(error);
-    NAMES_THE_VALUE.contains(&&*word) || ledger.told_meaning(&word) == Some(Meaning::Refused)
+    NAMES_THE_VALUE.contains(&&*word) || ledger.user_meaning(&word) == Some(Meaning::Refused)
 }
 
 /// Whether a failure names no cause but its comparison, as Jepsen's plain `:fail` does.
-fn has_no_other_cause(end: &Event, said: &SuggestedOutcome) -> bool {
+fn has_no_other_cause(end: &Event, suggested: &SuggestedOutcome) -> bool {
     match &end.error {
         Some(error) => MISMATCHES.contains(&&*word_of(error)),
-        None => said.is_none(),
+        None => suggested.is_none(),
     }
 }
 

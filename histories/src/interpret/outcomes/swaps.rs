@@ -18,10 +18,10 @@ use crate::reading::outcomes::{
 #[derive(Default)]
 pub(crate) struct SwapAnswers {
     /// Whether the first records answer with values that were written.
-    pub(crate) are_values: bool,
+    pub(crate) answers_are_values: bool,
     /// How many successes were answered with the value that they expected, and how many otherwise.
-    as_expected: u64,
-    otherwise: u64,
+    successes_with_expected: u64,
+    successes_with_other: u64,
     /// Whether a success has found 0, which is then no mere default.
     has_found_zero: bool,
     /// The first failure whose answer came before any success had shown what answers are.
@@ -45,43 +45,57 @@ impl SwapAnswers {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
             return suggested;
         };
-        // Beside the type `ok`, a revision or a record leaves no doubt about the success.
-        let Some(answer) = end.event.result.take_if(|answer| match answer {
-            Value::Null | Value::Bool(_) => false,
-            Value::Str(_) | Value::Int(..=0) => true,
-            _ => suggested.is_some() || self.are_values,
-        }) else {
+        let Some(answer) = self.take_unclear_answer(&mut end.event, &suggested) else {
             return suggested;
         };
-        if answer == Value::str("") {
-            return suggested;
-        }
 
         if !has_succeeded(&end.event, &suggested) || end.event.swapped == Some(false) {
-            let user_named_field = ledger.told.clause_of(field) == Some(Clause::Answer);
+            let user_named_field = ledger.user_reading.clause_of(field) == Some(Clause::Answer);
             self.read_failure(answer, &call.event, end, user_named_field);
             return suggested;
         }
 
         // A success that answers with the value that it expected suggests that the file's answers
         // are found values. The counts decide how the answers of failures are read.
-        let is_value = (self.are_values || truth(&answer).is_none())
-            && ledger.told_meaning(&word_of(&answer)).is_none();
+        let is_value = (self.answers_are_values || truth(&answer).is_none())
+            && ledger.user_meaning(&word_of(&answer)).is_none();
         if is_value && arguments(&call.event).first() == Some(&answer) {
-            self.as_expected += 1;
+            self.successes_with_expected += 1;
             self.has_found_zero |= answer == Value::Int(0);
             return suggested;
         }
-        self.otherwise += 1;
+        self.successes_with_other += 1;
+
+        // The answer decides the outcome only if no flag says whether the swap happened.
         if end.event.swapped.is_some() {
             return suggested;
         }
         Some(self.read_word(&answer, end, ledger))
     }
 
+    /// Takes the `result` out of a completion if it needs interpreting. An empty text is dropped.
+    fn take_unclear_answer(&self, end: &mut Event, suggested: &SuggestedOutcome) -> Option<Value> {
+        let is_unclear = match end.result.as_ref()? {
+            Value::Null | Value::Bool(_) => false,
+            Value::Str(_) | Value::Int(..=0) => true,
+            // Beside the type `ok`, a revision or a record leaves no doubt about the success.
+            _ => suggested.is_some() || self.answers_are_values,
+        };
+        if !is_unclear {
+            return None;
+        }
+        end.result.take().filter(|answer| *answer != Value::str(""))
+    }
+
     /// Keeps the answer of a comparison without success as the value that it found, unless it may
     /// be a message, a default, an echo or a revision.
-    fn read_failure(&mut self, answer: Value, call: &Event, end: &mut Placed, is_told: bool) {
+    fn read_failure(
+        &mut self,
+        answer: Value,
+        call: &Event,
+        end: &mut Placed,
+        is_named_by_user: bool,
+    ) {
         let [expected, new] = arguments(call) else {
             return;
         };
@@ -99,7 +113,7 @@ impl SwapAnswers {
         if is_message || is_default || !is_alike || end.event.actual.is_some() {
             return;
         }
-        if is_told || (self.tell_found() && answer != *expected) {
+        if is_named_by_user || (self.answers_are_found_values() && answer != *expected) {
             end.event.actual = Some(answer);
         } else if answer != *expected {
             self.unjudged.get_or_insert(end.line);
@@ -107,13 +121,13 @@ impl SwapAnswers {
     }
 
     /// Whether the successes so far answer with the values that they found.
-    fn tell_found(&self) -> bool {
-        self.are_values && self.as_expected > self.otherwise
+    fn answers_are_found_values(&self) -> bool {
+        self.answers_are_values && self.successes_with_expected > self.successes_with_other
     }
 
     /// Doubts a pass if the whole file suggests that a dropped answer in `field` was a found value.
     pub(in crate::interpret) fn doubt(&self, field: Arc<str>, ledger: &mut Ledger) {
-        if self.as_expected <= self.otherwise {
+        if self.successes_with_expected <= self.successes_with_other {
             return;
         }
         let Some(line) = self.unjudged else {
@@ -131,7 +145,7 @@ impl SwapAnswers {
         let familiar =
             Meaning::of_familiar(&word).or(says_swapped(&word).then_some(Meaning::Completed));
         let (meaning, why) = match (familiar, answer) {
-            (Some(meaning), Value::Str(_)) if ledger.told_meaning(&word).is_none() => {
+            (Some(meaning), Value::Str(_)) if ledger.user_meaning(&word).is_none() => {
                 (meaning, Why::Word(word))
             }
             _ => ledger.unfamiliar(word),
@@ -139,7 +153,7 @@ impl SwapAnswers {
 
         // Among codes, only a text or 1 may mean success. Any value may come with a wrong swap.
         if let Why::Unfamiliar(word) = &why
-            && (self.are_values || matches!(answer, Value::Str(_) | Value::Int(1)))
+            && (self.answers_are_values || matches!(answer, Value::Str(_) | Value::Int(1)))
         {
             ledger.note_answer(word, end.line);
         }

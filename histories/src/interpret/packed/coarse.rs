@@ -8,10 +8,13 @@ use testimony_core::{Kind, Process, Warning};
 use super::Packed;
 
 impl Packed {
-    /// A warning if the clock is so coarse that most operations seem concurrent, and a pass would
-    /// say little. A tick is one timestamp. If more operations begin and end in it than the file
-    /// has `clients`, they cannot all have been open at once. O(n).
-    pub(crate) fn coarseness(&self, clients: usize) -> Option<Warning> {
+    /// Returns a warning if the clock is so coarse that most operations seem concurrent, so that a
+    /// pass would say little. O(n).
+    ///
+    /// It counts the operations that begin and end in the same tick, which is one timestamp. If a
+    /// tick has more of them than the file has `clients`, only the clock makes them seem
+    /// concurrent.
+    pub(crate) fn coarse_clock_warning(&self, clients: usize) -> Option<Warning> {
         let mut first_caller = None;
         let mut has_several_callers = false;
         let mut tick = Tick::default();
@@ -22,24 +25,26 @@ impl Packed {
         for step in &self.steps {
             let slot = self.slot(*step);
             let [call_kind, end_kind] = slot.kinds;
+            // A nemesis's note is no operation.
             if let Process::Named(_) = self.processes[slot.process as usize]
                 && call_kind.is_none()
             {
                 continue;
             }
 
-            let call_time = slot.time(false);
+            let call_time = slot.call_time();
             if !step.is_end() {
                 // A call without a time leaves no clock to warn about.
                 call_time?;
-                has_several_callers |= *first_caller.get_or_insert(slot.process) != slot.process;
+                let first_process = *first_caller.get_or_insert(slot.process);
+                has_several_callers |= slot.process != first_process;
                 continue;
             }
 
             if end_kind != Some(Kind::Ok) {
                 continue;
             }
-            let end_time = slot.time(true)?;
+            let end_time = slot.end_time()?;
             operations += 1;
 
             // Only an operation that began and ended in the same tick shows a coarse clock.
@@ -47,13 +52,13 @@ impl Packed {
                 continue;
             }
             if tick.time != end_time {
-                concurrent += tick.close(clients);
+                concurrent += tick.take_count_if_above(clients);
                 tick.time = end_time;
             }
-            tick.instants += 1;
-            largest_tick = largest_tick.max(tick.instants);
+            tick.operation_count += 1;
+            largest_tick = largest_tick.max(tick.operation_count);
         }
-        concurrent += tick.close(clients);
+        concurrent += tick.take_count_if_above(clients);
 
         // A tick that holds most operations counts, however many clients there are.
         if 2 * largest_tick > operations {
@@ -74,16 +79,16 @@ impl Packed {
 #[derive(Default)]
 struct Tick {
     time: u64,
-    instants: u64,
+    operation_count: u64,
 }
 
 impl Tick {
     /// Resets the count, and returns it if it exceeds the number of clients. So many operations
     /// cannot have been open at once, and only seem concurrent because the clock is coarse.
-    fn close(&mut self, clients: usize) -> u64 {
-        let instants = std::mem::take(&mut self.instants);
-        if instants > clients as u64 {
-            instants
+    fn take_count_if_above(&mut self, clients: usize) -> u64 {
+        let operation_count = std::mem::take(&mut self.operation_count);
+        if operation_count > clients as u64 {
+            operation_count
         } else {
             0
         }

@@ -68,8 +68,12 @@ impl Pair {
 pub(crate) struct PairEnd(u32);
 
 impl PairEnd {
-    pub(crate) fn new(pair: u32, is_end: bool) -> Self {
-        PairEnd(pair << 1 | u32::from(is_end))
+    pub(crate) fn call(pair: u32) -> Self {
+        PairEnd(pair << 1)
+    }
+
+    pub(crate) fn completion(pair: u32) -> Self {
+        PairEnd(pair << 1 | 1)
     }
 
     pub(crate) fn pair(self) -> u32 {
@@ -94,6 +98,14 @@ struct Slot {
 }
 
 impl Slot {
+    fn call_time(&self) -> Option<u64> {
+        self.time(false)
+    }
+
+    fn end_time(&self) -> Option<u64> {
+        self.time(true)
+    }
+
     fn time(&self, is_end: bool) -> Option<u64> {
         let half = usize::from(is_end);
         self.is_timed[half].then_some(self.times[half])
@@ -238,7 +250,7 @@ impl Packed {
         let times = self
             .slots
             .iter()
-            .flat_map(|slot| [slot.time(false), slot.time(true)])
+            .flat_map(|slot| [slot.call_time(), slot.end_time()])
             .flatten();
         let spans = times.map(|time| (time.cast_signed(), time.cast_signed()));
         spans.reduce(|(earliest, latest), (time, _)| (earliest.min(time), latest.max(time)))

@@ -22,7 +22,7 @@ impl Slot {
     }
 
     /// When the operation's process can call again: at its end, or at its start if it has no end.
-    fn free(&self) -> u64 {
+    fn busy_until(&self) -> u64 {
         self.times[1].max(self.start())
     }
 
@@ -61,22 +61,22 @@ struct BusyProcess {
 impl Packed {
     /// Turns records of whole operations into calls and ends in the order of their times. A process
     /// has one call open at a time, so a client whose calls overlap is split into several. That is
-    /// an error if clients may hold locks (`has_holders`). O(n log n).
-    pub(crate) fn sequence(
+    /// an error if clients may hold locks (`has_locks`). O(n log n).
+    pub(crate) fn order_operations(
         &mut self,
         not_clients: &[Arc<str>],
-        has_holders: bool,
+        has_locks: bool,
     ) -> Result<Option<Warning>, ReadError> {
         let mut order: Vec<u32> = (0..self.len()).collect();
         order.sort_by_key(|&number| {
             let slot = &self.slots[number as usize];
-            (slot.start(), slot.free())
+            (slot.start(), slot.busy_until())
         });
 
         // The file's processes become clients, each of which may need several processes.
         let mut clients: Vec<Client> = self.processes.drain(..).map(Client::new).collect();
         self.codes.clear();
-        let warning = self.find_pools(&mut clients, &order);
+        let warning = self.mark_overlapping_clients(&mut clients, &order);
         let numbers = ProcessNumbers::new(&clients);
 
         for &number in &order {
@@ -86,10 +86,14 @@ impl Packed {
                 Process::Named(name) => !not_clients.contains(name),
                 Process::Client(_) => true,
             };
-            let nth_process = if is_client { client.process(slot) } else { 0 };
+            let nth_process = if is_client {
+                client.assign_process(slot)
+            } else {
+                0
+            };
 
             // A lock belongs to its process, so a client that may hold one cannot be split.
-            if nth_process > 0 && has_holders {
+            if nth_process > 0 && has_locks {
                 return Err(ReadError {
                     place: Place {
                         line: slot.line,
@@ -108,11 +112,11 @@ impl Packed {
     }
 
     /// Does the same for events that ids have paired. Unless `is_by_times`, their lines order them.
-    pub(crate) fn sequence_events(
+    pub(crate) fn order_linked_events(
         &mut self,
         is_by_times: bool,
         not_clients: &[Arc<str>],
-        has_holders: bool,
+        has_locks: bool,
     ) -> Result<Option<Warning>, ReadError> {
         // Positions stand in for times meanwhile, and a note without a call begins where it ends.
         let recorded: Vec<[u64; 2]> = self.slots.iter().map(|slot| slot.times).collect();
@@ -126,7 +130,7 @@ impl Packed {
             }
         }
 
-        let warning = self.sequence(not_clients, has_holders)?;
+        let warning = self.order_operations(not_clients, has_locks)?;
 
         for (slot, times) in self.slots.iter_mut().zip(recorded) {
             slot.times = times;
@@ -157,8 +161,8 @@ impl Packed {
         for (at, pair) in (1..).zip(self.slots.windows(2)) {
             let first = &self.slots[starts[starts.len() - 1]];
             // A slow call is logged late, but it does not end before the previous line began.
-            let goes_back = pair[1].time(true).is_some_and(|end| end < pair[0].start());
-            let is_early = pair[1].start() <= first.start().midpoint(pair[0].free());
+            let goes_back = pair[1].end_time().is_some_and(|end| end < pair[0].start());
+            let is_early = pair[1].start() <= first.start().midpoint(pair[0].busy_until());
             if goes_back && is_early && pair[0].line < pair[1].line {
                 starts.push(at);
             }
@@ -184,7 +188,7 @@ impl Packed {
     fn interleave(&self, order: &[u32]) -> Vec<PairEnd> {
         let mut steps = Vec::with_capacity(2 * order.len());
         let mut open = BinaryHeap::new();
-        let end = |place: usize| PairEnd::new(order[place], true);
+        let end = |place: usize| PairEnd::completion(order[place]);
         for (place, &number) in order.iter().enumerate() {
             let slot = &self.slots[number as usize];
             while let Some(&Reverse((free, earlier))) = open.peek()
@@ -193,8 +197,8 @@ impl Packed {
                 steps.push(end(earlier));
                 open.pop();
             }
-            steps.push(PairEnd::new(number, false));
-            open.push(Reverse((slot.free(), place)));
+            steps.push(PairEnd::call(number));
+            open.push(Reverse((slot.busy_until(), place)));
         }
         while let Some(Reverse((_, place))) = open.pop() {
             steps.push(end(place));
@@ -203,7 +207,7 @@ impl Packed {
     }
 
     /// Finds clients that do several things at a time.
-    fn find_pools(&self, clients: &mut [Client], order: &[u32]) -> Option<Warning> {
+    fn mark_overlapping_clients(&self, clients: &mut [Client], order: &[u32]) -> Option<Warning> {
         let mut first = None;
         let mut times = 0;
         for &operation in order {
@@ -218,7 +222,7 @@ impl Packed {
             }
             client.is_disordered |= client.latest.is_some_and(|before| before > operation);
             client.latest = Some(operation);
-            client.busy_until = client.busy_until.max(span.start()).max(span.free());
+            client.busy_until = client.busy_until.max(span.start()).max(span.busy_until());
         }
         first.map(|(client, line)| Warning::CallsOverlap {
             client: client.to_string().into(),
@@ -244,7 +248,7 @@ impl Client {
 
     /// Assigns an operation to a free process of the client, or to a new one. A process that ends
     /// just as the operation begins counts as free, unless the order of the two is uncertain.
-    fn process(&mut self, span: &Slot) -> u32 {
+    fn assign_process(&mut self, span: &Slot) -> u32 {
         while let Some(&Reverse(busy)) = self.busy.peek() {
             let unclear = self.is_disordered && (busy.was_instant || span.is_instant());
             let has_just_ended = busy.until == span.start() && !self.is_pool && !unclear;
@@ -264,7 +268,7 @@ impl Client {
             }
         };
         self.busy.push(Reverse(BusyProcess {
-            until: span.free(),
+            until: span.busy_until(),
             process,
             was_instant: span.is_instant(),
         }));

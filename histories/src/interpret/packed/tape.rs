@@ -29,11 +29,11 @@ const ERROR: u64 = 1 << 4;
 const NODE: u64 = 1 << 5;
 const EXTRA: u64 = 1 << 6;
 const INDEX: u64 = 1 << 7;
-const COMPARED: u64 = 1 << 8;
+const HAS_SWAPPED: u64 = 1 << 8;
 const SWAPPED: u64 = 1 << 9;
 /// The flag for a completion that shares its call's record, function, key and columns. Only the
 /// column of its value is its own. It is set only together with [`SAME_KEY`].
-const IN_CALL: u64 = 1 << 10;
+const SAME_RECORD: u64 = 1 << 10;
 /// The flag for a completion that has the key of its call.
 const SAME_KEY: u64 = 1 << 11;
 
@@ -83,22 +83,19 @@ impl Tape {
         &self.names
     }
 
-    /// Appends all of an event but its process, kind and time. Its pair begins on `first_line`, and
-    /// with `call` if the event completes one.
+    /// Serializes an event, except for its process, kind and time: first flags that say which parts
+    /// it has, then its position in the file, and then those parts.
+    ///
+    /// `call` is given if the event is a completion. Lines are stored relative to `first_line`, on
+    /// which the operation begins.
     pub(super) fn write(&mut self, placed: &Placed, call: Option<&Placed>, first_line: u32) {
         let event = &placed.event;
-        let own_columns = &placed.columns;
+        let columns = &placed.columns;
 
         // A completion does not store again what it shares with its call.
         let has_same_key = call.is_some_and(|call| is_same_key(&call.event, event));
-        let shares_record_with_call = has_same_key
-            && call.is_some_and(|call| {
-                let columns = Columns {
-                    value: own_columns.value,
-                    ..call.columns
-                };
-                call.line == placed.line && columns == *own_columns && call.event.f == event.f
-            });
+        let shares_record_with_call =
+            has_same_key && call.is_some_and(|call| is_same_record(call, placed));
 
         let key = if has_same_key {
             None
@@ -122,54 +119,54 @@ impl Tape {
             | bit(event.node.is_some(), NODE)
             | bit(event.extra.is_some(), EXTRA)
             | bit(placed.is_indexed, INDEX)
-            | bit(event.swapped.is_some(), COMPARED)
+            | bit(event.swapped.is_some(), HAS_SWAPPED)
             | bit(event.swapped == Some(true), SWAPPED)
             | bit(has_same_key, SAME_KEY)
-            | bit(shares_record_with_call, IN_CALL);
-        self.number(flags);
+            | bit(shares_record_with_call, SAME_RECORD);
+        self.write_number(flags);
 
-        self.number(own_columns.value.into());
+        self.write_number(columns.value.into());
         if !shares_record_with_call {
-            self.function(&event.f);
+            self.write_function(&event.f);
             let line = placed.line.wrapping_sub(first_line);
-            self.numbers([
+            self.write_numbers([
                 line,
-                own_columns.event,
-                own_columns.process,
-                own_columns.f,
-                own_columns.key,
-                own_columns.result,
+                columns.event,
+                columns.process,
+                columns.f,
+                columns.key,
+                columns.result,
             ]);
         }
 
         for value in values.into_iter().flatten() {
-            self.value(value);
+            self.write_value(value);
         }
         if let Some(node) = &event.node {
-            self.text(node);
+            self.write_text(node);
         }
         if let Some(extra) = &event.extra {
-            self.entries(extra);
+            self.write_entries(extra);
         }
         if placed.is_indexed {
-            self.number(event.index);
+            self.write_number(event.index);
         }
     }
 
     /// Appends six varints, in one step if each fits a single byte.
     #[inline]
-    fn numbers(&mut self, numbers: [u32; 6]) {
+    fn write_numbers(&mut self, numbers: [u32; 6]) {
         match numbers.iter().fold(0, |bits, number| bits | number) {
             ..0x80 => self
                 .bytes
                 .extend(numbers.map(|number| number.to_le_bytes()[0])),
             _ => numbers
                 .iter()
-                .for_each(|number| self.number((*number).into())),
+                .for_each(|number| self.write_number((*number).into())),
         }
     }
 
-    fn function(&mut self, f: &Function) {
+    fn write_function(&mut self, f: &Function) {
         // A model has few functions, and comparing with those is faster than hashing.
         let mut first = (0..8).zip(&self.names.functions);
         let number = first
@@ -182,12 +179,12 @@ impl Tape {
             self.numbers_of_functions.insert(f.clone(), number);
             number
         });
-        self.number(number);
+        self.write_number(number);
     }
 
     /// Appends a varint: seven bits in each byte, the lowest first.
     #[inline]
-    fn number(&mut self, mut number: u64) {
+    fn write_number(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.bytes.push(number.to_le_bytes()[0] | 0x80);
             number >>= 7;
@@ -197,16 +194,16 @@ impl Tape {
 
     /// Appends a string: as its interned number if it is short and the table has room, or else in
     /// full. The lowest bit says which.
-    fn text(&mut self, text: &Arc<str>) {
+    fn write_text(&mut self, text: &Arc<str>) {
         if text.len() <= SHORT {
             if let Some(number) = self.numbers_of_texts.get(text) {
-                return self.number(number << 1);
+                return self.write_number(number << 1);
             }
             if self.names.texts.len() < SHARED_MAX {
                 let number = self.names.texts.len() as u64;
                 self.names.texts.push(Arc::clone(text));
                 self.numbers_of_texts.insert(Arc::clone(text), number);
-                return self.number(number << 1);
+                return self.write_number(number << 1);
             }
         }
         self.spell(text);
@@ -214,25 +211,25 @@ impl Tape {
 
     /// Appends a string in full, after its length. The length's tag bit marks it as not interned.
     fn spell(&mut self, text: &str) {
-        self.number((text.len() as u64) << 1 | 1);
+        self.write_number((text.len() as u64) << 1 | 1);
         self.bytes.extend_from_slice(text.as_bytes());
     }
 
-    fn entries(&mut self, entries: &[(Arc<str>, Value)]) {
-        self.number(entries.len() as u64);
+    fn write_entries(&mut self, entries: &[(Arc<str>, Value)]) {
+        self.write_number(entries.len() as u64);
         for (name, value) in entries {
-            self.text(name);
-            self.value(value);
+            self.write_text(name);
+            self.write_value(value);
         }
     }
 
-    fn value(&mut self, value: &Value) {
+    fn write_value(&mut self, value: &Value) {
         match value {
             Value::Null => self.bytes.push(NULL),
             Value::Bool(truth) => self.bytes.push(if *truth { TRUE } else { FALSE }),
             Value::Int(integer) => {
                 self.bytes.push(INT);
-                self.number(integer.cast_unsigned());
+                self.write_number(integer.cast_unsigned());
             }
             Value::Number(digits) => {
                 self.bytes.push(NUMBER);
@@ -240,16 +237,16 @@ impl Tape {
             }
             Value::Str(text) => {
                 self.bytes.push(STR);
-                self.text(text);
+                self.write_text(text);
             }
             Value::List(items) => {
                 self.bytes.push(LIST);
-                self.number(items.len() as u64);
-                items.iter().for_each(|element| self.value(element));
+                self.write_number(items.len() as u64);
+                items.iter().for_each(|element| self.write_value(element));
             }
             Value::Map(entries) => {
                 self.bytes.push(MAP);
-                self.entries(entries);
+                self.write_entries(entries);
             }
         }
     }
@@ -283,7 +280,10 @@ pub(super) struct TapeCursor<'a> {
 }
 
 impl TapeCursor<'_> {
-    /// Reads what [`Tape::write`] wrote.
+    /// Deserializes an event that [`Tape::write`] wrote. Its leading flags say which parts follow.
+    ///
+    /// `call` is given if the event is a completion. Lines are stored relative to `first_line`, on
+    /// which the operation begins.
     #[inline(always)]
     pub(super) fn read(
         &mut self,
@@ -293,13 +293,13 @@ impl TapeCursor<'_> {
         call: Option<&Placed>,
         first_line: u32,
     ) -> Placed {
-        let flags = self.number();
+        let flags = self.read_number();
         let has = |bit: u64| flags & bit != 0;
-        let value_column = self.small();
+        let value_column = self.read_u32();
 
         // A completion does not store again what it shares with its call.
         let (f, line, columns) = if let Some(call) = call
-            && has(IN_CALL)
+            && has(SAME_RECORD)
         {
             let columns = Columns {
                 value: value_column,
@@ -307,34 +307,34 @@ impl TapeCursor<'_> {
             };
             (call.event.f.clone(), call.line, columns)
         } else {
-            let f = self.names.functions[self.count()].clone();
-            let line = self.small().wrapping_add(first_line);
+            let f = self.names.functions[self.read_usize()].clone();
+            let line = self.read_u32().wrapping_add(first_line);
             let columns = Columns {
-                event: self.small(),
-                process: self.small(),
-                f: self.small(),
-                key: self.small(),
+                event: self.read_u32(),
+                process: self.read_u32(),
+                f: self.read_u32(),
+                key: self.read_u32(),
                 value: value_column,
-                result: self.small(),
+                result: self.read_u32(),
             };
             (f, line, columns)
         };
         let key = match call {
             Some(call) if has(SAME_KEY) => call.event.key.clone(),
-            _ => has(KEY).then(|| self.value()),
+            _ => has(KEY).then(|| self.read_value()),
         };
 
         // These fields must stand in the order in which they were written to the tape.
         let event = Event {
             key,
-            value: has(VALUE).then(|| self.value()),
-            actual: has(ACTUAL).then(|| self.value()),
-            result: has(RESULT).then(|| self.value()),
-            error: has(ERROR).then(|| self.value()),
-            node: has(NODE).then(|| self.text()),
-            extra: has(EXTRA).then(|| self.entries()),
-            index: if has(INDEX) { self.number() } else { 0 },
-            swapped: has(COMPARED).then_some(has(SWAPPED)),
+            value: has(VALUE).then(|| self.read_value()),
+            actual: has(ACTUAL).then(|| self.read_value()),
+            result: has(RESULT).then(|| self.read_value()),
+            error: has(ERROR).then(|| self.read_value()),
+            node: has(NODE).then(|| self.read_text()),
+            extra: has(EXTRA).then(|| self.read_entries()),
+            index: if has(INDEX) { self.read_number() } else { 0 },
+            swapped: has(HAS_SWAPPED).then_some(has(SWAPPED)),
             time,
             process,
             kind,
@@ -355,7 +355,7 @@ impl TapeCursor<'_> {
     }
 
     #[inline]
-    fn number(&mut self) -> u64 {
+    fn read_number(&mut self) -> u64 {
         let mut number = 0;
         let mut shift = 0;
         loop {
@@ -369,16 +369,16 @@ impl TapeCursor<'_> {
     }
 
     #[inline]
-    fn small(&mut self) -> u32 {
-        u32::try_from(self.number()).unwrap_or(u32::MAX)
+    fn read_u32(&mut self) -> u32 {
+        u32::try_from(self.read_number()).unwrap_or(u32::MAX)
     }
 
-    fn count(&mut self) -> usize {
-        usize::try_from(self.number()).expect("it was a length")
+    fn read_usize(&mut self) -> usize {
+        usize::try_from(self.read_number()).expect("it was a length")
     }
 
-    fn text(&mut self) -> Arc<str> {
-        let number = self.count();
+    fn read_text(&mut self) -> Arc<str> {
+        let number = self.read_usize();
         if number & 1 == 0 {
             return Arc::clone(&self.names.texts[number >> 1]);
         }
@@ -387,18 +387,20 @@ impl TapeCursor<'_> {
         str::from_utf8(bytes).expect("it was a text").into()
     }
 
-    fn entries<T: FromIterator<(Arc<str>, Value)>>(&mut self) -> T {
-        let entries = 0..self.count();
-        entries.map(|_| (self.text(), self.value())).collect()
+    fn read_entries<T: FromIterator<(Arc<str>, Value)>>(&mut self) -> T {
+        let entries = 0..self.read_usize();
+        entries
+            .map(|_| (self.read_text(), self.read_value()))
+            .collect()
     }
 
     /// Reads a value. The common types are decoded inline.
     #[inline(always)]
-    fn value(&mut self) -> Value {
+    fn read_value(&mut self) -> Value {
         match self.byte() {
-            INT => Value::Int(self.number().cast_signed()),
+            INT => Value::Int(self.read_number().cast_signed()),
             NULL => Value::Null,
-            STR => Value::Str(self.text()),
+            STR => Value::Str(self.read_text()),
             tag => self.rarer_value(tag),
         }
     }
@@ -407,12 +409,25 @@ impl TapeCursor<'_> {
         match tag {
             FALSE => Value::Bool(false),
             TRUE => Value::Bool(true),
-            NUMBER => Value::Number(self.text()),
-            LIST => Value::List(match self.count() {
-                2 => Arc::new([self.value(), self.value()]),
-                count => (0..count).map(|_| self.value()).collect::<Arc<[Value]>>(),
+            NUMBER => Value::Number(self.read_text()),
+            LIST => Value::List(match self.read_usize() {
+                2 => Arc::new([self.read_value(), self.read_value()]),
+                count => (0..count)
+                    .map(|_| self.read_value())
+                    .collect::<Arc<[Value]>>(),
             }),
-            _ => Value::Map(self.entries()),
+            _ => Value::Map(self.read_entries()),
         }
     }
+}
+
+/// Whether a call and its completion have the same function and position, apart from the column of
+/// the value.
+#[inline(always)]
+fn is_same_record(call: &Placed, end: &Placed) -> bool {
+    let columns = Columns {
+        value: end.columns.value,
+        ..call.columns
+    };
+    call.line == end.line && columns == end.columns && call.event.f == end.event.f
 }

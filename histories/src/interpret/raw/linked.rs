@@ -22,7 +22,7 @@ impl Raw<'_> {
         &mut self,
         link: u64,
         mut placed: Placed,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         if !self.admit(&mut placed)? {
             return Ok(());
@@ -32,17 +32,17 @@ impl Raw<'_> {
         if placed.event.kind == Kind::Invoke {
             let code = self.packed.code(&placed.event.process);
             let number = self.packed.reserve(code);
-            self.packed.steps.push(PairEnd::new(number, false));
+            self.packed.steps.push(PairEnd::call(number));
             self.linked.insert(link, LinkedCall { number, placed });
             return Ok(());
         }
 
         // Building the history reports a completion without a call.
         let Some(call) = self.linked.remove(&link) else {
-            return self.pair(&mut Some(placed), said);
+            return self.pair_event(&mut Some(placed), suggested);
         };
-        self.packed.steps.push(PairEnd::new(call.number, true));
-        self.store_linked(call, placed, said)
+        self.packed.steps.push(PairEnd::completion(call.number));
+        self.store_linked(call, placed, suggested)
     }
 
     /// Gives an unknown outcome to each call that never returned, so that its client can go on.
@@ -62,13 +62,13 @@ impl Raw<'_> {
         &mut self,
         call: LinkedCall,
         mut end: Placed,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         end.event.process.clone_from(&call.placed.event.process);
         let mut pair = Pair {
             call: Some(call.placed),
             end: Some(end),
         };
-        self.store(call.number, &mut pair, said)
+        self.store(call.number, &mut pair, suggested)
     }
 }

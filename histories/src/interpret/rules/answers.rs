@@ -7,7 +7,7 @@ use testimony_core::{
     Contents, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Value,
 };
 
-use crate::interpret::packed::Pair;
+use crate::interpret::packed::{Pair, Placed};
 
 /// The acquires that were answered with 0 or 1.
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ struct BitAnswers {
 pub(super) struct AnswerFacts {
     /// Whether additions answer with the new total. One answer that differs from its amount decides
     /// this for the whole file, since the two may be equal by chance.
-    pub(super) balances: bool,
+    pub(super) additions_return_totals: bool,
     /// The first line on which an addition completes with a number.
     pub(super) first_number: Option<u32>,
     /// Whether a successful `acquire` has an answer, so that a missing answer means refusal. Redis
@@ -32,7 +32,7 @@ pub(super) struct AnswerFacts {
     has_tokens: bool,
     /// Whether the removals of a set are answered with 0 and 1, so that 1 is no echo of the
     /// element.
-    counts_removed: bool,
+    removals_return_counts: bool,
 }
 
 impl AnswerFacts {
@@ -48,7 +48,7 @@ impl AnswerFacts {
 
     /// Notes what a successful operation shows about the file's answers: whether removals return
     /// counts, additions return totals, and acquires return flags or tokens.
-    pub(super) fn see(&mut self, pair: &Pair, model: Option<Model>) {
+    pub(super) fn observe(&mut self, pair: &Pair, model: Option<Model>) {
         let (Some((call, Some(end))), Some(placed)) = (pair.of_client(), &pair.end) else {
             return;
         };
@@ -57,45 +57,48 @@ impl AnswerFacts {
         }
 
         // A value that only repeats the argument may be an echo, and is no sign of an answer.
-        if matches!(call.f, Function::Remove | Function::Contains) {
-            self.counts_removed |=
-                matches!(end.value, Some(Value::Int(0 | 1))) && end.value != call.value;
-            return;
-        }
-
-        // What is left besides an acquire is an addition.
-        if call.f != Function::Acquire {
-            let number = end.value.as_ref().and_then(whole_number);
-            self.balances |=
-                end.value != call.value && number.is_some_and(|answer| differs(answer, call));
-            if number.is_some() && end.result.is_none() {
-                self.first_number.get_or_insert(placed.line);
+        let differs_from_argument = end.value != call.value;
+        match call.f {
+            Function::Remove | Function::Contains => {
+                self.removals_return_counts |=
+                    differs_from_argument && matches!(end.value, Some(Value::Int(0 | 1)));
             }
-            return;
-        }
-
-        // An acquire that returns 0 or 1 may mean a truth value or a fencing token.
-        if end.value != call.value {
-            self.grants_have_answers |=
-                !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
-            match end.value {
-                Some(Value::Int(bit @ (0 | 1))) => {
-                    let before = self.bits.map_or(0, |bits| bits.count);
-                    self.bits = Some(BitAnswers {
-                        count: before + 1,
-                        last_place: placed.place(|columns| columns.value),
-                        last_bit: bit,
-                    });
+            Function::Acquire if differs_from_argument => self.observe_acquire_answer(placed),
+            Function::Add | Function::Increment | Function::Decrement => {
+                let Some(number) = end.value.as_ref().and_then(whole_number) else {
+                    return;
+                };
+                self.additions_return_totals |= differs_from_argument && differs(number, call);
+                if end.result.is_none() {
+                    self.first_number.get_or_insert(placed.line);
                 }
-                Some(Value::Int(_) | Value::Number(_)) => self.has_tokens = true,
-                _ => {}
             }
+            _ => {}
+        }
+    }
+
+    /// Notes the answer of a successful acquire. 0 or 1 may be a truth value or a fencing token.
+    fn observe_acquire_answer(&mut self, end: &Placed) {
+        let answer = &end.event.value;
+        self.grants_have_answers |=
+            !matches!(answer, None | Some(Value::Null | Value::Bool(false)));
+        match answer {
+            Some(Value::Int(bit @ (0 | 1))) => {
+                let before = self.bits.map_or(0, |bits| bits.count);
+                self.bits = Some(BitAnswers {
+                    count: before + 1,
+                    last_place: end.place(|columns| columns.value),
+                    last_bit: *bit,
+                });
+            }
+            Some(Value::Int(_) | Value::Number(_)) => self.has_tokens = true,
+            _ => {}
         }
     }
 
     /// 1 after `acquire` is the first fencing token, or it is how C and Redis write true. Where all
     /// answers are 0 or 1, and there are more than the first token, the user has to say which.
-    pub(super) fn refuse_numbers_for_truth(&self) -> Result<(), ReadError> {
+    pub(super) fn reject_ambiguous_lock_answers(&self) -> Result<(), ReadError> {
         let Some(bits) = self.bits else { return Ok(()) };
         let is_first_token = bits.count == 1 && bits.last_bit == 1;
         if self.has_tokens || is_first_token {
@@ -119,6 +122,7 @@ pub(super) fn normalize(
     model: Option<Model>,
     facts: &AnswerFacts,
 ) {
+    // Resolve synonyms to the model's own name for the function.
     let f = model
         .unwrap_or(Model::Set)
         .function(&event.f)
@@ -146,7 +150,8 @@ pub(super) fn normalize(
             event.value = None;
         }
         (Function::Contains | Function::Remove, Some(Value::Int(found @ (0 | 1))))
-            if event.result.is_none() && (facts.counts_removed || call.value != event.value) =>
+            if event.result.is_none()
+                && (facts.removals_return_counts || call.value != event.value) =>
         {
             event.result = Some(Value::Bool(*found == 1));
             event.value = None;
@@ -184,7 +189,7 @@ pub(super) fn normalize(
         }
 
         (Function::Add | Function::Increment | Function::Decrement, Some(value))
-            if facts.balances
+            if facts.additions_return_totals
                 && event.result.is_none()
                 && let Some(total) = whole_number(value) =>
         {

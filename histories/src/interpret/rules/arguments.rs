@@ -16,7 +16,7 @@ const NOT_TOLD: &str = "(not told)";
 /// A call that timed out may have taken effect with any value. It is given a value that was seen
 /// and that no other call explains, if there is one. A pass under this guess is sound. A violation
 /// might disappear under another guess, so a warning names those calls.
-pub(super) struct Chosen {
+pub(super) struct MissingArguments {
     model: Model,
     functions: FxHashMap<Function, ArgumentCounts>,
     open: Vec<UnknownArgument>,
@@ -40,9 +40,9 @@ struct UnknownArgument {
     line: u32,
 }
 
-impl Chosen {
+impl MissingArguments {
     pub(super) fn new(model: Model) -> Self {
-        Chosen {
+        MissingArguments {
             model,
             functions: FxHashMap::default(),
             open: Vec::new(),
@@ -50,7 +50,7 @@ impl Chosen {
         }
     }
 
-    pub(super) fn see(&mut self, number: u32, pair: &Pair) {
+    pub(super) fn observe(&mut self, number: u32, pair: &Pair) {
         let (Some((call, end)), Some(placed)) = (pair.of_client(), &pair.call) else {
             return;
         };
@@ -80,7 +80,7 @@ impl Chosen {
     }
 
     /// The numbers of the operations that may have taken effect with an unknown argument.
-    pub(super) fn unlearnt(&self) -> Vec<u32> {
+    pub(super) fn unrecorded_arguments(&self) -> Vec<u32> {
         let open = self.open.iter().filter(|call| self.is_chosen(&call.f));
         open.map(|call| call.number).collect()
     }
@@ -145,7 +145,7 @@ struct Sighting {
 impl Seen {
     /// Notes the line on which each value first appears in an answer, and rules out values that a
     /// call has as its argument.
-    pub(super) fn see(&mut self, pair: &Pair) {
+    pub(super) fn observe(&mut self, pair: &Pair) {
         let Some((call, _)) = pair.of_client() else {
             return;
         };

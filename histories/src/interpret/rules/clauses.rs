@@ -18,26 +18,26 @@ pub(in crate::interpret) struct Clauses {
     /// The fields with a condition that no model has. An update that it refused has failed.
     pub(in crate::interpret) other_conditions: Vec<Arc<str>>,
     /// The name of the field that holds the answers of updates.
-    pub(in crate::interpret) answers: Arc<str>,
+    pub(in crate::interpret) answer_field: Arc<str>,
     pub(in crate::interpret) model: Option<Model>,
     /// Whether the model has a compare-and-set.
-    pub(in crate::interpret) compares: bool,
+    pub(in crate::interpret) model_has_cas: bool,
     /// The fields whose maps describe a replaced value.
-    pub(in crate::interpret) descriptions: Vec<Arc<str>>,
+    pub(in crate::interpret) nested_previous_fields: Vec<Arc<str>>,
     /// Which of 0, -1 and the empty string are real values in this file, and not defaults.
-    pub(in crate::interpret) zeros: Vec<Value>,
+    pub(in crate::interpret) real_blanks: Vec<Value>,
     /// The functions for which a missing previous value means that the key was absent.
-    pub(in crate::interpret) tell_previous: Vec<Function>,
+    pub(in crate::interpret) functions_reporting_previous: Vec<Function>,
     /// Whether a `remove` answers with the value that it removed, so that 0 and 1 are values too.
-    pub(in crate::interpret) removals_tell_values: bool,
+    pub(in crate::interpret) removals_return_values: bool,
     /// Whether a compare-and-set without an answer was refused.
-    pub(in crate::interpret) silence_refuses_cas: bool,
+    pub(in crate::interpret) unanswered_cas_is_refused: bool,
     /// Whether a conditional write or removal without an answer was refused.
-    pub(in crate::interpret) silence_refuses_update: bool,
+    pub(in crate::interpret) unanswered_update_is_refused: bool,
     /// Whether the answers 0 and 1 mean no and yes.
-    pub(in crate::interpret) are_bits: bool,
+    pub(in crate::interpret) are_zero_or_one: bool,
     /// Whether a conditional update answers with the value that it found.
-    pub(in crate::interpret) tell_found: bool,
+    pub(in crate::interpret) answers_are_found_values: bool,
     /// Whether a conditional write that took effect may answer with its own argument.
     pub(in crate::interpret) echoes_on_success: bool,
     /// Whether a number in the `result` of an append is something other than its offset.
@@ -49,15 +49,15 @@ impl Clauses {
     /// that it replaced. Moves other answers of updates into `result`.
     pub(super) fn apply(&self, call: &mut Event, mut end: Option<&mut Event>) {
         if writes(&call.f) || removes(&call.f) {
-            let expected = self.expected(call, end.as_deref());
+            let expected = self.expected_value(call, end.as_deref());
             let is_conditional =
                 expected.is_some() || self.has_other_condition(call, end.as_deref());
 
-            if self.compares
+            if self.model_has_cas
                 && let Some(expected) = expected
             {
                 if let Some(end) = &mut end {
-                    self.conclude(call, end, &expected);
+                    self.set_swapped(call, end, &expected);
                 }
                 rewrite_as_cas(call, end, expected);
                 return;
@@ -67,21 +67,35 @@ impl Clauses {
                 && end.kind == Kind::Ok
             {
                 if is_conditional {
-                    // The model has no such condition, so an update that it refused has failed.
-                    if self.took_effect(reply(call, end, &self.answers), None) == Some(false) {
-                        end.kind = Kind::Fail;
-                    }
-                    end.value
-                        .take_if(|value| writes(&call.f) && truth(value).is_some());
-                } else if self.compares {
-                    self.replace(call, end);
+                    self.fail_if_refused(call, end);
+                } else if self.model_has_cas {
+                    self.rewrite_if_previous_is_known(call, end);
                 }
             }
         }
 
-        let Some(end) = end else { return };
+        if let Some(end) = end {
+            self.normalize_answer(call, end);
+        }
+    }
+
+    /// Handles a completed update whose condition the model cannot express. If the answer says that
+    /// the condition did not hold, the update has failed.
+    fn fail_if_refused(&self, call: &Event, end: &mut Event) {
+        if self.took_effect(reply(call, end, &self.answer_field), None) == Some(false) {
+            end.kind = Kind::Fail;
+        }
+        end.value
+            .take_if(|value| writes(&call.f) && truth(value).is_some());
+    }
+
+    /// Sets a completion's `swapped` and `result` as our format has them.
+    fn normalize_answer(&self, call: &Event, end: &mut Event) {
         if call.f == Function::Cas {
-            if self.silence_refuses_cas && end.kind == Kind::Ok && reply(call, end, "").is_none() {
+            if self.unanswered_cas_is_refused
+                && end.kind == Kind::Ok
+                && reply(call, end, "").is_none()
+            {
                 end.swapped = Some(false);
             }
             return;
@@ -122,7 +136,7 @@ impl Clauses {
         name: &Arc<str>,
         value: &'a Value,
     ) -> &'a Value {
-        if self.descriptions.contains(name) {
+        if self.nested_previous_fields.contains(name) {
             previous_within(name, value)
         } else {
             value
@@ -130,18 +144,18 @@ impl Clauses {
     }
 
     fn is_value(&self, value: &Value) -> bool {
-        !is_blank(value) || self.zeros.contains(value)
+        !is_blank(value) || self.real_blanks.contains(value)
     }
 
     /// The value that an update expects; null is an absent key.
-    fn expected(&self, call: &Event, end: Option<&Event>) -> Option<Value> {
+    fn expected_value(&self, call: &Event, end: Option<&Event>) -> Option<Value> {
         let mut flags = self.values_of(Clause::IfAbsent, call, end);
         let is_named = [Some(call), end]
             .into_iter()
             .flatten()
             .any(|event| field(event, PUT_IF_ABSENT).is_some());
         if writes(&call.f)
-            && (is_named || flags.any(|flag| Role::Told(Clause::IfAbsent).says_if_absent(flag)))
+            && (is_named || flags.any(|flag| Role::Certain(Clause::IfAbsent).says_if_absent(flag)))
         {
             return Some(Value::Null);
         }
@@ -163,21 +177,21 @@ impl Clauses {
     /// Whether a conditional update with this answer took effect; `None` if that is unknown.
     fn took_effect(&self, answer: Option<Value>, expected: Option<&Value>) -> Option<bool> {
         let Some(answer) = answer else {
-            return Some(!self.silence_refuses_update);
+            return Some(!self.unanswered_update_is_refused);
         };
         match (yes_or_no(&answer), expected) {
             (Some(truth), _) => Some(truth),
-            _ if self.are_bits && truth(&answer).is_some() => truth(&answer),
-            (None, Some(expected)) if self.tell_found => Some(answer == *expected),
+            _ if self.are_zero_or_one && truth(&answer).is_some() => truth(&answer),
+            (None, Some(expected)) if self.answers_are_found_values => Some(answer == *expected),
             // Any other answer, such as a revision, comes with a success.
             _ => (!denies(&answer)).then_some(true),
         }
     }
 
     /// Sets `swapped` on the completion of a conditional update, according to its answer.
-    fn conclude(&self, call: &Event, end: &mut Event, expected: &Value) {
+    fn set_swapped(&self, call: &Event, end: &mut Event, expected: &Value) {
         let is_refused = end.kind == Kind::Fail && end.result == Some(Value::Bool(false));
-        let answer = reply(call, end, &self.answers);
+        let answer = reply(call, end, &self.answer_field);
         end.swapped = match end.kind {
             // Go's `LoadOrStore` answers with the same value whether it stored or found it.
             Kind::Ok if self.echoes_on_success && answer == call.value => None,
@@ -186,8 +200,9 @@ impl Clauses {
         };
         match end.swapped {
             Some(swapped) => {
-                let is_found =
-                    |value: &Value| !swapped && self.tell_found && yes_or_no(value).is_none();
+                let is_found = |value: &Value| {
+                    !swapped && self.answers_are_found_values && yes_or_no(value).is_none()
+                };
                 end.kind = Kind::Ok;
                 end.actual = end.actual.take().or(answer.filter(is_found));
             }
@@ -197,9 +212,9 @@ impl Clauses {
     }
 
     /// Rewrites an update that reports the value it replaced as a successful compare-and-set.
-    fn replace(&self, call: &mut Event, end: &mut Event) {
+    fn rewrite_if_previous_is_known(&self, call: &mut Event, end: &mut Event) {
         // A removal may answer with the number that it removed, in either field.
-        let removed = if self.removals_tell_values && removes(&call.f) {
+        let removed = if self.removals_return_values && removes(&call.f) {
             end.value
                 .take_if(|value| matches!(value, Value::Int(_)))
                 .or_else(|| end.result.take_if(|value| matches!(value, Value::Int(_))))
@@ -211,32 +226,11 @@ impl Clauses {
             .or(field(end, GET_AND_SET))
             .is_some();
         let previous = if is_get_and_set {
-            let in_value = end
-                .value
-                .as_ref()
-                .filter(|value| Some(*value) != call.value.as_ref());
-            let told = field(call, &self.answers)
-                .or(field(end, &self.answers))
-                .or(in_value);
-            match told {
-                Some(previous) => previous.clone(),
-                None if end.value.is_none() => Value::Null,
-                // A completion that repeats its argument may have replaced anything.
-                None => return,
-            }
+            self.previous_from_get_and_set(call, end)
         } else {
-            let told = removed.or_else(|| {
-                self.values_of(Clause::Previous, call, Some(end))
-                    .next()
-                    .cloned()
-            });
-            match told {
-                Some(previous) => previous,
-                // For these functions, a missing previous value means that the key was absent.
-                None if self.tell_previous.contains(&call.f) => Value::Null,
-                None => return,
-            }
+            removed.or_else(|| self.previous_from_field(call, end))
         };
+        let Some(previous) = previous else { return };
 
         if previous == Value::Null && removes(&call.f) {
             // A removal that found nothing replaced nothing, and has the answer false.
@@ -247,6 +241,29 @@ impl Clauses {
         {
             end.swapped = Some(true);
             rewrite_as_cas(call, Some(end), previous);
+        }
+    }
+
+    /// Returns the value that a get-and-set replaced, or `None` if its answer does not show it.
+    fn previous_from_get_and_set(&self, call: &Event, end: &Event) -> Option<Value> {
+        if let Some(answer) = field(call, &self.answer_field).or(field(end, &self.answer_field)) {
+            return Some(answer.clone());
+        }
+        match &end.value {
+            None => Some(Value::Null),
+            // A completion that repeats its argument may have replaced anything.
+            Some(_) if end.value == call.value => None,
+            Some(previous) => Some(previous.clone()),
+        }
+    }
+
+    /// Returns the replaced value that an update reports in a field such as `prev`, if any.
+    fn previous_from_field(&self, call: &Event, end: &Event) -> Option<Value> {
+        match self.values_of(Clause::Previous, call, Some(end)).next() {
+            Some(previous) => Some(previous.clone()),
+            // For these functions, a missing previous value means that the key was absent.
+            None if self.functions_reporting_previous.contains(&call.f) => Some(Value::Null),
+            None => None,
         }
     }
 
@@ -302,14 +319,14 @@ pub(in crate::interpret) fn field<'a>(event: &'a Event, name: &str) -> Option<&'
 }
 
 /// The answer to a conditional update, in whichever field it is.
-pub(in crate::interpret) fn reply(call: &Event, end: &Event, answers: &str) -> Option<Value> {
+pub(in crate::interpret) fn reply(call: &Event, end: &Event, answer_field: &str) -> Option<Value> {
     let is_flag = |value: &&Value| match value {
         Value::List(pair) if pair.len() == 2 => false,
         _ => truth(value).is_some() && Some(*value) != call.value.as_ref(),
     };
     let in_value = || end.value.as_ref().filter(is_flag);
-    let told = field(end, answers)
-        .or(field(call, answers))
+    let told = field(end, answer_field)
+        .or(field(call, answer_field))
         .or(end.result.as_ref())
         .or_else(in_value);
     let told = told.filter(|answer| match answer {

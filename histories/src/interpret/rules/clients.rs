@@ -6,7 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::words::{lists, words};
 use testimony_core::{Event, Function, Model, Process, Value, Warning};
 
-use crate::account::words::OF_FAULTS;
+use crate::account::words::FAULT_WORDS;
 
 /// The key under which an event keeps the name of its client.
 const PROCESS_RECORDED: &str = "process_recorded";
@@ -69,7 +69,7 @@ pub(crate) fn is_client(call: &Event, model: Option<Model>, not_clients: &[Arc<s
 }
 
 pub(crate) fn names_fault(name: &str) -> bool {
-    words(name).iter().any(|word| lists(OF_FAULTS, word))
+    words(name).iter().any(|word| lists(FAULT_WORDS, word))
 }
 
 /// Whether the model has this function. Without a model, any bundled model may have it.

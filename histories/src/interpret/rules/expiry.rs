@@ -9,7 +9,7 @@ use testimony_core::{Event, Function, Kind, Value};
 
 use super::clauses::field;
 use super::synonyms::{adds, is_read, removes, writes};
-use crate::account::words::OF_DEADLINES;
+use crate::account::words::DEADLINE_WORDS;
 use crate::interpret::packed::Pair;
 use crate::reading::fields::Unit;
 use crate::reading::outcomes::is_zero;
@@ -48,7 +48,7 @@ impl<'a> Lifetimes<'a> {
 
     /// Records an operation under its key, with the time to live that it sets, so that the answers
     /// which an expiry may explain can be found later. A failed operation is skipped.
-    pub(super) fn see(&mut self, number: u32, pair: &Pair) {
+    pub(super) fn observe(&mut self, number: u32, pair: &Pair) {
         let Some((call, end)) = pair.of_client() else {
             return;
         };
@@ -89,7 +89,7 @@ impl<'a> Lifetimes<'a> {
         let words = words(name);
         let number = match value {
             Value::Null | Value::Bool(false) | Value::Int(..=0) => return None,
-            _ if words.iter().any(|word| lists(OF_DEADLINES, word)) => 0,
+            _ if words.iter().any(|word| lists(DEADLINE_WORDS, word)) => 0,
             Value::Int(number) => number.cast_unsigned(),
             Value::Str(text)
                 if self.has_unit

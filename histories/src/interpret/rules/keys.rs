@@ -9,13 +9,13 @@ use std::sync::Arc;
 use testimony_core::place::excerpt;
 use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
 
-use super::synonyms::{finds, looks_up};
+use super::synonyms::{looks_up, returns_value_or_null};
 use crate::interpret::packed::{Packed, Placed};
 use crate::reading::options::Keyed;
 
 /// Evidence on key-value pairs that a file's syntax gives and its parsed values lose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Pairs {
+pub(crate) enum KeyedValueHint {
     /// The syntax does not show whether values are key-value pairs.
     #[default]
     Possible,
@@ -29,7 +29,7 @@ pub(crate) enum Pairs {
 /// first operation of its kind.
 #[derive(Default)]
 pub(crate) struct Signs {
-    pub(crate) pairs: Pairs,
+    pub(crate) pairs: KeyedValueHint,
     /// Whether any event has a key apart from its value.
     pub(crate) has_keys: bool,
     keyed: Option<u32>,
@@ -63,7 +63,7 @@ pub(super) struct Split {
 
 impl Signs {
     /// Adds one operation to the evidence on whether the file's values have the form `[key value]`.
-    pub(crate) fn see(&mut self, number: u32, call: &Event, end: Option<&Event>) {
+    pub(crate) fn observe(&mut self, number: u32, call: &Event, end: Option<&Event>) {
         let note = |first: &mut Option<u32>, applies: bool| {
             if applies {
                 *first = Some(first.map_or(number, |first| first.min(number)));
@@ -77,7 +77,8 @@ impl Signs {
             note(&mut self.plain_read, key.is_none());
         }
         let named = key_alone(call);
-        let is_read = call.f == Function::Read || (finds(&call.f) && named.is_some());
+        let is_read =
+            call.f == Function::Read || (returns_value_or_null(&call.f) && named.is_some());
         note(&mut self.read, is_read);
         self.has_others |= !is_read;
         self.cannot_be_spelled |= if is_read { named } else { key.or(named) }.is_none();
@@ -96,9 +97,9 @@ impl Signs {
         let witness = match (self.pairs, self.keyed_read, self.plain_read) {
             // If keys have a field of their own, values are not searched for them.
             _ if keyed != Keyed::Detect || self.has_keys => None,
-            (Pairs::None, ..) => None,
+            (KeyedValueHint::None, ..) => None,
             _ if spells_out => self.read,
-            (Pairs::Tagged, ..) => self.keyed,
+            (KeyedValueHint::Tagged, ..) => self.keyed,
             (_, Some(keyed), Some(plain)) => match packed.pair(plain).call {
                 Some(call) => return Err(without_key(&call, Some(packed.line(keyed)))),
                 None => None,

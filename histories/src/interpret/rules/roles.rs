@@ -6,8 +6,8 @@ use testimony_core::{Function, Value};
 
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
 use crate::account::words::{
-    EXPECTED_VALUES, IF_ABSENT, OF_CONDITIONS, OF_FENCES, OF_LIFETIMES, OF_PREVIOUS, OPTIONS,
-    OTHER_CONDITIONS, REPLACED_VALUES, VERSIONS, has_word,
+    CONDITION_WORDS, EXPECTED_VALUES, FENCING_WORDS, IF_ABSENT, LIFETIME_WORDS, OPTIONS,
+    OTHER_CONDITIONS, PREVIOUS_VALUE_WORDS, REPLACED_VALUES, VERSIONS, has_word,
 };
 use crate::reading::definition::{Clause, Reading};
 use crate::reading::fields::{Named, Part};
@@ -20,9 +20,9 @@ pub(in crate::interpret) const SAMPLES_MAX: usize = 500;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::interpret) enum Role {
     /// The user's reading assigns this clause to the field.
-    Told(Clause),
+    Certain(Clause),
     /// The field's name suggests this clause, which its values still have to confirm.
-    Named(Clause),
+    Guessed(Clause),
     /// A condition on something else than the value, such as a version.
     OtherCondition,
     /// Options of a call, of which `NX` is one.
@@ -33,45 +33,52 @@ pub(in crate::interpret) enum Role {
 }
 
 impl Role {
-    /// The role of a field in an update, such as its expected value or its time to live. The user's
-    /// reading `told` decides if it names the field. Otherwise the role is guessed from the words
-    /// of the name.
-    pub(in crate::interpret) fn from_name(name: &str, holds_answers: bool, told: &Reading) -> Self {
+    /// Determines the role of a field in an update, such as its expected value or its time to live.
+    /// The user's reading decides if it names the field. Otherwise the role is guessed by looking
+    /// up the words of the name in lists.
+    pub(in crate::interpret) fn from_name(
+        name: &str,
+        holds_answers: bool,
+        user_reading: &Reading,
+    ) -> Self {
         if holds_answers {
             return Role::Answers;
         }
-        if let Some(clause) = told.clause_of(name) {
-            return Role::Told(clause);
+        if let Some(clause) = user_reading.clause_of(name) {
+            return Role::Certain(clause);
         }
 
         // These two flags stand for the name of the function, so they are no guess.
         if name == PUT_IF_ABSENT {
-            return Role::Told(Clause::IfAbsent);
+            return Role::Certain(Clause::IfAbsent);
         }
         if name == GET_AND_SET {
-            return Role::Told(Clause::Previous);
+            return Role::Certain(Clause::Previous);
         }
 
         let last_segment = name.rsplit('.').next().unwrap_or(name);
         let words = words(last_segment);
-        let part = told.part_of(name).or_else(|| Named::of(last_segment));
+        let part = user_reading
+            .part_of(name)
+            .or_else(|| Named::of(last_segment));
         let joined = words.concat();
         // `from` names a node as often as a value.
         let names_old = part.is_some_and(|named| named.part == Part::Old) && joined != "from";
 
         if lists(IF_ABSENT, &joined) && joined != "absent" {
-            Role::Named(Clause::IfAbsent)
+            Role::Guessed(Clause::IfAbsent)
         } else if names_old || lists(EXPECTED_VALUES, &joined) {
-            Role::Named(Clause::Expected)
+            Role::Guessed(Clause::Expected)
         } else if lists(REPLACED_VALUES, &joined) {
-            Role::Named(Clause::Previous)
-        } else if has_word(&words, OF_CONDITIONS) || lists(OTHER_CONDITIONS, &joined) {
+            Role::Guessed(Clause::Previous)
+        } else if has_word(&words, CONDITION_WORDS) || lists(OTHER_CONDITIONS, &joined) {
             Role::OtherCondition
-        } else if has_word(&words, OF_FENCES) {
-            Role::Named(Clause::Answer)
-        } else if (has_word(&words, OF_LIFETIMES) && !has_word(&words, "id")) || joined == "maxage"
+        } else if has_word(&words, FENCING_WORDS) {
+            Role::Guessed(Clause::Answer)
+        } else if (has_word(&words, LIFETIME_WORDS) && !has_word(&words, "id"))
+            || joined == "maxage"
         {
-            Role::Named(Clause::Expiry)
+            Role::Guessed(Clause::Expiry)
         } else if lists(OPTIONS, &joined) {
             Role::Options
         } else {
@@ -83,7 +90,9 @@ impl Role {
     pub(in crate::interpret) fn condition(self, value: &Value) -> Option<Value> {
         match self {
             _ if self.says_if_absent(value) => Some(Value::Null),
-            Role::Told(Clause::Expected) | Role::Named(Clause::Expected) | Role::OtherCondition
+            Role::Certain(Clause::Expected)
+            | Role::Guessed(Clause::Expected)
+            | Role::OtherCondition
                 if !is_blank(value) && !is_plain_ack(value) && *value != Value::Bool(false) =>
             {
                 Some(value.clone())
@@ -95,12 +104,12 @@ impl Role {
     /// Whether a write with this value is for an absent key only.
     pub(in crate::interpret) fn says_if_absent(self, value: &Value) -> bool {
         match self {
-            Role::Told(Clause::IfAbsent) | Role::Named(Clause::IfAbsent) => {
+            Role::Certain(Clause::IfAbsent) | Role::Guessed(Clause::IfAbsent) => {
                 truth(value) == Some(true)
                     || names_if_absent(value)
                     || matches!(value, Value::Str(text) if &**text == "*")
             }
-            Role::Options | Role::Named(Clause::Expected) => names_if_absent(value),
+            Role::Options | Role::Guessed(Clause::Expected) => names_if_absent(value),
             _ => false,
         }
     }
@@ -114,7 +123,9 @@ pub(crate) fn is_blank(value: &Value) -> bool {
 /// Whether a name tells of what an update replaced, as `prev_kv` does.
 fn names_previous(name: &str) -> bool {
     let words = words(name.rsplit('.').next().unwrap_or(name));
-    words.first().is_some_and(|word| lists(OF_PREVIOUS, word))
+    words
+        .first()
+        .is_some_and(|word| lists(PREVIOUS_VALUE_WORDS, word))
 }
 
 /// Whether an answer has a member for what its update replaced.
@@ -183,14 +194,16 @@ impl Usage {
     }
 
     /// Whether a rule may read the field, so that it must stay on updates until the file has ended.
-    pub(in crate::interpret) fn is_carried(&self) -> bool {
-        self.is_version || !matches!(self.role, Role::None | Role::Named(Clause::Expiry))
+    pub(in crate::interpret) fn is_needed_for_inference(&self) -> bool {
+        self.is_version || !matches!(self.role, Role::None | Role::Guessed(Clause::Expiry))
     }
 
     pub(in crate::interpret) fn note_null(&mut self, pair: u32) {
         let is_condition = matches!(
             self.role,
-            Role::OtherCondition | Role::Named(Clause::Expected) | Role::Told(Clause::Expected)
+            Role::OtherCondition
+                | Role::Guessed(Clause::Expected)
+                | Role::Certain(Clause::Expected)
         );
         if is_condition && self.nulls.last() != Some(&pair) && self.latest != Some(pair) {
             self.nulls.push(pair);

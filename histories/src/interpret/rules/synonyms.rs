@@ -23,7 +23,7 @@ pub(crate) const SET_NX: &str = "setnx";
 pub(crate) const GET_AND_SET: &str = "get-and-set";
 
 /// The bundled models' function for a store's command. A user's own model gets commands unchanged.
-pub(crate) fn of_store(word: &str) -> Option<Function> {
+pub(crate) fn store_command_function(word: &str) -> Option<Function> {
     const COMMANDS: [(&str, &str); 13] = [
         ("del", "delete"),
         ("erase", "delete"),
@@ -74,7 +74,7 @@ pub(crate) fn adds(f: &Function) -> bool {
 }
 
 /// Rewrites an increment or a decrement by an amount as an `add`.
-pub(super) fn add_steps(call: &mut Event, end: Option<&mut Event>) {
+pub(super) fn rewrite_as_add(call: &mut Event, end: Option<&mut Event>) {
     let sum = match (&call.f, &call.value) {
         (Function::Increment, Some(Value::Int(by))) => Some(*by),
         (Function::Decrement, Some(Value::Int(by))) => by.checked_neg(),
@@ -121,7 +121,7 @@ pub(crate) fn is_read(f: &Function) -> bool {
 }
 
 /// Whether a function is answered with a value, or with null if there is none.
-pub(crate) fn finds(f: &Function) -> bool {
+pub(crate) fn returns_value_or_null(f: &Function) -> bool {
     match f {
         Function::Read | Function::Dequeue => true,
         Function::Other(word) => &**word == "get",
@@ -131,7 +131,7 @@ pub(crate) fn finds(f: &Function) -> bool {
 
 /// Whether "no such key" is an answer to this function, and not a failure.
 pub(crate) fn looks_up(f: &Function) -> bool {
-    finds(f) || removes(f) || matches!(f, Function::Cas | Function::Contains)
+    returns_value_or_null(f) || removes(f) || matches!(f, Function::Cas | Function::Contains)
 }
 
 /// Whether every answer of a function is its `result`, whatever that looks like.

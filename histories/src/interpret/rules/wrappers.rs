@@ -6,7 +6,7 @@ use std::sync::Arc;
 use testimony_core::{Event, Kind, Value};
 
 use super::roles::is_blank;
-use super::synonyms::finds;
+use super::synonyms::returns_value_or_null;
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
 use crate::reading::definition::{Entry, is_same_word};
@@ -33,6 +33,8 @@ const SAMPLES_MAX: usize = 64;
 
 /// The limit on members of a structured answer that are tried as the value.
 const PATHS_MAX: usize = 8;
+/// How many items at the start of a list are tried as the value.
+const LIST_ITEMS_MAX: usize = 4;
 
 /// The placeholder for the value in its wrapper, as in `Some(*)`.
 const PLACEHOLDER: char = '*';
@@ -68,7 +70,7 @@ fn stands_for_nothing(value: &Value) -> bool {
 
 impl Shapes {
     /// Looks at the argument of an update, or at a part of it.
-    pub(crate) fn see_argument(&mut self, value: &Value) {
+    pub(crate) fn observe_argument(&mut self, value: &Value) {
         self.writes_maps |= matches!(value, Value::Map(_));
         self.writes_lists |= matches!(value, Value::List(_));
         if self.arguments.len() < SAMPLES_MAX {
@@ -79,7 +81,7 @@ impl Shapes {
         }
     }
 
-    pub(crate) fn see_answer(&mut self, value: &Value, line: u32) {
+    pub(crate) fn observe_answer(&mut self, value: &Value, line: u32) {
         self.reads_null |= *value == Value::Null;
         if self.answers.len() < SAMPLES_MAX && *value != Value::Null {
             self.answers.push(AnswerAt {
@@ -133,11 +135,13 @@ impl Shapes {
     }
 
     /// The places in an answer at which a value may stand, the outer ones first.
-    fn places(&self, answer: &Value, holds_one: bool) -> Vec<Arc<str>> {
+    fn candidate_paths(&self, answer: &Value, holds_single_value: bool) -> Vec<Arc<str>> {
         match answer {
-            Value::Map(_) if !self.writes_maps => paths(answer, holds_one),
-            Value::List(_) if holds_one && !self.writes_lists => paths(answer, holds_one),
-            Value::Str(text) if holds_one && !self.has_appends => {
+            Value::Map(_) if !self.writes_maps => paths(answer, holds_single_value),
+            Value::List(_) if holds_single_value && !self.writes_lists => {
+                paths(answer, holds_single_value)
+            }
+            Value::Str(text) if holds_single_value && !self.has_appends => {
                 let patterns = self
                     .arguments
                     .iter()
@@ -169,7 +173,7 @@ impl Shapes {
                 && (is_blank(answer)
                     || Meaning::of_familiar(word) == Some(Meaning::Absent)
                     || recurs())
-                && self.places(answer, true).is_empty()
+                && self.candidate_paths(answer, true).is_empty()
         })
     }
 
@@ -185,10 +189,12 @@ impl Shapes {
         !self.reads_null && self.unwritten_stand_ins().next().is_some()
     }
 
-    /// Infers which member of a wrapped answer holds the value. Raises a doubt for each candidate
-    /// if that is unclear, and for answers that may stand for null. `holds_one` says that an object
-    /// holds one value, so that a list is a wrapper unless lists are written.
-    pub(super) fn conclude(&self, holds_one: bool, ledger: &mut Ledger) {
+    /// Infers which member of a wrapped answer, such as `{"value":5,"rev":2}`, holds the value. If
+    /// that is unclear, raises a doubt for each candidate.
+    ///
+    /// `holds_single_value` says that the model's objects hold a single value, so that a list may
+    /// be a wrapper too.
+    pub(super) fn infer_wrapper(&self, holds_single_value: bool, ledger: &mut Ledger) {
         // Either all string answers wrap their value, as `Some(5)` does, or none does.
         let has_unwrapped_answer = self
             .answers
@@ -197,35 +203,41 @@ impl Shapes {
 
         // An answer for a missing key may lack the value's member, so use the answer with the most
         // members.
-        let richest = self
+        let with_most_members = self
             .answers
             .iter()
             .filter(|seen| !(has_unwrapped_answer && matches!(seen.value, Value::Str(_))))
             .rev()
-            .map(|seen| (seen, self.places(&seen.value, holds_one)))
+            .map(|seen| (seen, self.candidate_paths(&seen.value, holds_single_value)))
             .max_by_key(|(_, members)| members.len());
 
-        if let Some((AnswerAt { value, line }, members)) = richest {
-            // A member with a name such as `value` is adopted. Any other only raises a doubt.
-            let value_member = members.iter().find(|name| {
-                !name.contains(PLACEHOLDER)
-                    && Named::of(name).is_some_and(|named| named.part == Part::Value)
-                    && name.starts_with(['v', 'V'])
-            });
-            if let Some(member) = value_member {
-                ledger.infer(Entry::Unwrap(Arc::clone(member)));
-            } else {
-                let answer = testimony_core::place::excerpt(&value.to_string());
-                for member in members {
-                    let question = format!("the answer {answer} has the shape of no written value");
-                    let otherwise = Entry::Unwrap(member);
-                    ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));
-                }
+        let Some((AnswerAt { value, line }, members)) = with_most_members else {
+            return;
+        };
+
+        // A member with a name such as `value` is adopted. Any other only raises a doubt.
+        let value_member = members.iter().find(|name| {
+            !name.contains(PLACEHOLDER)
+                && Named::of(name).is_some_and(|named| named.part == Part::Value)
+                && name.starts_with(['v', 'V'])
+        });
+        if let Some(member) = value_member {
+            ledger.infer(Entry::Unwrap(Arc::clone(member)));
+        } else {
+            let answer = testimony_core::place::excerpt(&value.to_string());
+            for member in members {
+                let question = format!("the answer {answer} has the shape of no written value");
+                let otherwise = Entry::Unwrap(member);
+                ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));
             }
         }
+    }
 
+    /// Raises a doubt for each answer, such as 0 or "nil", that is never written and may stand for
+    /// null.
+    pub(super) fn doubt_stand_ins_for_null(&self, ledger: &mut Ledger) {
         // If reads can return null, no other answer is a stand-in for it.
-        if !holds_one || self.reads_null {
+        if self.reads_null {
             return;
         }
         for AnswerAt { value, line } in self.unwritten_stand_ins() {
@@ -236,8 +248,9 @@ impl Shapes {
     }
 }
 
-/// The members or positions in a record, such as `kvs.0.value`, the outer ones first. Lists inside
-/// it are opened only if `opens_lists`, since they may be the value.
+/// Lists the dotted paths into a nested value, outer ones first. For `{"kvs":[{"value":1}]}` they
+/// are `kvs`, `kvs.0` and `kvs.0.value`. Lists are entered only if `opens_lists`, since a list may
+/// be the value itself.
 fn paths(record: &Value, opens_lists: bool) -> Vec<Arc<str>> {
     // The search goes breadth first, and `found` is also its queue.
     let mut found = vec![(String::new(), record)];
@@ -254,7 +267,7 @@ fn paths(record: &Value, opens_lists: bool) -> Vec<Arc<str>> {
                 }
             }
             Value::List(items) if opens_lists => {
-                for (index, element) in items.iter().take(4).enumerate() {
+                for (index, element) in items.iter().take(LIST_ITEMS_MAX).enumerate() {
                     found.push((format!("{path}{separator}{index}"), element));
                 }
             }
@@ -319,7 +332,7 @@ pub(super) fn inside(answer: &Value, place: &str) -> Option<Value> {
 
 /// Unwraps the answer of a read: takes its `member`, and turns the stand-in `absent` into null.
 pub(super) fn open(end: &mut Event, member: Option<&str>, absent: Option<&Value>) {
-    if end.kind != Kind::Ok || !finds(&end.f) {
+    if end.kind != Kind::Ok || !returns_value_or_null(&end.f) {
         return;
     }
     let value = end

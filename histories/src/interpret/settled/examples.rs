@@ -7,7 +7,7 @@ use testimony_core::place::excerpt;
 use testimony_core::{Event, Kind, Process, Value};
 
 use crate::account::Example;
-use crate::interpret::glance::Glance;
+use crate::interpret::glance::FileStatistics;
 use crate::interpret::is_read;
 use crate::interpret::unpacking::Events;
 
@@ -15,8 +15,8 @@ use crate::interpret::unpacking::Events;
 const FUNCTIONS_MAX: usize = 12;
 
 /// The first operation of each function that completed, or else its first.
-pub(super) fn describe(glance: &Glance, events: &Events) -> Vec<Example> {
-    let mut numbers: Vec<u32> = glance
+pub(super) fn describe(statistics: &FileStatistics, events: &Events) -> Vec<Example> {
+    let mut numbers: Vec<u32> = statistics
         .functions
         .values()
         .map(|calls| calls.example)

@@ -15,20 +15,20 @@ impl Raw<'_> {
     /// lost. They offer the unread fields that may name it, and the choice of stating that none
     /// does.
     pub(super) fn doubt_clients(&mut self, packed: &Packed) {
-        if self.has_clients || self.shape == RecordShape::Settled {
+        if self.has_clients || self.shape == RecordShape::Unambiguous {
             return;
         }
         let first_call = self
-            .glance
+            .statistics
             .functions
             .values()
             .map(|calls| calls.place)
             .min();
-        let Some(first) = first_call.or(self.glance.transaction) else {
+        let Some(first_place) = first_call.or(self.statistics.first_transaction) else {
             return;
         };
         // Elle's own examples have neither calls nor clients, and mean that there are no sessions.
-        if first_call.is_none() && !self.has_stray_fields {
+        if first_call.is_none() && !self.has_unread_fields_without_client {
             return;
         }
 
@@ -36,12 +36,15 @@ impl Raw<'_> {
         let no_client_field = Entry::Fields(Part::Process, Vec::new(), None);
         let candidate_fields = self.possible_clients();
 
-        // Where times do not order two calls, their client does, and that under every property.
-        if self.clock_error() > 0 || (self.order == Order::Time && packed.has_ties()) {
+        // Two calls that times do not order are still ordered if they share a client. So knowing
+        // the client may turn a pass into a violation under every property.
+        let has_unordered_calls =
+            self.clock_error() > 0 || (self.order == Order::Time && packed.has_ties());
+        if has_unordered_calls {
             for entry in &candidate_fields {
                 let doubt = Doubt::new(
                     Concern::Pass,
-                    first.line,
+                    first_place.line,
                     question.to_owned(),
                     entry.clone(),
                 );
@@ -54,7 +57,7 @@ impl Raw<'_> {
             further: candidate_fields,
             ..Doubt::new(
                 Concern::Sessions,
-                first.line,
+                first_place.line,
                 question.to_owned(),
                 no_client_field,
             )
@@ -65,7 +68,8 @@ impl Raw<'_> {
     fn possible_clients(&self) -> Vec<Entry> {
         let mut names = Vec::new();
         for (name, profile) in self.extras.unread() {
-            if profile.may_be_client(self.glance.calls) && self.pairing_field.as_ref() != Some(name)
+            if profile.may_be_client(self.statistics.calls)
+                && self.pairing_field.as_ref() != Some(name)
             {
                 names.push(name);
             }

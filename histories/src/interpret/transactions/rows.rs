@@ -13,13 +13,13 @@ use super::is_nemesis;
 #[derive(Default)]
 struct TransactionSteps {
     /// The indices of the transaction's first call and last completion among the events.
-    first: usize,
-    last: Option<usize>,
+    first_call: usize,
+    last_completion: Option<usize>,
     micros: Vec<Micro>,
     /// The outcome given by the transaction's commit, abort or failed write.
-    closed: Option<Kind>,
+    explicit_outcome: Option<Kind>,
     /// How many steps have a call but no completion.
-    open: u64,
+    pending_steps: u64,
     has_unsuccessful_step: bool,
 }
 
@@ -44,24 +44,33 @@ pub(crate) fn join(
     let transactions = gather(recording, field, has_clients)?;
     let has_commits = transactions
         .iter()
-        .any(|steps| steps.closed == Some(Kind::Ok));
+        .any(|steps| steps.explicit_outcome == Some(Kind::Ok));
     let mut is_kept: Vec<bool> = recording.events.iter().map(is_nemesis).collect();
 
     for (number, steps) in (0..).zip(transactions) {
         // In a file that records no commits, a transaction completed if all its steps did.
-        let is_whole = !has_commits && !steps.has_unsuccessful_step && steps.open == 0;
-        let implied_kind = if is_whole { Kind::Ok } else { Kind::Info };
-        let kind = steps.closed.unwrap_or(implied_kind);
+        let is_implicitly_committed =
+            !has_commits && !steps.has_unsuccessful_step && steps.pending_steps == 0;
+        let implied_kind = if is_implicitly_committed {
+            Kind::Ok
+        } else {
+            Kind::Info
+        };
+        let kind = steps.explicit_outcome.unwrap_or(implied_kind);
         let process = if has_clients {
-            recording.events[steps.first].process.clone()
+            recording.events[steps.first_call].process.clone()
         } else {
             Process::Client(number)
         };
 
         // The first call and the last completion become the two events of the transaction.
-        let call = (steps.first, Kind::Invoke, Micro::encode_call(&steps.micros));
+        let call = (
+            steps.first_call,
+            Kind::Invoke,
+            Micro::encode_call(&steps.micros),
+        );
         let end = steps
-            .last
+            .last_completion
             .map(|at| (at, kind, Micro::encode(&steps.micros)));
         for (at, kind, value) in [call].into_iter().chain(end) {
             let event = &mut recording.events[at];
@@ -96,9 +105,9 @@ fn gather(
     field: &str,
     has_clients: bool,
 ) -> Result<Vec<TransactionSteps>, ReadError> {
-    let mut all = Vec::<TransactionSteps>::new();
-    let mut numbers = FxHashMap::default();
-    let mut open: FxHashMap<&Process, (usize, &Event)> = FxHashMap::default();
+    let mut transactions = Vec::<TransactionSteps>::new();
+    let mut numbers_by_id = FxHashMap::default();
+    let mut open_calls: FxHashMap<&Process, (usize, &Event)> = FxHashMap::default();
 
     for (at, event) in recording.events.iter().enumerate() {
         if is_nemesis(event) {
@@ -107,48 +116,49 @@ fn gather(
 
         if event.kind == Kind::Invoke {
             let number = match name(event, field, has_clients) {
-                Some(name) => *numbers.entry(name).or_insert(all.len()),
+                Some(name) => *numbers_by_id.entry(name).or_insert(transactions.len()),
                 // A step outside of any transaction is one by itself.
-                None => all.len(),
+                None => transactions.len(),
             };
-            if number == all.len() {
-                all.push(TransactionSteps::default());
-                all[number].first = at;
+            if number == transactions.len() {
+                transactions.push(TransactionSteps::default());
+                transactions[number].first_call = at;
             }
-            all[number].open += 1;
-            open.insert(&event.process, (number, event));
-        } else if let Some((number, call)) = open.remove(&event.process) {
-            let steps = &mut all[number];
-            if steps.take(call, Some(event)).is_none() {
+            transactions[number].pending_steps += 1;
+            open_calls.insert(&event.process, (number, event));
+        } else if let Some((number, call)) = open_calls.remove(&event.process) {
+            let steps = &mut transactions[number];
+            let added = steps.add_step(call, Some(event));
+            if added.is_none() {
                 return Err(ReadError {
                     place: recording.place(at, |columns| columns.f),
                     problem: ReadProblem::NoStep(call.f.name().into()),
                 });
             }
-            steps.last = Some(at);
-            steps.open -= 1;
+            steps.last_completion = Some(at);
+            steps.pending_steps -= 1;
         }
     }
 
     // A step that never completed still belongs to its transaction.
-    for (number, call) in open.into_values() {
-        all[number].take(call, None);
+    for (number, call) in open_calls.into_values() {
+        transactions[number].add_step(call, None);
     }
-    Ok(all)
+    Ok(transactions)
 }
 
 impl TransactionSteps {
     /// Adds a step. Returns `None` if the call's function cannot be part of a transaction.
-    fn take(&mut self, call: &Event, end: Option<&Event>) -> Option<()> {
+    fn add_step(&mut self, call: &Event, end: Option<&Event>) -> Option<()> {
         let kind = end.map_or(Kind::Info, |end| end.kind);
         let verb = match call.f.name() {
             "begin" | "start" => return Some(()),
             "commit" => {
-                self.closed = Some(kind);
+                self.explicit_outcome = Some(kind);
                 return Some(());
             }
             "abort" | "rollback" => {
-                self.closed = Some(Kind::Fail);
+                self.explicit_outcome = Some(Kind::Fail);
                 return Some(());
             }
             "get" => Verb::Read,
@@ -162,7 +172,7 @@ impl TransactionSteps {
             (false, _) => call.value.as_ref(),
         };
         if kind == Kind::Fail {
-            self.closed.get_or_insert(Kind::Fail);
+            self.explicit_outcome.get_or_insert(Kind::Fail);
         }
         let [key, value] = [call.key.as_ref(), value].map(|part| part.cloned().unwrap_or_default());
         self.micros.push(Micro::new(verb, key, value));

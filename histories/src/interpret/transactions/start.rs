@@ -7,9 +7,12 @@ use testimony_core::{Event, FirstValues, Function, Kind, Micro, Recording, Value
 use super::rows::keep_events;
 use super::{is_nemesis, split_key};
 
+/// Turns the rows that an `init` operation inserts into the header's initial values, and drops the
+/// operation.
+///
 /// Elle's predicate test starts each database with an `init`, and trusts that every later read
-/// starts from its rows. They become the header's first values. An `init` that did not complete
-/// before the other transactions began stays a transaction of inserts.
+/// starts from its rows. An `init` that did not complete before the other transactions began stays
+/// a transaction of inserts.
 pub(super) fn take_first_rows(recording: &mut Recording) {
     if recording
         .events
@@ -23,7 +26,7 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
     let mut first_values = FirstValues::new();
     let mut open_inits = FxHashMap::default();
     // The databases in which a transaction or an earlier `init` may have run.
-    let mut begun = FxHashSet::default();
+    let mut used_databases = FxHashSet::default();
     for (at, event) in recording.events.iter_mut().enumerate() {
         if is_nemesis(event) {
             continue;
@@ -33,17 +36,24 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
             // Jepsen polls with these until the rows are everywhere, and does not judge them.
             "await-init" => is_kept[at] = false,
             "init" => {
-                // An `init` of unknown outcome marks its database as begun too, but only a
-                // completed one gives first values.
-                let rows = as_inserts(event);
+                let rows = rewrite_as_inserts(event);
                 if event.kind == Kind::Invoke {
                     open_inits.insert(event.process.clone(), (at, event.key.clone(), rows));
-                } else if let Some((call, database, Some(rows))) = open_inits.remove(&event.process)
-                    && event.kind != Kind::Fail
-                    && begun.insert(database.clone())
-                    && event.kind == Kind::Ok
-                {
-                    is_kept[call] = false;
+                    continue;
+                }
+                let Some((call_at, database, Some(rows))) = open_inits.remove(&event.process)
+                else {
+                    continue;
+                };
+                if event.kind == Kind::Fail {
+                    continue;
+                }
+
+                // An `init` of unknown outcome marks its database as used too, but only a completed
+                // one gives initial values.
+                let is_first_use = used_databases.insert(database.clone());
+                if is_first_use && event.kind == Kind::Ok {
+                    is_kept[call_at] = false;
                     is_kept[at] = false;
                     first_values.extend(rows.into_iter().map(|(key, value)| match &database {
                         Some(database) => (Value::list([database.clone(), key]), value),
@@ -54,7 +64,7 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
             _ => {
                 if event.kind == Kind::Invoke {
                     split_key(event);
-                    begun.insert(event.key.clone());
+                    used_databases.insert(event.key.clone());
                 }
             }
         }
@@ -65,7 +75,7 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
 }
 
 /// Makes a transaction of an `init`, and returns its rows if it has a map of them.
-fn as_inserts(event: &mut Event) -> Option<Vec<(Value, Value)>> {
+fn rewrite_as_inserts(event: &mut Event) -> Option<Vec<(Value, Value)>> {
     event.f = Function::Txn;
     if let Some(Value::List(pair)) = event.value.clone()
         && let [database, rows @ Value::Map(_)] = &pair[..]
@@ -85,12 +95,15 @@ fn as_inserts(event: &mut Event) -> Option<Vec<(Value, Value)>> {
     Some(rows)
 }
 
-/// A process of an excerpt may start with a completion. Its call is put before all other events,
-/// which orders it after none. A completion that does not say what was called is left out.
+/// Adds the missing call for each process whose first event is a completion, as happens in an
+/// excerpt of a longer history.
+///
+/// The calls go before all other events, so that no operation precedes them. A completion that does
+/// not show what was called is dropped.
 pub(crate) fn restore_calls(recording: &mut Recording) {
-    let time = recording.events.first().and_then(|event| event.time);
-    let used: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
-    let mut unused = (0..).filter(|index| !used.contains(index));
+    let first_time = recording.events.first().and_then(|event| event.time);
+    let used_indices: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
+    let mut unused_indices = (0..).filter(|index| !used_indices.contains(index));
 
     let mut seen_processes = FxHashSet::default();
     let mut calls = Vec::new();
@@ -109,15 +122,15 @@ pub(crate) fn restore_calls(recording: &mut Recording) {
                 is_kept[at] = false;
                 continue;
             }
-            (_, Some(told)) => {
-                Some(Micro::decode(told).map_or(told.clone(), |micros| Micro::encode_call(&micros)))
-            }
+            (_, Some(value)) => Some(
+                Micro::decode(value).map_or(value.clone(), |micros| Micro::encode_call(&micros)),
+            ),
         };
 
         // The call is not in the file, so it gets the line and columns of its completion.
         let call = Event {
-            index: unused.next().unwrap_or_default(),
-            time,
+            index: unused_indices.next().unwrap_or_default(),
+            time: first_time,
             key: end.key.clone(),
             value,
             ..Event::new(end.process.clone(), Kind::Invoke, end.f.clone())

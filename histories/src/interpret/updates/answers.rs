@@ -11,41 +11,47 @@ use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::Part;
 
 impl ClauseInference<'_> {
-    /// Doubts the answers of conditional writes that may be the values that they found, as with
-    /// Java's `putIfAbsent`, and may as well tell of success. Adopts the user's meaning.
-    pub(super) fn found_values(&mut self, updates: &[Sampled], written: &Written) {
+    /// Decides whether conditional writes answer with the value that they found, as Java's
+    /// `putIfAbsent` does, or with a sign of success. The user's reading decides if it can.
+    /// Otherwise an answer that may mean either raises a doubt.
+    pub(super) fn infer_found_values(&mut self, updates: &[Sampled], written: &Written) {
         self.doubt_repeats();
 
-        let name = Arc::clone(self.field_of_answers());
-        let replies = self.updates.conditional;
-        if replies.has_yes || self.clauses.tell_found {
+        let answer_field = Arc::clone(self.field_of_answers());
+        if self.updates.conditional_replies.has_yes || self.clauses.answers_are_found_values {
             return;
         }
 
-        if self.ledger.told.clause_of(&name) == Some(Clause::Previous) {
-            self.clauses.tell_found = true;
-            self.clauses.are_bits = false;
-            self.clauses.silence_refuses_update = false;
-
-            // Unless null tells of success, an update's own argument keeps both meanings: Go's
-            // `LoadOrStore` answers with it whether it stored or found it.
-            if replies.silent.is_none()
-                && let Some(line) = self.updates.first_echo
-            {
-                let unjudged = Entry::Updates(Clause::Answer, Vec::new());
-                self.clauses.echoes_on_success = self.ledger.told.settles(&unjudged);
-                // That would excuse any `putIfAbsent` of a file that merely repeats arguments.
-                if !self.updates.slots.has_only_repeats() {
-                    self.ledger
-                        .doubt(two_meanings(Concern::Violation, line, unjudged));
-                }
-            }
+        if self.ledger.user_reading.clause_of(&answer_field) == Some(Clause::Previous) {
+            self.adopt_found_values();
             return;
         }
 
         for concern in [Concern::Pass, Concern::Violation] {
-            if let Some(line) = self.first_with_two_meanings(concern, updates, written) {
-                self.doubt_found(concern, line, Arc::clone(&name));
+            if let Some(line) = self.first_ambiguous_answer(concern, updates, written) {
+                self.doubt_found(concern, line, Arc::clone(&answer_field));
+            }
+        }
+    }
+
+    /// Reads the answers of conditional writes as the values that they found, as the user has
+    /// asked.
+    fn adopt_found_values(&mut self) {
+        self.clauses.answers_are_found_values = true;
+        self.clauses.are_zero_or_one = false;
+        self.clauses.unanswered_update_is_refused = false;
+
+        // Unless null tells of success, an update's own argument keeps both meanings: Go's
+        // `LoadOrStore` answers with it whether it stored or found it.
+        if self.updates.conditional_replies.first_unanswered.is_none()
+            && let Some(line) = self.updates.first_echo
+        {
+            let ignore_answers = Entry::Updates(Clause::Answer, Vec::new());
+            self.clauses.echoes_on_success = self.ledger.user_reading.settles(&ignore_answers);
+            // That would excuse any `putIfAbsent` of a file that merely repeats arguments.
+            if !self.updates.slots.has_only_repeats() {
+                self.ledger
+                    .doubt(two_meanings(Concern::Violation, line, ignore_answers));
             }
         }
     }
@@ -54,7 +60,7 @@ impl ClauseInference<'_> {
     /// may have found an equal value.
     fn doubt_repeats(&mut self) {
         let slots = &self.updates.slots;
-        let replies = self.updates.conditional;
+        let replies = self.updates.conditional_replies;
         let Some(line) = slots.first_repeat else {
             return;
         };
@@ -65,7 +71,7 @@ impl ClauseInference<'_> {
         }
 
         self.doubt_found(Concern::Violation, line, self.field_of_values());
-        if slots.has_other_values && !(self.clauses.are_bits && replies.has_bits[0]) {
+        if slots.has_other_values && !(self.clauses.are_zero_or_one && replies.has_bits[0]) {
             self.doubt_found(Concern::Pass, line, self.field_of_values());
         }
     }
@@ -77,7 +83,8 @@ impl ClauseInference<'_> {
 
         // A store that answers with the current value needs a second entry.
         let updates = self.updates;
-        let echoes = updates.first_echo.is_some() && updates.conditional.silent.is_none();
+        let echoes =
+            updates.first_echo.is_some() && updates.conditional_replies.first_unanswered.is_none();
         let repeats = updates.slots.first_repeat.is_some() && !updates.slots.has_null_values;
         if echoes || repeats {
             doubt
@@ -91,7 +98,7 @@ impl ClauseInference<'_> {
     pub(super) fn field_of_answers(&self) -> &Arc<str> {
         match &self.updates.slots.told {
             Some(name) if self.updates.has_answers_in_value(name) => name,
-            _ => &self.clauses.answers,
+            _ => &self.clauses.answer_field,
         }
     }
 
@@ -102,55 +109,71 @@ impl ClauseInference<'_> {
         }
     }
 
-    /// The line of the first conditional write whose answer may be what it found.
-    fn first_with_two_meanings(
+    /// Returns the line of the first conditional write whose answer may be either the value that it
+    /// found or a sign of success. `concern` is the verdict in question: doubting a pass takes
+    /// stronger evidence than doubting a violation.
+    fn first_ambiguous_answer(
         &self,
         concern: Concern,
         updates: &[Sampled],
         written: &Written,
     ) -> Option<u32> {
-        let replies = self.updates.conditional;
-        let are_bits = self.clauses.are_bits;
-        let mut alike = updates.iter().filter(|update| match update.value {
-            Value::Str(_) => written.has_texts,
-            Value::Bool(_) => false,
-            _ => written.has_others,
-        });
+        let mut with_written_type = updates
+            .iter()
+            .filter(|update| written.has_type_of(&update.value));
 
-        // Under Java's name, that is any answer of the type of the values, and null. Only 0 beside
-        // 1 is plainly no beside yes, if no update wrote 0.
-        let is_yes_and_no = are_bits
-            && replies.has_bits == [true; 2]
-            && !updates
-                .iter()
-                .any(|update| update.value == Value::Int(0) && was_written(update, written));
-        if self.updates.has_put_if_absent && !(is_yes_and_no && concern == Concern::Pass) {
-            let has_only_nulls = updates.is_empty() && self.clauses.silence_refuses_update;
+        // Java's `putIfAbsent` answers with the value that it found, or with null. So under that
+        // name, any answer that could be a value is ambiguous.
+        let is_clear_enough =
+            concern == Concern::Pass && self.answers_are_yes_and_no(updates, written);
+        if self.updates.has_put_if_absent && !is_clear_enough {
+            let has_only_nulls = updates.is_empty() && self.clauses.unanswered_update_is_refused;
             if has_only_nulls {
-                return replies.silent_if_absent;
+                return self.updates.conditional_replies.first_unanswered_if_absent;
             }
-            return alike.next().map(|update| update.line);
+            return with_written_type.next().map(|update| update.line);
         }
 
         let first = if concern == Concern::Pass {
             // A revision may equal a written number by chance, so only a text puts a pass in doubt.
-            alike.find(|update| {
+            with_written_type.find(|update| {
                 matches!(update.value, Value::Str(_))
                     && was_written(update, written)
                     && !is_echo(update)
             })
-        } else if are_bits {
-            // 1 is yes, unless something else shows that a key may have held it.
-            let has_other_writer = self.updates.completed > 0 || !updates.iter().any(is_echo);
-            updates.iter().find(|update| {
-                let is_of_another = has_other_writer && was_written(update, written);
-                update.value == Value::Int(1)
-                    && (self.starts_filled || written.reads_one || is_of_another)
-            })
+        } else if self.clauses.are_zero_or_one {
+            self.first_that_may_have_found_one(updates, written)
         } else {
-            alike.next()
+            with_written_type.next()
         };
         first.map(|update| update.line)
+    }
+
+    /// Whether the answers plainly mean yes and no: both 1 and 0 occur, and no update wrote 0 to a
+    /// key that answered 0.
+    fn answers_are_yes_and_no(&self, updates: &[Sampled], written: &Written) -> bool {
+        let [has_zero, has_one] = self.updates.conditional_replies.has_bits;
+        let may_have_found_zero =
+            |update: &Sampled| update.value == Value::Int(0) && was_written(update, written);
+        self.clauses.are_zero_or_one
+            && has_zero
+            && has_one
+            && !updates.iter().any(may_have_found_zero)
+    }
+
+    /// Finds the first update whose answer 1 need not mean yes, because its key may have held 1.
+    fn first_that_may_have_found_one<'s>(
+        &self,
+        updates: &'s [Sampled],
+        written: &Written,
+    ) -> Option<&'s Sampled> {
+        let has_other_writer =
+            self.updates.completed_plain_writes > 0 || !updates.iter().any(is_echo);
+        updates.iter().find(|update| {
+            let is_written_by_another = has_other_writer && was_written(update, written);
+            update.value == Value::Int(1)
+                && (self.starts_filled || written.any_read_returns_one || is_written_by_another)
+        })
     }
 }
 

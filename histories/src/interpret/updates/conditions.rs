@@ -50,22 +50,30 @@ impl ClauseInference<'_> {
         role: Role,
         samples: &[Sampled],
     ) {
-        let is_condition = matches!(role, Role::OtherCondition | Role::Named(Clause::Expected));
-        let succeeded = samples
+        let is_condition = matches!(role, Role::OtherCondition | Role::Guessed(Clause::Expected));
+        let successes: Vec<&Sampled> = samples
             .iter()
-            .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()));
-        let successful_writes = succeeded.clone().filter(|update| writes(&update.call.f));
+            .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()))
+            .collect();
+        let is_creation = |update: &Sampled| {
+            writes(&update.call.f) && self.means_create_only(name, usage, role, &update.value)
+        };
 
-        // A condition that is spelled out cannot be checked, and a written key cannot be created.
-        let suspect = succeeded
-            .clone()
-            .find(|update| is_condition && is_expression(&update.value))
-            .or_else(|| {
-                let creations = successful_writes
-                    .clone()
-                    .filter(|update| self.creates(name, usage, role, &update.value));
-                self.first_on_written_key(creations.collect())
-            });
+        // An expression such as `value = 1` cannot be checked, and a written key cannot be created.
+        let mut suspect = None;
+        if is_condition {
+            suspect = successes
+                .iter()
+                .copied()
+                .find(|update| is_expression(&update.value));
+        }
+        if suspect.is_none() {
+            let creations = successes
+                .iter()
+                .copied()
+                .filter(|update| is_creation(update));
+            suspect = self.first_on_written_key(creations.collect());
+        }
         if let Some(update) = suspect {
             let question = format!(
                 "this update succeeded with {name:?} as {}, and no model has such a condition",
@@ -76,7 +84,7 @@ impl ClauseInference<'_> {
         }
 
         // A resulting version would be on every write. One that only some have may be a condition.
-        let is_optional = usage.writes < self.updates.completed;
+        let is_optional = usage.writes < self.updates.completed_plain_writes;
         let can_hold_only_once = if is_condition {
             !ends_in(name, IF_PRESENT)
         } else {
@@ -84,13 +92,10 @@ impl ClauseInference<'_> {
         };
 
         // A creation, or a condition on a version, can succeed only once on a key.
-        let mut seen = FxHashSet::default();
-        let repeated = successful_writes
-            .filter(|update| {
-                let is_stated = !matches!(update.value, Value::Bool(_)) && !is_blank(&update.value);
-                self.creates(name, usage, role, &update.value) || (can_hold_only_once && is_stated)
-            })
-            .find(|update| !seen.insert((&update.call.key, &update.value)));
+        let one_time_writes = successes.into_iter().filter(|update| {
+            is_creation(update) || (can_hold_only_once && is_write_with_version(update))
+        });
+        let repeated = first_repeat_on_key(one_time_writes);
 
         // A key that was removed may count its versions anew.
         if let Some(update) = repeated
@@ -106,7 +111,7 @@ impl ClauseInference<'_> {
     }
 
     /// Whether this value of the field `name` says that a write is for an absent key only.
-    fn creates(&self, name: &str, usage: &Usage, role: Role, value: &Value) -> bool {
+    fn means_create_only(&self, name: &str, usage: &Usage, role: Role, value: &Value) -> bool {
         match (value, role) {
             (Value::Str(word), Role::Options) => lists(CREATING_MODES, &word.to_lowercase()),
             // Where plain writes lack the field, the version 0 is that of an absent key.
@@ -123,12 +128,16 @@ impl ClauseInference<'_> {
 
     /// Forbids a pass if a write with null in the condition field succeeded on a written key. If
     /// plain writes lack that field, null may mean "only if absent".
-    pub(super) fn doubt_nulls(&mut self, name: &Arc<str>, usage: &Usage) -> Result<(), ReadError> {
+    pub(super) fn doubt_null_conditions(
+        &mut self,
+        name: &Arc<str>,
+        usage: &Usage,
+    ) -> Result<(), ReadError> {
         if usage.nulls.len() as u64 + usage.writes >= self.updates.writes {
             return Ok(());
         }
         let nulls = Vec::from_iter(usage.nulls.iter().map(|pair| (*pair, Value::Null)));
-        let mut creations = self.sampled(name, usage, &nulls)?;
+        let mut creations = self.join_with_operations(name, usage, &nulls)?;
         creations.retain(|update| self.has_succeeded(&update.call, update.end.as_ref()));
         let mut keys = FxHashSet::default();
         let second = creations
@@ -157,10 +166,10 @@ impl ClauseInference<'_> {
     pub(super) fn has_succeeded(&self, call: &Event, end: Option<&Event>) -> bool {
         let omits_no = self
             .updates
-            .conditional
-            .omit_no(self.updates.has_plain_acks);
+            .conditional_replies
+            .has_yes_but_never_no(self.updates.has_plain_acks);
         end.is_some_and(|end| {
-            let answer = reply(call, end, &self.clauses.answers);
+            let answer = reply(call, end, &self.clauses.answer_field);
             answer.map_or(!omits_no, |answer| {
                 yes_or_no(&answer).or(truth(&answer)) != Some(false)
             })
@@ -200,4 +209,16 @@ impl ClauseInference<'_> {
         };
         self.rules.for_each_pair(self.packed, &mut see).is_ok() && is_removed
     }
+}
+
+/// Whether an update is a write whose sampled value could be a version, and is no flag or
+/// placeholder.
+fn is_write_with_version(update: &Sampled) -> bool {
+    writes(&update.call.f) && !matches!(update.value, Value::Bool(_)) && !is_blank(&update.value)
+}
+
+/// Finds the first update with the same key and sampled value as an earlier one.
+fn first_repeat_on_key<'s>(mut updates: impl Iterator<Item = &'s Sampled>) -> Option<&'s Sampled> {
+    let mut seen = FxHashSet::default();
+    updates.find(|&update| !seen.insert((&update.call.key, &update.value)))
 }

@@ -52,9 +52,11 @@ struct SampledField<'a> {
 }
 
 impl ClauseInference<'_> {
-    /// Infers the clauses. This takes a pass over all operations if a field may hold values.
+    /// Infers which extra fields are clauses of updates, such as an expected or a replaced value,
+    /// and what the answers of updates mean. The evidence is whether a field's sampled values were
+    /// ever written to their keys.
     pub(in crate::interpret) fn infer(mut self, extras: &Extras) -> Result<Clauses, ReadError> {
-        self.clauses.answers = extras.answer();
+        self.clauses.answer_field = extras.answer_field();
         let fields = self.sample_fields(extras)?;
 
         // One pass over the file finds the written values for all fields that may hold values.
@@ -63,14 +65,14 @@ impl ClauseInference<'_> {
             .filter(|field| {
                 !matches!(
                     field.role,
-                    Role::Options | Role::Named(Clause::Expiry | Clause::IfAbsent)
+                    Role::Options | Role::Guessed(Clause::Expiry | Clause::IfAbsent)
                 )
             })
             .flat_map(|field| &field.samples)
             .filter(|sample| replaces_value(&sample.call.f));
-        let written = self.written(candidates)?;
+        let written = self.find_written_values(candidates)?;
 
-        let mut conditional = Vec::new();
+        let mut conditional_writes = Vec::new();
         for SampledField {
             name,
             usage,
@@ -80,30 +82,27 @@ impl ClauseInference<'_> {
         {
             // The answers of conditional writes are no evidence about those of plain writes.
             if usage.role == Role::Answers && !usage.holds_previous {
-                conditional.extend(samples.extract_if(.., |update| {
-                    writes(&update.call.f)
-                        && update
-                            .end
-                            .iter()
-                            .chain([&update.call])
-                            .any(|event| extras.has_condition(event))
-                }));
+                conditional_writes
+                    .extend(samples.extract_if(.., |update| is_conditional_write(update, extras)));
             }
 
             self.infer_field(name, usage, role, &samples, &written);
-            self.doubt_nulls(name, usage)?;
+            self.doubt_null_conditions(name, usage)?;
             if self.clauses.other_conditions.contains(name) {
                 self.doubt_versions(name, extras)?;
             }
         }
 
-        self.answers(extras.answer.is_some() || extras.has(&extras.answer()));
-        self.found_values(&conditional, &written);
+        let has_answer_field = extras.answer.is_some() || extras.has(&extras.answer_field());
+        self.infer_conditional_answers(has_answer_field);
+        self.doubt_plain_write_answers();
+        self.infer_found_values(&conditional_writes, &written);
         self.infer_offsets()?;
         Ok(self.clauses)
     }
 
-    /// Samples each field whose role or name suggests that it may be a clause.
+    /// Collects sample values of each extra field that may be a clause of updates, such as an
+    /// expected value, a replaced value or an answer.
     fn sample_fields<'e>(
         &mut self,
         extras: &'e Extras,
@@ -115,26 +114,27 @@ impl ClauseInference<'_> {
                 continue;
             }
 
-            // A map may describe the replaced value, unless maps are written as values.
-            if !self.updates.has_maps
+            // A map such as `{"prev_kv":{"value":7}}` may hold the replaced value, unless maps are
+            // written as values.
+            if !self.updates.writes_maps
                 && usage.samples.iter().any(|(_, value)| {
                     matches!(value, Value::Map(_)) && *previous_within(name, value) != Value::Null
                 })
             {
-                self.clauses.descriptions.push(Arc::clone(name));
+                self.clauses.nested_previous_fields.push(Arc::clone(name));
             }
 
-            let role = match self.ledger.told.clause_of(name) {
-                Some(clause) => Role::Told(clause),
+            let role = match self.ledger.user_reading.clause_of(name) {
+                Some(clause) => Role::Certain(clause),
                 None if usage.holds_previous && usage.role == Role::Answers => {
-                    Role::Named(Clause::Previous)
+                    Role::Guessed(Clause::Previous)
                 }
                 None => usage.role,
             };
             let is_about_updates =
                 (may_name_answer(name) || names_version(name)) && !usage.is_on_reads;
             if role != Role::None || is_about_updates || names_answer(name) {
-                let samples = self.sampled(name, usage, &usage.samples)?;
+                let samples = self.join_with_operations(name, usage, &usage.samples)?;
                 fields.push(SampledField {
                     name,
                     usage,
@@ -147,7 +147,7 @@ impl ClauseInference<'_> {
     }
 
     /// Joins each sampled value of the field `name` with the call and completion of its update.
-    pub(super) fn sampled(
+    pub(super) fn join_with_operations(
         &self,
         name: &Arc<str>,
         usage: &Usage,
@@ -186,7 +186,7 @@ impl ClauseInference<'_> {
     }
 
     /// Scans all operations to find which sampled values are ever written to their keys.
-    fn written<'s>(
+    fn find_written_values<'s>(
         &self,
         samples: impl Iterator<Item = &'s Sampled>,
     ) -> Result<Written, ReadError> {
@@ -194,21 +194,22 @@ impl ClauseInference<'_> {
         written
             .values
             .extend(samples.map(|sample| ((sample.call.key.clone(), sample.value.clone()), false)));
-        if !self.clauses.compares || written.values.is_empty() {
+        if !self.clauses.model_has_cas || written.values.is_empty() {
             return Ok(written);
         }
 
-        let mut keys = FxHashSet::default();
+        let mut written_keys = FxHashSet::default();
         self.rules.for_each_pair(self.packed, &mut |_, pair| {
             let Some((call, end)) = pair.of_client() else {
                 return;
             };
-            written.reads_one |=
+            written.any_read_returns_one |=
                 is_read(&call.f) && end.is_some_and(|end| end.value == Some(Value::Int(1)));
 
             // A write can find a key absent once at the start, and once after each removal.
-            if removes(&call.f) || (writes(&call.f) && keys.insert(call.key.clone())) {
-                written.firsts += 1;
+            let is_first_write_to_key = writes(&call.f) && written_keys.insert(call.key.clone());
+            if is_first_write_to_key || removes(&call.f) {
+                written.possible_first_writes += 1;
             }
 
             let value = match (&call.f, &call.value) {
@@ -218,7 +219,7 @@ impl ClauseInference<'_> {
             };
             let Some(value) = value else { return };
             written.has_texts |= matches!(value, Value::Str(_));
-            written.has_others |= !matches!(value, Value::Str(_));
+            written.has_non_texts |= !matches!(value, Value::Str(_));
             if let Some(is_written) = written
                 .values
                 .get_mut(&(call.key.clone(), value.canonical()))
@@ -246,60 +247,72 @@ impl ClauseInference<'_> {
             return;
         };
 
+        if role == Role::Guessed(Clause::Expiry) && !usage.says_if_absent {
+            let question =
+                format!("with {name:?}, a key or a lock may expire, and no model has that");
+            self.doubt(Concern::Violation, Clause::Expiry, name, line, question);
+            return;
+        }
+
         // A name may mislead: `expected` can hold a version. So the values have to fit too.
         let evidence = Evidence::gather(samples, usage, written, self.updates);
-        let clause = match role {
-            Role::Told(clause) => Some(clause),
-            _ if usage.says_if_absent => Some(Clause::IfAbsent),
-            Role::Named(Clause::Expiry) => {
-                let question =
-                    format!("with {name:?}, a key or a lock may expire, and no model has that");
-                self.doubt(Concern::Violation, Clause::Expiry, name, line, question);
-                return;
-            }
-            Role::Named(Clause::Answer) if are_tokens(samples) => Some(Clause::Answer),
-            Role::Named(clause @ (Clause::Expected | Clause::Previous))
-                if evidence.are_values(75) =>
-            {
-                Some(clause)
-            }
-            Role::Answers
-                if evidence.are_values(100)
-                    && evidence.has_firsts
-                    && !evidence.are_bits
-                    && !self.updates.has_plain_acks =>
-            {
-                Some(Clause::Previous)
-            }
-            _ => None,
-        };
-
-        // A clause that the user's reading has settled is not given to a further field.
-        let clause = clause.filter(|&clause| {
-            role == Role::Told(clause) || self.ledger.told.clause(clause).is_none()
-        });
-        let Some(clause) = clause else {
+        let Some(clause) = self.confirmed_clause(usage, role, samples, &evidence) else {
             self.doubt_field(name, usage, role, samples, &evidence);
             return;
         };
 
         self.adopt_clause(clause, name);
-        self.clauses.zeros.extend(evidence.zeros);
-        self.clauses.removals_tell_values |=
+        self.clauses.real_blanks.extend(evidence.real_blanks);
+        self.clauses.removals_return_values |=
             usage.role == Role::Answers && evidence.functions.iter().any(removes);
 
         // If few writes lack a previous value, those found their key absent.
         if clause == Clause::Previous
-            && evidence.has_firsts
+            && evidence.is_missing_on_first_writes
             && !(usage.role == Role::Answers && self.updates.has_plain_acks)
         {
-            self.clauses.tell_previous.extend(evidence.functions);
+            self.clauses
+                .functions_reporting_previous
+                .extend(evidence.functions);
             // In etcd's v2 API, `prevValue` is a condition, which a plain write lacks.
-            if role != Role::Told(clause) && words(name) == ["prev", "value"] {
+            if role != Role::Certain(clause) && words(name) == ["prev", "value"] {
                 let question = format!("{name:?} may be the value that an update expects");
                 self.doubt(Concern::Violation, Clause::Expected, name, line, question);
             }
         }
+    }
+
+    /// Returns the clause that the user gave to a field, or that both its name and its values
+    /// support.
+    fn confirmed_clause(
+        &self,
+        usage: &Usage,
+        role: Role,
+        samples: &[Sampled],
+        evidence: &Evidence,
+    ) -> Option<Clause> {
+        let answers_are_replaced_values = evidence.written_percent_at_least(100)
+            && evidence.is_missing_on_first_writes
+            && !evidence.are_zero_or_one
+            && !self.updates.has_plain_acks;
+        let clause = match role {
+            Role::Certain(clause) => return Some(clause),
+            _ if usage.says_if_absent => Clause::IfAbsent,
+            Role::Guessed(Clause::Answer) if are_tokens(samples) => Clause::Answer,
+            Role::Guessed(clause @ (Clause::Expected | Clause::Previous))
+                if evidence.written_percent_at_least(75) =>
+            {
+                clause
+            }
+            Role::Answers if answers_are_replaced_values => Clause::Previous,
+            _ => return None,
+        };
+
+        // A clause that the user's reading has settled is not given to a further field.
+        if self.ledger.user_reading.clause(clause).is_some() {
+            return None;
+        }
+        Some(clause)
     }
 
     pub(super) fn adopt_clause(&mut self, clause: Clause, name: &Arc<str>) {
@@ -309,7 +322,7 @@ impl ClauseInference<'_> {
             .fields
             .iter()
             .filter(|(other, _)| *other == clause);
-        if self.ledger.told.clause(clause).is_none() {
+        if self.ledger.user_reading.clause(clause).is_none() {
             self.ledger.account.reading.set(Entry::Updates(
                 clause,
                 names.map(|(_, field)| Arc::clone(field)).collect(),
@@ -347,15 +360,17 @@ impl ClauseInference<'_> {
         samples: &[Sampled],
         evidence: &Evidence,
     ) {
-        if matches!(role, Role::None | Role::Named(Clause::Previous)) {
+        if matches!(role, Role::None | Role::Guessed(Clause::Previous)) {
             self.doubt_flag(name, usage, samples);
         }
         if matches!(
             self.clauses.model,
             Some(Model::Set | Model::Log | Model::Stream)
-        ) && self.infer_insertions(name, role, samples)
-        {
-            return;
+        ) {
+            let is_only_on_insertions = self.infer_insertions(name, role, samples);
+            if is_only_on_insertions {
+                return;
+            }
         }
 
         let clause = plausible_clause(name, usage, role, samples, evidence);
@@ -370,52 +385,33 @@ impl ClauseInference<'_> {
         }
 
         // The field may also be a condition that no model has, such as a version.
-        if matches!(role, Role::OtherCondition | Role::Named(Clause::Expected)) {
+        if matches!(role, Role::OtherCondition | Role::Guessed(Clause::Expected)) {
             self.clauses.other_conditions.push(Arc::clone(name));
         }
-        let is_told = self.ledger.told.clause(Clause::Expected).is_some();
-        if clause.is_none() && !usage.is_on_reads && !is_told {
+        let user_named_condition = self.ledger.user_reading.clause(Clause::Expected).is_some();
+        if clause.is_none() && !usage.is_on_reads && !user_named_condition {
             self.doubt_condition(name, usage, role, samples);
         }
     }
 
-    /// Doubts a verdict if conditional updates lack an answer, and have a flag that is not read.
+    /// Raises a doubt if conditional updates lack an answer, and the unread field `name` is a flag
+    /// that may say whether their condition held.
     fn doubt_flag(&mut self, name: &Arc<str>, usage: &Usage, samples: &[Sampled]) {
-        let may_tell = |sample: &Sampled| {
+        let may_be_missing_answer = |sample: &Sampled| {
             let replies = if sample.call.f == Function::Cas {
-                &self.updates.comparisons
+                &self.updates.cas_replies
             } else {
-                &self.updates.conditional
+                &self.updates.conditional_replies
             };
-            replies.silent.is_some() && truth(&sample.value).is_some()
+            replies.first_unanswered.is_some() && truth(&sample.value).is_some()
         };
-        if !samples.iter().all(may_tell) || (usage.is_on_reads && self.has_answers) {
+        if !samples.iter().all(may_be_missing_answer) || (usage.is_on_reads && self.has_answers) {
             return;
         }
 
-        // `false` denies nothing in a field such as `conflict`, or as the default of all records.
-        let is_default = usage.is_blank_on_reads && !usage.is_on_reads;
-        let may_deny = !is_default && !looks_like_failure(name) && !looks_like_refusal(name);
-        let denies = |sample: &Sampled| {
-            may_deny && sample.end.is_some() && truth(&sample.value) == Some(false)
-        };
-        let affirms = |sample: &Sampled| truth(&sample.value) == Some(true);
-        // A `prev` of 0 may be the value that a successful comparison expected.
-        let denies_swap = |sample: &Sampled| match (&sample.call.f, &sample.call.value) {
-            (Function::Cas, Some(Value::List(pair))) => {
-                denies(sample) && !pair.contains(&sample.value)
-            }
-            _ => false,
-        };
+        let concerns = self.verdicts_at_risk_from_flag(name, usage, samples);
 
-        let mut concerns = Vec::new();
-        if samples.iter().any(affirms) || samples.iter().any(denies) {
-            concerns.push(Concern::Violation);
-        }
-        if !self.updates.comparisons.has_no && samples.iter().any(denies_swap) {
-            concerns.push(Concern::Pass);
-        }
-
+        // The doubt offers to read the field as the answer of all calls, or as the flag for a swap.
         let part = if usage.is_on_reads {
             Part::Output
         } else {
@@ -430,82 +426,142 @@ impl ClauseInference<'_> {
         }
     }
 
-    /// Infers what the answers of conditional updates mean, and raises a doubt for each answer of a
-    /// plain write that may mean failure.
-    fn answers(&mut self, has_field: bool) {
+    /// Lists the verdicts that may change if the unread flag `name` says whether a condition held.
+    fn verdicts_at_risk_from_flag(
+        &self,
+        name: &str,
+        usage: &Usage,
+        samples: &[Sampled],
+    ) -> Vec<Concern> {
+        // `false` is no refusal in a field such as `conflict`, or as the default of all records.
+        let is_default = usage.is_blank_on_reads && !usage.is_on_reads;
+        let false_may_refuse =
+            !is_default && !looks_like_failure(name) && !looks_like_refusal(name);
+
+        let mut has_yes_or_no = false;
+        let mut has_refused_cas = false;
+        for sample in samples {
+            let flag = truth(&sample.value);
+            let is_refusal = false_may_refuse && sample.end.is_some() && flag == Some(false);
+            has_yes_or_no |= is_refusal || flag == Some(true);
+            if let (Function::Cas, Some(Value::List(arguments))) =
+                (&sample.call.f, &sample.call.value)
+            {
+                // A `prev` of 0 may be the value that a successful comparison expected.
+                has_refused_cas |= is_refusal && !arguments.contains(&sample.value);
+            }
+        }
+
+        let mut concerns = Vec::new();
+        if has_yes_or_no {
+            concerns.push(Concern::Violation);
+        }
+        if has_refused_cas && !self.updates.cas_replies.has_no {
+            concerns.push(Concern::Pass);
+        }
+        concerns
+    }
+
+    /// Infers how the file answers conditional updates: whether a missing answer means a refusal,
+    /// whether 0 and 1 mean no and yes, and whether an answer is the value that was found.
+    fn infer_conditional_answers(&mut self, has_answer_field: bool) {
         let Updates {
-            comparisons,
-            conditional,
+            cas_replies,
+            conditional_replies,
             has_plain_acks,
             ..
         } = self.updates;
-        // The value of a `cas` is its pair, so an entry about empty values says nothing of it.
-        let answers = Arc::clone(&self.clauses.answers);
-        self.clauses.silence_refuses_cas =
-            self.silence_refuses(comparisons, false, &answers, has_field);
 
-        let slots = &self.updates.slots;
-        let has_field = has_field || slots.has_results;
-        let answers = if !has_field && slots.has_null_values && !has_plain_acks {
+        // The value of a `cas` is its pair, so its answer can only be in the field of answers. An
+        // `OK` for writes says nothing about it.
+        let cas_field = Arc::clone(&self.clauses.answer_field);
+        let cas_has_plain_acks = false;
+        self.clauses.unanswered_cas_is_refused = self.infer_unanswered_is_refused(
+            cas_replies,
+            cas_has_plain_acks,
+            &cas_field,
+            has_answer_field,
+        );
+
+        // A conditional write may instead have its answer in the field of values.
+        let has_results = has_answer_field || self.updates.slots.has_results;
+        let has_null_values = self.updates.slots.has_null_values;
+        let write_field = if has_null_values && !has_results && !has_plain_acks {
             self.field_of_values()
         } else {
             Arc::clone(self.field_of_answers())
         };
-        let has_field = has_field || slots.has_null_values;
-        self.clauses.silence_refuses_update =
-            self.silence_refuses(conditional, *has_plain_acks, &answers, has_field);
+        self.clauses.unanswered_update_is_refused = self.infer_unanswered_is_refused(
+            conditional_replies,
+            *has_plain_acks,
+            &write_field,
+            has_results || has_null_values,
+        );
 
-        self.clauses.are_bits = conditional.are_bits();
-        self.clauses.tell_found = !self.clauses.are_bits
-            && !conditional.has_yes
-            && !has_plain_acks
-            && !self.clauses.silence_refuses_update
-            && (conditional.has_expected || conditional.silent_if_absent.is_some());
-        let name = &self.clauses.answers;
-        if self.clauses.fields.iter().any(|(_, field)| *field == *name) {
+        self.clauses.are_zero_or_one = conditional_replies.are_zero_or_one();
+        let answers_signal_success = self.clauses.are_zero_or_one
+            || conditional_replies.has_yes
+            || *has_plain_acks
+            || self.clauses.unanswered_update_is_refused;
+        let answers_fit_found_values = conditional_replies.has_expected
+            || conditional_replies.first_unanswered_if_absent.is_some();
+        self.clauses.answers_are_found_values = answers_fit_found_values && !answers_signal_success;
+    }
+
+    /// Raises a doubt for each answer of an unconditional write, such as `false` or 0, that may
+    /// mean that the write had no effect.
+    fn doubt_plain_write_answers(&mut self) {
+        let name = &self.clauses.answer_field;
+        let is_read_as_clause = self.clauses.fields.iter().any(|(_, field)| field == name);
+        if is_read_as_clause {
             return;
         }
+
+        let write_count = self.updates.completed_plain_writes;
+        let answers_count_rows = self.updates.has_answer_one && !self.updates.has_answer_above_one;
         for Denial {
             answer,
             line,
             times,
         } in &self.updates.denials
         {
-            let is_count = self.updates.has_one && !self.updates.has_more;
-            // An answer that every write gets is a default of the recorder.
-            if (*answer == Value::Int(0) && !is_count)
-                || (*times == self.updates.completed && *times > 1)
-            {
+            let is_harmless_zero = *answer == Value::Int(0) && !answers_count_rows;
+            let is_recorder_default = *times == write_count && *times > 1;
+            if is_harmless_zero || is_recorder_default {
                 continue;
             }
+
             let entry =
                 |meaning| Entry::Outcome(format!("{name}={}", word_of(answer)).into(), meaning);
-            // A frequent false or 0 may only say whether the key was new, and not mean failure.
-            let is_usual =
-                truth(answer).is_some() && *times >= 3 && 5 * times >= self.updates.completed;
-            let failed = (!is_usual).then_some((Concern::Pass, Meaning::Failed));
-            for (concern, meaning) in [(Concern::Violation, Meaning::Unknown)]
-                .into_iter()
-                .chain(failed)
-            {
+            let doubt = |concern, meaning| {
                 let question =
                     format!("this write counts as completed, but its answer is {answer}");
-                let doubt = Doubt::new(concern, *line, question, entry(meaning));
-                self.ledger
-                    .doubt(doubt.confirmed_by(entry(Meaning::Completed)));
+                Doubt::new(concern, *line, question, entry(meaning))
+                    .confirmed_by(entry(Meaning::Completed))
+            };
+            self.ledger
+                .doubt(doubt(Concern::Violation, Meaning::Unknown));
+
+            // A frequent false or 0 may only say whether the key was new, and not mean failure.
+            let is_frequent_flag =
+                truth(answer).is_some() && *times >= 3 && 5 * times >= write_count;
+            if !is_frequent_flag {
+                self.ledger.doubt(doubt(Concern::Pass, Meaning::Failed));
             }
         }
     }
 
-    /// Whether a conditional update without an answer was refused, as where `false` is left out.
-    fn silence_refuses(
+    /// Decides whether a conditional update without an answer was refused, as in a file that
+    /// records `true` and omits `false`. Raises a doubt where that is a guess. `replies` sums up
+    /// the answers that such updates did get.
+    fn infer_unanswered_is_refused(
         &mut self,
         replies: &Replies,
         has_plain_acks: bool,
-        answers: &Arc<str>,
-        has_field: bool,
+        answer_field: &Arc<str>,
+        has_answer_field: bool,
     ) -> bool {
-        let flag = self
+        let swapped_field = self
             .ledger
             .account
             .reading
@@ -513,41 +569,54 @@ impl ClauseInference<'_> {
             .and_then(<[_]>::first);
 
         // In a reading, `FIELD=` stands for a missing answer.
-        let word: Arc<str> = format!("{}=", flag.unwrap_or(answers)).into();
-        if let Some(meaning) = self.ledger.told_meaning(&word) {
+        let word: Arc<str> = format!("{}=", swapped_field.unwrap_or(answer_field)).into();
+        if let Some(meaning) = self.ledger.user_meaning(&word) {
             return meaning == Meaning::Refused;
         }
 
-        // If the file has no field for answers, a missing answer means nothing.
-        let has_field = has_field || flag.is_some();
-        let tells_found = self.ledger.told.clause_of(answers) == Some(Clause::Previous);
-        let refuses = replies.omit_no(has_plain_acks);
-        let (line, as_read, otherwise) = if refuses {
-            (replies.silent, Meaning::Refused, Meaning::Completed)
-        } else if has_field && !replies.has_no && !tells_found {
-            (
-                replies.silent_if_absent,
-                Meaning::Completed,
-                Meaning::Refused,
-            )
-        } else {
-            return false;
-        };
-
-        // Either meaning is a guess, so a violation must not rest on it.
-        if let Some(line) = line {
-            let otherwise = Entry::Outcome(Arc::clone(&word), otherwise);
-            let as_read = Entry::Outcome(word, as_read);
-            let question =
-                "this update has a condition, and no answer says whether it held".to_owned();
-            let doubt = Doubt::new(Concern::Violation, line, question, otherwise);
-            self.ledger.doubt(doubt.confirmed_by(as_read));
+        if replies.has_yes_but_never_no(has_plain_acks) {
+            if let Some(line) = replies.first_unanswered {
+                self.doubt_missing_answer(word, line, Meaning::Refused, Meaning::Completed);
+            }
+            return true;
         }
-        refuses
+
+        // Otherwise the update counts as a success. For a put-if-absent that is a guess, if the
+        // file has a field for answers and never says no in it.
+        let records_answers = has_answer_field || swapped_field.is_some();
+        let answers_are_found_values =
+            self.ledger.user_reading.clause_of(answer_field) == Some(Clause::Previous);
+        if records_answers
+            && !replies.has_no
+            && !answers_are_found_values
+            && let Some(line) = replies.first_unanswered_if_absent
+        {
+            self.doubt_missing_answer(word, line, Meaning::Completed, Meaning::Refused);
+        }
+        false
+    }
+
+    /// Keeps a violation from resting on the guess that a missing answer has the meaning `assumed`.
+    fn doubt_missing_answer(
+        &mut self,
+        word: Arc<str>,
+        line: u32,
+        assumed: Meaning,
+        alternative: Meaning,
+    ) {
+        let otherwise = Entry::Outcome(Arc::clone(&word), alternative);
+        let question = "this update has a condition, and no answer says whether it held".to_owned();
+        let doubt = Doubt::new(Concern::Violation, line, question, otherwise);
+        self.ledger
+            .doubt(doubt.confirmed_by(Entry::Outcome(word, assumed)));
     }
 }
 
-/// The clause that a field may be, although the evidence does not suffice to adopt it.
+/// Guesses what an unread field of updates may hold: the expected value, the replaced value or the
+/// answer. The guess is only good enough to ask the user.
+///
+/// `role` is what the field's name suggests. The main evidence is the percentage of the field's
+/// values that were written to their keys.
 fn plausible_clause(
     name: &str,
     usage: &Usage,
@@ -562,22 +631,38 @@ fn plausible_clause(
         return None;
     }
 
-    let is_told_apart = evidence.has_firsts || (evidence.recur && !evidence.are_bits);
+    // A revision number would be on every write, and would never repeat on a key.
+    let is_unlike_revision = evidence.is_missing_on_first_writes
+        || (evidence.repeats_on_a_key && !evidence.are_zero_or_one);
     match role {
         // A version may equal a written value by chance.
         Role::None | Role::OtherCondition if !may_name_answer(name) => None,
-        Role::OtherCondition if evidence.are_values(75) && !ends_in(name, VERSION_MATCHES) => {
+        Role::OtherCondition
+            if evidence.written_percent_at_least(75) && !ends_in(name, VERSION_MATCHES) =>
+        {
             Some(Clause::Expected)
         }
-        Role::Named(clause @ (Clause::Expected | Clause::Previous)) if evidence.are_alike => {
+        Role::Guessed(clause @ (Clause::Expected | Clause::Previous))
+            if evidence.have_written_types =>
+        {
             Some(clause)
         }
-        Role::Answers if evidence.are_values(50) && is_told_apart => Some(Clause::Previous),
-        Role::None if evidence.are_texts && is_told_apart && evidence.are_values(50) => {
+        Role::Answers if evidence.written_percent_at_least(50) && is_unlike_revision => {
+            Some(Clause::Previous)
+        }
+        Role::None
+            if evidence.are_texts
+                && is_unlike_revision
+                && evidence.written_percent_at_least(50) =>
+        {
             Some(Clause::Expected)
         }
         // Small numbers may equal written values by chance, so all of them have to match.
-        Role::None if !evidence.are_bits && evidence.has_firsts && evidence.are_values(100) => {
+        Role::None
+            if !evidence.are_zero_or_one
+                && evidence.is_missing_on_first_writes
+                && evidence.written_percent_at_least(100) =>
+        {
             Some(Clause::Expected)
         }
         _ => None,
@@ -599,11 +684,12 @@ fn are_tokens(samples: &[Sampled]) -> bool {
     locks.peek().is_some() && locks.all(|sample| matches!(sample.value, Value::Int(_)))
 }
 
-/// Whether a field has the answers that locks, additions or removals lack.
+/// Whether an unread field may hold the answers of updates: the fencing tokens of locks, whether
+/// removals found their keys, or the new totals of additions.
 fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
     // A number that also appears on refused acquires is the cluster's epoch, and not a fencing
     // token.
-    let is_of_cluster = !ends_in(name, "token")
+    let is_cluster_epoch = !ends_in(name, "token")
         && samples.iter().any(|sample| {
             sample.call.f == Function::Acquire
                 && sample
@@ -612,7 +698,7 @@ fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
                     .is_none_or(|end| end.result == Some(Value::Bool(false)))
                 && !is_zero(&sample.value)
         });
-    if ends_in(name, TOKENS) && are_tokens(samples) && !is_of_cluster {
+    if ends_in(name, TOKENS) && are_tokens(samples) && !is_cluster_epoch {
         return true;
     }
 
@@ -640,4 +726,9 @@ fn lacks_answer(sample: &Sampled) -> bool {
     sample.end.as_ref().is_none_or(|end| {
         end.result.is_none() && (end.value.is_none() || end.value == sample.call.value)
     })
+}
+
+fn is_conditional_write(update: &Sampled, extras: &Extras) -> bool {
+    let mut events = update.end.iter().chain([&update.call]);
+    writes(&update.call.f) && events.any(|event| extras.has_condition(event))
 }

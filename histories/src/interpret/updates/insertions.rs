@@ -23,7 +23,7 @@ enum AppendAnswers {
     /// They begin as offsets do, and may be wrong ones.
     Unclear,
     /// They begin too high for offsets, as lengths do.
-    Others,
+    NotOffsets,
 }
 
 impl ClauseInference<'_> {
@@ -47,47 +47,49 @@ impl ClauseInference<'_> {
         let answers = if is_of_log {
             self.classify_appends(&updates)
         } else {
-            AppendAnswers::Others
+            AppendAnswers::NotOffsets
         };
         match answers {
-            AppendAnswers::Offsets if self.ledger.told.clause(Clause::Answer).is_none() => {
+            AppendAnswers::Offsets if self.ledger.user_reading.clause(Clause::Answer).is_none() => {
                 self.adopt_clause(Clause::Answer, name);
             }
             AppendAnswers::Offsets | AppendAnswers::Unclear => self.doubt_unread(name, first),
-            AppendAnswers::Others => self.doubt_insertions(name, role, &updates),
+            AppendAnswers::NotOffsets => self.doubt_insertions(name, role, &updates),
         }
         samples.iter().all(inserts)
     }
 
-    /// Applies the rule of [`Self::infer_insertions`] to the `result` of events. That is where our
-    /// format has the offset, so it is judged unless it is dropped here.
+    /// Checks whether the numbers in the `result` of a log's appends are offsets, as the model
+    /// assumes. If that is unclear, raises a doubt. If they are something else, such as lengths,
+    /// has them dropped so that the model does not judge them.
     pub(super) fn infer_offsets(&mut self) -> Result<(), ReadError> {
-        if self.clauses.model != Some(Model::Log)
-            || self.ledger.told.clause(Clause::Answer).is_some()
-        {
+        let user_has_decided = self.ledger.user_reading.clause(Clause::Answer).is_some();
+        if self.clauses.model != Some(Model::Log) || user_has_decided {
             return Ok(());
         }
-        let name = Arc::clone(&self.clauses.answers);
+
+        let name = Arc::clone(&self.clauses.answer_field);
         let usage = Usage::new(&name, Role::Answers);
-        let samples = self.sampled(&name, &usage, &self.updates.offsets)?;
-        let updates = Vec::from_iter(samples.iter().filter(|update| update.end.is_some()));
-        let Some(first) = updates.first() else {
+        let samples = self.join_with_operations(&name, &usage, &self.updates.offsets)?;
+        let completed_appends =
+            Vec::from_iter(samples.iter().filter(|update| update.end.is_some()));
+        let Some(first) = completed_appends.first() else {
             return Ok(());
         };
 
-        match self.classify_appends(&updates) {
+        match self.classify_appends(&completed_appends) {
             AppendAnswers::Offsets => {}
             AppendAnswers::Unclear => {
                 let question =
                     format!("{name:?} may be an offset, a code or another kind of position");
-                let unjudged = Entry::Updates(Clause::Answer, Vec::new());
-                let as_read = Entry::Updates(Clause::Answer, vec![name]);
-                let doubt = Doubt::new(Concern::Violation, first.line, question, unjudged);
-                self.ledger.doubt(doubt.confirmed_by(as_read));
+                let ignore_answers = Entry::Updates(Clause::Answer, Vec::new());
+                let judge_answers = Entry::Updates(Clause::Answer, vec![name]);
+                let doubt = Doubt::new(Concern::Violation, first.line, question, ignore_answers);
+                self.ledger.doubt(doubt.confirmed_by(judge_answers));
             }
-            AppendAnswers::Others => {
+            AppendAnswers::NotOffsets => {
                 self.clauses.drops_offsets = true;
-                self.doubt_insertions(&name, Role::Answers, &updates);
+                self.doubt_insertions(&name, Role::Answers, &completed_appends);
                 self.ledger.account.unread.push(name);
             }
         }
@@ -100,7 +102,7 @@ impl ClauseInference<'_> {
         let are_natural = updates.iter().all(|update| update.value.to_u64().is_some());
         let echoes = updates.iter().copied().all(is_echo);
         let has_other_meaning = is_constant(updates) || may_be_flags || echoes;
-        if are_natural && count_elements(updates) && !has_other_meaning {
+        if are_natural && are_element_offsets(updates) && !has_other_meaning {
             return AppendAnswers::Offsets;
         }
 
@@ -112,7 +114,7 @@ impl ClauseInference<'_> {
         if !are_echoes && lowest.is_some_and(|lowest| self.may_be_offset(lowest, updates)) {
             AppendAnswers::Unclear
         } else {
-            AppendAnswers::Others
+            AppendAnswers::NotOffsets
         }
     }
 
@@ -143,22 +145,13 @@ impl ClauseInference<'_> {
         counted.is_err() || lowest.value.to_u64() <= Some(earlier)
     }
 
-    /// Doubts a pass that leaves these values of a field unread. There is at least one.
+    /// Puts a pass in doubt if the unread field `name` may hold the answers of insertions: whether
+    /// an element was new to a set, or its position in a log. `updates` must not be empty.
     fn doubt_insertions(&mut self, name: &Arc<str>, role: Role, updates: &[&Sampled]) {
         let first = updates[0];
         let is_set = first.call.f == Function::Add;
 
-        // An answer that never changes is a code for success.
-        let says_nothing = if role != Role::Answers {
-            !ends_in(name, if is_set { NOVELTY } else { OFFSETS })
-        } else if !is_constant(updates) {
-            updates.iter().copied().all(is_echo)
-        } else if is_set {
-            truth(&first.value) != Some(true)
-        } else {
-            updates.len() > 2
-        };
-        if says_nothing {
+        if !may_be_insertion_answers(name, role, updates) {
             return;
         }
 
@@ -167,7 +160,7 @@ impl ClauseInference<'_> {
         let fits_model = if is_set {
             updates.iter().all(|update| truth(&update.value).is_some())
         } else {
-            count_elements(updates) || first.call.f == Function::Send
+            are_element_offsets(updates) || first.call.f == Function::Send
         };
         if fits_model {
             self.doubt_unread(name, first);
@@ -176,9 +169,13 @@ impl ClauseInference<'_> {
                 "{name:?} may be the position of an element, and {} is not behind the earlier ones",
                 update.value
             );
-            let none = Entry::Updates(Clause::Answer, Vec::new());
-            self.ledger
-                .doubt(Doubt::new(Concern::Untested, update.line, question, none));
+            let ignore_answers = Entry::Updates(Clause::Answer, Vec::new());
+            self.ledger.doubt(Doubt::new(
+                Concern::Untested,
+                update.line,
+                question,
+                ignore_answers,
+            ));
         }
     }
 
@@ -234,7 +231,7 @@ fn first_out_of_order<'a>(updates: &[&'a Sampled], clock_error: u64) -> Option<&
 
 /// Whether numbers count the elements of each key from 0, as the model's offsets do. Lengths,
 /// offsets in bytes and positions in a log of all keys do not, but they rise too.
-fn count_elements(updates: &[&Sampled]) -> bool {
+fn are_element_offsets(updates: &[&Sampled]) -> bool {
     let offsets: FxHashSet<u64> = updates
         .iter()
         .filter_map(|update| update.value.to_u64())
@@ -247,4 +244,24 @@ fn count_elements(updates: &[&Sampled]) -> bool {
             .iter()
             .any(|offset| offsets.contains(&offset.wrapping_add(1)));
     offsets.contains(&0) && has_steps && (has_one_key || offsets.len() < updates.len())
+}
+
+/// Whether a field's name or values leave it possible that it says how insertions went.
+fn may_be_insertion_answers(name: &str, role: Role, updates: &[&Sampled]) -> bool {
+    let first = updates[0];
+    let is_set = first.call.f == Function::Add;
+    if role != Role::Answers {
+        return ends_in(name, if is_set { NOVELTY } else { OFFSETS });
+    }
+    if !is_constant(updates) {
+        return !updates.iter().copied().all(is_echo);
+    }
+
+    // An answer that never changes is a code for success, unless every element may have been new,
+    // or there are too few appends to tell.
+    if is_set {
+        truth(&first.value) == Some(true)
+    } else {
+        updates.len() <= 2
+    }
 }

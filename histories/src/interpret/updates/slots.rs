@@ -46,7 +46,7 @@ impl AnswerSlots {
     }
 
     /// Notes the event that completes an update with success.
-    pub(super) fn see(&mut self, call: &Event, placed: &Placed) {
+    pub(super) fn observe(&mut self, call: &Event, placed: &Placed) {
         let end = &placed.event;
         self.has_results |= writes(&call.f) && end.result.is_some();
         if !may_answer_in_value(call, end) || end.swapped.is_some() {

@@ -34,16 +34,18 @@ impl ClauseInference<'_> {
         condition: &Arc<str>,
         extras: &Extras,
     ) -> Result<(), ReadError> {
-        // A store may count both the versions of a key and its own revisions.
+        // A store may count both the versions of a key and its own revisions, so match the names:
+        // `if_rev` goes with `mod_revision`.
         let version_field = extras.usages().find(|(name, usage)| {
             usage.is_version
-                && (!names_version(condition) || last_initial(name) == last_initial(condition))
+                && (!names_version(condition)
+                    || initial_of_last_word(name) == initial_of_last_word(condition))
         });
         let Some((version, _)) = version_field else {
             return Ok(());
         };
 
-        let mut keys: FxHashMap<Option<Value>, Vec<Versioned>> = FxHashMap::default();
+        let mut operations_by_key: FxHashMap<Option<Value>, Vec<Versioned>> = FxHashMap::default();
         self.rules.for_each_pair(self.packed, &mut |_, pair| {
             let (Some(call), Some(end)) = (&pair.call, &pair.end) else {
                 return;
@@ -63,12 +65,17 @@ impl ClauseInference<'_> {
                 expected: version_in(condition, &call.event, &end.event),
                 shown: version_in(version, &call.event, &end.event),
             };
-            keys.entry(call.event.key.clone())
+            operations_by_key
+                .entry(call.event.key.clone())
                 .or_default()
                 .push(operation);
         })?;
 
-        if let Some(line) = keys.into_values().filter_map(first_stale).min() {
+        if let Some(line) = operations_by_key
+            .into_values()
+            .filter_map(first_stale)
+            .min()
+        {
             let question = format!(
                 "this update succeeded although another had replaced its {condition:?}, and no \
                  model has such a condition"
@@ -80,7 +87,7 @@ impl ClauseInference<'_> {
 }
 
 /// The first letter of a name's last word, which `rev` and `mod_revision` share.
-fn last_initial(name: &str) -> Option<char> {
+fn initial_of_last_word(name: &str) -> Option<char> {
     words(name).pop()?.chars().next()
 }
 

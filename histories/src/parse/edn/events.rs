@@ -9,7 +9,7 @@ use testimony_core::{Event, Function, Kind, Process, ReadProblem, Value, Verb};
 
 use super::syntax::{EdnSyntax, Form, FormKind, Parsed, SyntaxError};
 use crate::account::ledger::Ledger;
-use crate::interpret::{Pairs, is_transaction, unnamed_process};
+use crate::interpret::{KeyedValueHint, is_transaction, unnamed_process};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::{Meaning, NO_MATCH};
@@ -21,11 +21,11 @@ pub(crate) struct Draft {
     /// Whether the event has an index of its own.
     pub(crate) indexed: bool,
     /// What the syntax shows about whether the event's value is a `[key value]` pair.
-    pub(crate) pairs: Pairs,
+    pub(crate) pairs: KeyedValueHint,
     /// Whether the event has the key `:swapped`, even with the value nil.
-    pub(crate) told_swapped: bool,
+    pub(crate) has_swapped_key: bool,
     /// Whether the event's error is the one that we write for a comparison that did not match.
-    pub(crate) no_match: bool,
+    pub(crate) has_no_match_error: bool,
     pub(crate) offsets: Offsets,
 }
 
@@ -82,7 +82,7 @@ const KEYS: [(&str, Part); 12] = [
 struct RenamedKey {
     name: Arc<str>,
     /// The standard key that the renamed key stands for.
-    usual: &'static str,
+    standard_name: &'static str,
     /// Whether any event has had the key.
     is_met: bool,
 }
@@ -90,7 +90,7 @@ struct RenamedKey {
 /// The meanings of a file's keys and types.
 #[derive(Default)]
 pub(crate) struct Keys {
-    told: Vec<RenamedKey>,
+    renamed_keys: Vec<RenamedKey>,
     /// The words for outcomes that the user explained.
     outcomes: Reading,
     pub(super) strings: Strings,
@@ -99,8 +99,8 @@ pub(crate) struct Keys {
 impl Keys {
     /// The keys under the user's reading. Fails if that names a part which EDN events do not have.
     pub(crate) fn new(ledger: &Ledger) -> Result<Self, Part> {
-        let reading = &ledger.told;
-        let mut told = Vec::new();
+        let reading = &ledger.user_reading;
+        let mut renamed_keys = Vec::new();
         for entry in reading.entries() {
             let Entry::Fields(part, names, _) = entry else {
                 continue;
@@ -113,16 +113,17 @@ impl Keys {
                 } else {
                     *part
                 };
-                let (usual, _) = KEYS.iter().find(|(_, known)| *known == part).ok_or(part)?;
-                told.extend(names.iter().map(|name| RenamedKey {
+                let (standard_name, _) =
+                    KEYS.iter().find(|(_, known)| *known == part).ok_or(part)?;
+                renamed_keys.extend(names.iter().map(|name| RenamedKey {
                     name: Arc::clone(name),
-                    usual,
+                    standard_name,
                     is_met: false,
                 }));
             }
         }
         Ok(Keys {
-            told,
+            renamed_keys,
             outcomes: reading.clone(),
             strings: Strings::default(),
         })
@@ -131,20 +132,20 @@ impl Keys {
     /// The same keys with strings of their own, for another thread.
     pub(super) fn fresh(&self) -> Self {
         Keys {
-            told: self.told.clone(),
+            renamed_keys: self.renamed_keys.clone(),
             outcomes: self.outcomes.clone(),
             strings: Strings::default(),
         }
     }
 
     /// Whether every key has its usual meaning.
-    pub(super) fn are_usual(&self) -> bool {
-        self.told.is_empty()
+    pub(super) fn are_standard(&self) -> bool {
+        self.renamed_keys.is_empty()
     }
 
     /// A key that the user named, and that no event has.
     pub(crate) fn missing(&self) -> Option<&str> {
-        self.told
+        self.renamed_keys
             .iter()
             .find(|key| !key.is_met)
             .map(|key| &*key.name)
@@ -192,19 +193,24 @@ impl<'a> EdnParts<'a> {
         };
 
         // The user's reading may put this key in the place of a standard one.
-        let meant = match keys.told.iter_mut().find(|renamed| *renamed.name == *word) {
+        let standard_name = match keys
+            .renamed_keys
+            .iter_mut()
+            .find(|renamed| *renamed.name == *word)
+        {
             Some(renamed) => {
                 renamed.is_met = true;
-                renamed.usual
+                renamed.standard_name
             }
             None => word,
         };
 
-        let is_new = match KEYS.iter().position(|(usual, _)| *usual == meant) {
-            Some(bit) => {
-                let is_new = self.seen & 1 << bit == 0;
-                self.seen |= 1 << bit;
-                self.set_part(meant, value, keys)?;
+        let is_new = match KEYS.iter().position(|(name, _)| *name == standard_name) {
+            Some(position) => {
+                let key_bit = 1 << position;
+                let is_new = self.seen & key_bit == 0;
+                self.seen |= key_bit;
+                self.set_part(standard_name, value, keys)?;
                 is_new
             }
             None => self.extra.push(keys.strings.shared(word), value.value()?),
@@ -253,19 +259,21 @@ impl<'a> EdnParts<'a> {
         Ok(())
     }
 
-    /// Makes the event. Fails if it lacks its function, its process or its type.
+    /// Builds the event from the parts that were found in its map. Fails if it lacks its function,
+    /// its process or its type.
     fn finish(self) -> Parsed<Draft> {
-        // A value keeps neither tags nor sets, so look for them in its form first.
+        // Tags and sets show whether the value is a `[key value]` pair. Converting the form to a
+        // value loses both, so look for them first.
         let pairs = match &self.value {
-            Some(value) if is_tagged_tuple(value) => Pairs::Tagged,
-            Some(value) if is_set(value) => Pairs::None,
-            _ => Pairs::Possible,
+            Some(value) if is_tagged_tuple(value) => KeyedValueHint::Tagged,
+            Some(value) if is_set(value) => KeyedValueHint::None,
+            _ => KeyedValueHint::Possible,
         };
-        if let Some(at) = self.value.as_ref().and_then(set_that_was_read) {
+        if let Some(at) = self.value.as_ref().and_then(find_read_of_set) {
             let problem = ReadProblem::SetInTransaction;
             return Err(SyntaxError { at, problem });
         }
-        let no_match = self.error.as_ref().is_some_and(says_no_match);
+        let has_no_match_error = self.error.as_ref().is_some_and(says_no_match);
         let value = self.value.map(Form::value).transpose()?;
 
         // Elle's own examples leave out the function and the process.
@@ -286,8 +294,8 @@ impl<'a> EdnParts<'a> {
         Ok(Draft {
             indexed: self.index.is_some(),
             pairs,
-            told_swapped: self.swapped.is_some(),
-            no_match,
+            has_swapped_key: self.swapped.is_some(),
+            has_no_match_error,
             offsets: self.offsets,
             event: Event {
                 index: self.index.unwrap_or_default(),
@@ -332,7 +340,7 @@ fn is_set(form: &Form<'_>) -> bool {
 }
 
 /// Where a transaction reads a set of several elements, which would be taken for a sorted list.
-fn set_that_was_read(value: &Form<'_>) -> Option<usize> {
+fn find_read_of_set(value: &Form<'_>) -> Option<usize> {
     let FormKind::List(steps) = &value.what else {
         return None;
     };

@@ -11,30 +11,33 @@ use crate::interpret::packed::Placed;
 /// A longer map is no plain event. This also keeps its columns within 32 bits.
 const LENGTH_MAX: usize = 1 << 16;
 
-/// Reads the map at the start of a text into an event that has its line and first column, and
-/// returns the length of the map. `None`, with the event half filled, unless it is certainly plain.
+/// Parses a simple EDN map at the start of `text` into `placed`, and returns its length in bytes.
+/// `placed` must already have the map's line and first column.
+///
+/// This is the fast path. It returns `None`, with the event half filled, for any key or value that
+/// needs the general parser.
 pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> Option<usize> {
     let text = &text[..text.floor_char_boundary(LENGTH_MAX)];
     let mut cursor = EdnCursor(text.as_bytes());
-    let mut seen = 0_u8;
+    let mut seen_keys = 0_u8;
     let Placed { event, columns, .. } = placed;
-    let first = columns.event;
+    let first_column = columns.event;
 
     cursor.take(b'{')?;
     while cursor.take(b'}').is_none() {
-        let bit = if cursor.key(b":type ") {
+        let key_bit = if cursor.key(b":type ") {
             event.kind = cursor.kind()?;
             TYPE
         } else if cursor.key(b":f ") {
-            columns.f = cursor.column(text, first);
+            columns.f = cursor.column(text, first_column);
             event.f = Function::from_name(&cursor.keyword(text)?[1..]);
             F
         } else if cursor.key(b":value ") {
-            columns.value = cursor.column(text, first);
+            columns.value = cursor.column(text, first_column);
             event.value = Some(cursor.value(text, strings)?);
             VALUE
         } else if cursor.key(b":process ") {
-            columns.process = cursor.column(text, first);
+            columns.process = cursor.column(text, first_column);
             event.process = Process::Client(cursor.natural()?);
             PROCESS
         } else if cursor.key(b":time ") {
@@ -44,7 +47,7 @@ pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> O
             event.index = cursor.natural()?;
             INDEX
         } else if cursor.key(b":key ") {
-            columns.key = cursor.column(text, first);
+            columns.key = cursor.column(text, first_column);
             event.key = Some(cursor.atom(text, strings)?);
             KEY
         } else if cursor.key(b":node ") {
@@ -55,14 +58,14 @@ pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> O
         };
 
         // A repeated key is an error, which the general parser reports.
-        if seen & bit != 0 {
+        if seen_keys & key_bit != 0 {
             return None;
         }
-        seen |= bit;
+        seen_keys |= key_bit;
     }
 
-    placed.is_indexed = seen & INDEX != 0;
-    if seen & (PROCESS | TYPE | F) != PROCESS | TYPE | F {
+    placed.is_indexed = seen_keys & INDEX != 0;
+    if seen_keys & (PROCESS | TYPE | F) != PROCESS | TYPE | F {
         return None;
     }
     Some(text.len() - cursor.0.len())

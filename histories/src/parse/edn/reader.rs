@@ -12,12 +12,13 @@ use super::{EQUAL_TIMES, HEADER, plain};
 use crate::decode::relay;
 use crate::decode::window::{PartScanner, Starts, Window};
 use crate::interpret::packed::Placed;
-use crate::interpret::{Pairs, Raw, RecordShape, is_transaction};
+use crate::interpret::{KeyedValueHint, Raw, RecordShape, is_transaction};
 use crate::parse::jsonl;
 use crate::reading::options::{Keyed, ReadOptions};
 use crate::reading::outcomes::{refuse, word_of};
 
-/// Reads a history. O(n) in its length.
+/// Parses a history in EDN, which has one map for each event, and hands the events to `raw`. O(n)
+/// in its length.
 pub(crate) fn read(
     text: &mut Window<'_>,
     options: &ReadOptions,
@@ -28,11 +29,11 @@ pub(crate) fn read(
     }
 
     // Our own EDN has a header in a comment, and needs no inference.
-    if let Some((header, order)) = own_header(text.text())? {
+    if let Some((header, order)) = native_header(text.text())? {
         raw.header = header;
         raw.order = order;
         if options.keyed != Keyed::Yes {
-            raw.shape = RecordShape::Settled;
+            raw.shape = RecordShape::Unambiguous;
         }
     }
 
@@ -40,12 +41,12 @@ pub(crate) fn read(
         let why = format!("events of EDN have no field for the part {:?}", part.name());
         ReadError::of_file(ReadProblem::CannotObey(why.into()))
     })?;
-    let is_ours = raw.shape == RecordShape::Settled;
+    let is_native_format = raw.shape == RecordShape::Unambiguous;
     let scanners = relay::scanners(raw.threads(), || EdnScanner {
         keys: keys.fresh(),
-        is_ours,
+        is_native_format,
         events: Vec::new(),
-        pairs: Pairs::Possible,
+        pairs: KeyedValueHint::Possible,
     });
     let mut maps = Maps {
         text,
@@ -57,14 +58,19 @@ pub(crate) fn read(
     // The maps may stand bare, or in a vector or a list that may have a tag.
     while let Some(byte) = maps.next()? {
         match byte {
-            b'#' if maps.parse(|syntax, _| passes_tag_of_container(syntax))? => {}
+            b'#' => {
+                let was_container_tag = maps.parse(|syntax, _| skip_container_tag(syntax))?;
+                if !was_container_tag {
+                    maps.event(raw)?;
+                }
+            }
             b'[' => maps.container(b']', "a vector", raw)?,
             b'(' => maps.container(b')', "a list", raw)?,
             _ => maps.event(raw)?,
         }
     }
 
-    raw.settle_times()?;
+    raw.normalize_times()?;
     match maps.keys.missing() {
         Some(name) => Err(ReadError::of_file(ReadProblem::MissingColumn(name.into()))),
         None => Ok(()),
@@ -72,7 +78,7 @@ pub(crate) fn read(
 }
 
 /// The header that our own EDN keeps in a comment, and what order its events have.
-pub(crate) fn own_header(text: &str) -> Result<Option<(Header, Order)>, ReadError> {
+pub(crate) fn native_header(text: &str) -> Result<Option<(Header, Order)>, ReadError> {
     let mut lines = text.lines();
     let Some(json) = lines.next().and_then(|line| line.strip_prefix(HEADER)) else {
         return Ok(None);
@@ -95,7 +101,7 @@ pub(crate) fn own_header(text: &str) -> Result<Option<(Header, Order)>, ReadErro
 }
 
 /// Passes over a tag if a vector or a list follows it, as in `#jepsen.history.DenseHistory [...]`.
-fn passes_tag_of_container(syntax: &mut EdnSyntax<'_>) -> Parsed<bool> {
+fn skip_container_tag(syntax: &mut EdnSyntax<'_>) -> Parsed<bool> {
     let start = syntax.at;
     if matches!(syntax.rest().as_bytes().get(1), Some(b'{' | b'"' | b'#')) {
         return Ok(false);
@@ -135,7 +141,7 @@ impl Maps<'_, '_> {
     fn next(&mut self) -> Result<Option<u8>, ReadError> {
         self.at = self.text.advance(self.at)?;
         let next = self.parse(|syntax, _| syntax.next())?;
-        self.text.confirm(self.at).map(|()| next)
+        self.text.check_not_cut_off(self.at).map(|()| next)
     }
 
     fn container(
@@ -175,7 +181,7 @@ impl Maps<'_, '_> {
                 Starts::FirstKey,
                 &mut self.scanners,
                 |scanner| {
-                    raw.note_pairs(scanner.pairs);
+                    raw.note_keyed_value_hint(scanner.pairs);
                     let taken = scanner
                         .events
                         .iter_mut()
@@ -189,16 +195,26 @@ impl Maps<'_, '_> {
             }
         }
 
-        // No chunk was read, so read one event by itself.
+        self.read_single_event(start, raw)
+    }
+
+    /// Reads the one event at `start` on the calling thread.
+    fn read_single_event(&mut self, start: usize, raw: &mut Raw<'_>) -> Result<(), ReadError> {
         let mut placed = None;
-        let is_ours = raw.shape == RecordShape::Settled;
-        let read = map(self.text, start, &mut self.keys, is_ours, &mut placed);
+        let is_native_format = raw.shape == RecordShape::Unambiguous;
+        let read = parse_event_map(
+            self.text,
+            start,
+            &mut self.keys,
+            is_native_format,
+            &mut placed,
+        );
         let (end, pairs) = read.map_err(|SyntaxError { at, problem }| {
             let place = self.text.place(at);
             ReadError { place, problem }
         })?;
         self.at = end;
-        raw.note_pairs(pairs);
+        raw.note_keyed_value_hint(pairs);
         raw.take_event(&mut placed, None)
     }
 }
@@ -206,22 +222,22 @@ impl Maps<'_, '_> {
 /// Parses the events in one part of a file, on one thread.
 struct EdnScanner {
     keys: Keys,
-    is_ours: bool,
+    is_native_format: bool,
     events: Vec<Option<Placed>>,
-    pairs: Pairs,
+    pairs: KeyedValueHint,
 }
 
 impl EdnScanner {
     fn clear(&mut self) {
         self.events.clear();
-        self.pairs = Pairs::Possible;
+        self.pairs = KeyedValueHint::Possible;
     }
 }
 
 impl PartScanner for EdnScanner {
     fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
         let slot = self.events.push_mut(None);
-        let read = map(text, at, &mut self.keys, self.is_ours, slot).ok();
+        let read = parse_event_map(text, at, &mut self.keys, self.is_native_format, slot).ok();
         let read = read.and_then(|(end, pairs)| Some((next_map(text.text(), end)?, pairs)));
         let Some((next, pairs)) = read else {
             self.events.pop();
@@ -238,22 +254,23 @@ fn next_map(text: &str, at: usize) -> Option<usize> {
     syntax.at = at;
     match syntax.next().ok()?? {
         b'{' => Some(syntax.at),
-        b'#' => (!passes_tag_of_container(&mut syntax).ok()?).then_some(syntax.at),
+        b'#' => (!skip_container_tag(&mut syntax).ok()?).then_some(syntax.at),
         _ => None,
     }
 }
 
 /// Reads the EDN map at `at` as an event. It goes into `slot`, since an event is too large to be
 /// moved often. Returns where the map ends, and its evidence on whether the file's values are
-/// `[key value]` pairs. `is_ours` says that Testimony wrote the file.
-fn map(
+/// `[key value]` pairs. `is_native_format` says that Testimony wrote the file.
+fn parse_event_map(
     text: &mut Window<'_>,
     at: usize,
     keys: &mut Keys,
-    is_ours: bool,
+    is_native_format: bool,
     slot: &mut Option<Placed>,
-) -> Parsed<(usize, Pairs)> {
+) -> Parsed<(usize, KeyedValueHint)> {
     let place = text.place(at);
+    // Either parser below overwrites this placeholder event.
     let placed = slot.insert(Placed {
         event: Event::new(Process::Client(0), Kind::Info, Function::Read),
         line: place.line,
@@ -265,13 +282,16 @@ fn map(
     });
 
     // Most events fit the fast path, which knows only the usual meanings of keys.
-    if keys.are_usual()
+    if keys.are_standard()
         && let Some(length) = plain::event(&text.text()[at..], &mut keys.strings, placed)
     {
-        if is_ours {
-            settle(&mut placed.event, false, false);
+        if is_native_format {
+            // The fast path accepts neither `:swapped` nor `:error`.
+            let has_swapped_key = false;
+            let has_no_match_error = false;
+            set_cas_outcome(&mut placed.event, has_swapped_key, has_no_match_error);
         }
-        return Ok((at + length, Pairs::Possible));
+        return Ok((at + length, KeyedValueHint::Possible));
     }
 
     let mut syntax = EdnSyntax::new(text.text());
@@ -292,27 +312,31 @@ fn map(
     };
     placed.event = draft.event;
     placed.is_indexed = draft.indexed;
-    if is_ours {
-        settle(&mut placed.event, draft.told_swapped, draft.no_match);
+    if is_native_format {
+        set_cas_outcome(
+            &mut placed.event,
+            draft.has_swapped_key,
+            draft.has_no_match_error,
+        );
     }
 
     // The value of a completion shows something about pairs only if it is tagged as one.
-    let pairs = if draft.pairs == Pairs::Tagged || placed.event.is_call() {
+    let pairs = if draft.pairs == KeyedValueHint::Tagged || placed.event.is_call() {
         draft.pairs
     } else {
-        Pairs::Possible
+        KeyedValueHint::Possible
     };
     Ok((syntax.at, pairs))
 }
 
 /// Sets `swapped` on the completion of a compare-and-set in our own EDN.
-fn settle(event: &mut Event, told_swapped: bool, no_match: bool) {
+fn set_cas_outcome(event: &mut Event, has_swapped_key: bool, has_no_match_error: bool) {
     if event.f != Function::Cas || !event.is_of_client() {
         return;
     }
     match event.kind {
-        Kind::Ok if !told_swapped => event.swapped = Some(true),
-        Kind::Fail if no_match => {
+        Kind::Ok if !has_swapped_key => event.swapped = Some(true),
+        Kind::Fail if has_no_match_error => {
             refuse(event);
             event.error = match event.error.take() {
                 // Keep the real error of `[:no-match error]`.

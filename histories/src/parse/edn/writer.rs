@@ -33,6 +33,7 @@ pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Resu
 /// How many bytes are written at a time.
 const CHUNK: usize = 1 << 16;
 
+/// Appends an event as one line of EDN.
 fn write_event(out: &mut Vec<u8>, event: &Event) {
     // A comparison that did not match is written as Jepsen's clients would: as a `:fail`.
     let refused = event.f == Function::Cas
@@ -77,7 +78,7 @@ fn write_event(out: &mut Vec<u8>, event: &Event) {
         field(out, "node", Some(&Value::Str(node.clone())));
     }
     if refused {
-        no_match(out, event.error.as_ref());
+        write_no_match_error(out, event.error.as_ref());
     } else {
         field(out, "error", event.error.as_ref());
     }
@@ -114,7 +115,7 @@ fn swapped(out: &mut Vec<u8>, event: &Event) {
     }
 }
 
-fn no_match(out: &mut Vec<u8>, error: Option<&Value>) {
+fn write_no_match_error(out: &mut Vec<u8>, error: Option<&Value>) {
     out.extend_from_slice(b", :error ");
     match error {
         None => word(out, NO_MATCH),
@@ -153,6 +154,7 @@ fn is_keyword(text: &str) -> bool {
     starts && text.chars().all(plain) && !text.ends_with('/')
 }
 
+/// Appends a value in EDN.
 fn value(out: &mut Vec<u8>, given: &Value) {
     match given {
         Value::Null => out.extend_from_slice(b"nil"),

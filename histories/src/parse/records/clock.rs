@@ -12,9 +12,9 @@ use crate::reading::fields::Unit;
 use crate::reading::outcomes::word_of;
 
 /// A number in steps of a billionth.
-type Fine = i128;
+type Billionths = i128;
 
-const FINE: Fine = 1_000_000_000;
+const BILLION: Billionths = 1_000_000_000;
 
 /// A time as it stands in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(super) enum Moment {
     /// In nanoseconds: a date, or a number whose name tells the unit.
     Known(i128),
     /// A bare number, in the unit that is inferred for the whole file.
-    Counted(Fine),
+    Counted(Billionths),
 }
 
 impl Moment {
@@ -35,7 +35,9 @@ impl Moment {
             (Value::Int(number), Some(unit)) => {
                 Some(Moment::Known(i128::from(*number) * unit.nanoseconds()))
             }
-            (Value::Int(number), None) => Some(Moment::Counted(Fine::from(*number) * FINE)),
+            (Value::Int(number), None) => {
+                Some(Moment::Counted(Billionths::from(*number) * BILLION))
+            }
             _ => return Moment::parse_other(value, unit),
         })
     }
@@ -58,13 +60,13 @@ impl Moment {
         };
         let number = number.ok_or_else(|| no_time(&value.to_string()))?;
         Ok(Some(match unit {
-            Some(unit) => Moment::Known(number.saturating_mul(unit.nanoseconds()) / FINE),
+            Some(unit) => Moment::Known(number.saturating_mul(unit.nanoseconds()) / BILLION),
             None => Moment::Counted(number),
         }))
     }
 
     /// Whether the time is a bare number, whose unit has to be inferred for the whole file.
-    pub(super) fn is_counted(self) -> bool {
+    pub(super) fn lacks_unit(self) -> bool {
         matches!(self, Moment::Counted(_))
     }
 
@@ -72,7 +74,7 @@ impl Moment {
     pub(super) fn is_date(self) -> bool {
         match self {
             Moment::Known(_) => true,
-            Moment::Counted(number) => Unit::of_date(number / FINE).is_some(),
+            Moment::Counted(number) => Unit::of_date(number / BILLION).is_some(),
         }
     }
 
@@ -86,7 +88,8 @@ impl Moment {
                 Some(Moment::Counted(start.saturating_add(took)))
             }
             (Moment::Counted(start), Moment::Known(took)) => {
-                let took = took.saturating_mul(FINE) / Unit::of_date(start / FINE)?.nanoseconds();
+                let took =
+                    took.saturating_mul(BILLION) / Unit::of_date(start / BILLION)?.nanoseconds();
                 Some(Moment::Counted(start.saturating_add(took)))
             }
             _ => None,
@@ -113,14 +116,14 @@ impl Moment {
             Moment::Known(time) => {
                 time < 0 && Unit::ALL.iter().any(|unit| time == -unit.nanoseconds())
             }
-            Moment::Counted(number) => number == -FINE,
+            Moment::Counted(number) => number == -BILLION,
         }
     }
 
     /// Whether this end time is a placeholder such as 0 or -1 for an operation that never ended.
     pub(super) fn is_never(self, start: Moment) -> bool {
         let end = self.number();
-        let is_alike = self.is_counted() == start.is_counted();
+        let is_alike = self.lacks_unit() == start.lacks_unit();
         end <= 0 && end < start.number() && is_alike && (start.number() >= 0 || self.is_minus_one())
     }
 }
@@ -162,11 +165,11 @@ impl ExactTime {
         // A floating-point number is printed with at most 17 digits.
         let error = if significant <= 17 { 1e-14 } else { 0.0 };
         Some(ExactTime {
-            whole: fine / FINE,
+            whole: fine / BILLION,
             rest: if fine == 0 {
                 rounded
             } else {
-                (fine % FINE) as f64 / 1e9
+                (fine % BILLION) as f64 / 1e9
             },
             noise: rounded.abs() * error,
             place: time.place,
@@ -185,66 +188,68 @@ struct TimeBound {
 #[derive(Default)]
 pub(super) struct Clock {
     /// The least and the greatest number without a unit, and where they stand.
-    counted: Option<[TimeBound; 2]>,
+    bare_range: Option<[TimeBound; 2]>,
     /// The earliest time whose unit is known.
-    known: Option<TimeBound>,
+    earliest_with_unit: Option<TimeBound>,
     has_fractions: bool,
     /// Whether times go below zero, as Java's `nanoTime` may.
     is_below_zero: bool,
     /// The unit of numbers that are not dates, where the format suggests one.
-    pub(super) usual: Option<Unit>,
+    pub(super) format_unit: Option<Unit>,
     /// The unit of numbers, once the first records have shown it.
     unit: Option<Unit>,
 }
 
 impl Clock {
     /// Takes note of a time.
-    pub(super) fn see(&mut self, moment: Moment, place: Place) {
+    pub(super) fn observe(&mut self, moment: Moment, place: Place) {
         self.is_below_zero |= moment.number() < 0;
         match moment {
             Moment::Known(time) => {
-                let earliest = self.known.get_or_insert(TimeBound {
+                let earliest = self.earliest_with_unit.get_or_insert(TimeBound {
                     number: time,
                     place,
                 });
                 earliest.number = earliest.number.min(time);
             }
             Moment::Counted(number) => {
-                let [least, most] = self.counted.get_or_insert([TimeBound { number, place }; 2]);
+                let [least, most] = self
+                    .bare_range
+                    .get_or_insert([TimeBound { number, place }; 2]);
                 if number < least.number {
                     *least = TimeBound { number, place };
                 }
                 if number > most.number {
                     *most = TimeBound { number, place };
                 }
-                self.has_fractions |= number % FINE != 0;
+                self.has_fractions |= number % BILLION != 0;
             }
         }
     }
 
     /// Whether an event's time is a real time. Jepsen writes -1 for "unknown", so -1 counts only
     /// after other times have shown that the clock goes below zero.
-    pub(super) fn knows(&self, moment: Moment) -> bool {
+    pub(super) fn is_real_time(&self, moment: Moment) -> bool {
         self.is_below_zero || !moment.is_minus_one()
     }
 
     /// Whether the times so far, read as nanoseconds, span at least a millisecond, as any test
     /// does.
-    fn has_usual_span(&self) -> bool {
-        self.counted.is_some_and(|[least, most]| {
-            most.number.saturating_sub(least.number) >= 1_000_000 * FINE
+    fn has_plausible_span(&self) -> bool {
+        self.bare_range.is_some_and(|[least, most]| {
+            most.number.saturating_sub(least.number) >= 1_000_000 * BILLION
         })
     }
 
     /// The first records have been seen. Refuses their times if whole nanoseconds cannot tell them
     /// apart.
     pub(super) fn settle(&mut self, times: &[WrittenTime<'_>]) -> Result<(), ReadError> {
-        if self.has_fractions && !self.has_usual_span() {
-            self.usual = None;
+        if self.has_fractions && !self.has_plausible_span() {
+            self.format_unit = None;
         }
         let mut exact = Vec::new();
         for time in times {
-            let unit = time.unit.unwrap_or_else(|| self.suggested());
+            let unit = time.unit.unwrap_or_else(|| self.guessed_unit());
             exact.extend(ExactTime::of(time, unit));
         }
         exact.sort_by(|left, right| {
@@ -269,11 +274,11 @@ impl Clock {
     }
 
     /// The unit that the numbers so far suggest.
-    fn suggested(&self) -> Unit {
+    fn guessed_unit(&self) -> Unit {
         let date = self
-            .counted
-            .and_then(|[least, _]| Unit::of_date(least.number / FINE));
-        date.or(self.usual).unwrap_or(if self.has_fractions {
+            .bare_range
+            .and_then(|[least, _]| Unit::of_date(least.number / BILLION));
+        date.or(self.format_unit).unwrap_or(if self.has_fractions {
             Unit::Seconds
         } else {
             Unit::Nanoseconds
@@ -283,18 +288,18 @@ impl Clock {
     /// Takes note of a time, and returns it in nanoseconds. The times seen before the first call
     /// decide the unit.
     pub(super) fn nanoseconds(&mut self, moment: Moment, place: Place) -> i128 {
-        self.see(moment, place);
+        self.observe(moment, place);
         match moment {
             Moment::Known(time) => time,
             Moment::Counted(number) => {
-                let unit = self.unit.unwrap_or_else(|| self.suggested());
+                let unit = self.unit.unwrap_or_else(|| self.guessed_unit());
                 self.unit = Some(unit);
-                number.saturating_mul(unit.nanoseconds()) / FINE
+                number.saturating_mul(unit.nanoseconds()) / BILLION
             }
         }
     }
 
-    /// A time in 64 bits. One below zero wraps around, until [`Clock::zero`] is taken off.
+    /// A time in 64 bits. One below zero wraps around, until [`Clock::origin`] is taken off.
     pub(super) fn wrapped(&self, time: i128) -> u64 {
         let signed = || time.clamp(i64::MIN.into(), i64::MAX.into());
         if self.is_below_zero {
@@ -307,56 +312,35 @@ impl Clock {
     /// Notes an event's time, and returns it in nanoseconds unless it stands for "unknown".
     #[inline]
     pub(super) fn of_event(&mut self, moment: Moment, place: Place) -> Option<u64> {
-        if !self.knows(moment) {
+        if !self.is_real_time(moment) {
             return None;
         }
         let time = self.nanoseconds(moment, place);
         Some(self.wrapped(time))
     }
 
-    /// The nanoseconds to subtract from every time: the earliest time if the times are dates or go
-    /// below zero, and otherwise 0. Fails unless one unit fits all times.
-    ///
-    /// `self.counted` is the range of the bare numbers, in billionths ([`FINE`]), and `self.known`
-    /// the earliest time that has a unit. `self.usual` is the unit that the format suggests.
-    pub(super) fn zero(&self) -> Result<u64, ReadError> {
-        let (start, is_date) = match self.counted {
+    /// Returns the nanoseconds to subtract from every time: the earliest time if the times are
+    /// dates or go below zero, and otherwise 0. Fails unless one unit fits all times.
+    pub(super) fn origin(&self) -> Result<u64, ReadError> {
+        let (start, is_date) = match self.bare_range {
             None => {
-                let start = self.known.map_or(0, |earliest| earliest.number);
+                let start = self
+                    .earliest_with_unit
+                    .map_or(0, |earliest| earliest.number);
                 (start, Unit::of_date(start).is_some())
             }
             Some([least, most]) => {
-                let first_date_unit = Unit::of_date(least.number / FINE);
-                let last_date_unit = Unit::of_date(most.number / FINE);
-                // Nanoseconds since a start pass through the range of dates in seconds.
-                let are_since_start = first_date_unit.is_none() && self.usual.is_some();
-                if (first_date_unit != last_date_unit && !are_since_start) || self.known.is_some() {
-                    let line = self.known.unwrap_or(least).place.line;
-                    return Err(ReadError {
-                        place: most.place,
-                        problem: ReadProblem::TimesOfTwoUnits { line },
-                    });
-                }
-
-                // The unit was guessed from the first records, and must fit the whole file.
-                let latest = most.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
-                let is_span_too_short = are_since_start && !self.has_usual_span();
-                let loses_digits =
-                    self.has_fractions && (is_span_too_short || latest > u64::MAX.into());
-                if loses_digits || self.unit.is_some_and(|unit| unit != self.suggested()) {
-                    return Err(ReadError {
-                        place: most.place,
-                        problem: ReadProblem::TimesWithoutUnit,
-                    });
-                }
-
-                let start = least.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
-                (start, first_date_unit.is_some())
+                self.check_single_unit(least, most)?;
+                let start = least
+                    .number
+                    .saturating_mul(self.guessed_unit().nanoseconds())
+                    / BILLION;
+                (start, Unit::of_date(least.number / BILLION).is_some())
             }
         };
 
         // Times beyond 64 bits would all be clamped to one instant.
-        if let Some(TimeBound { number, place }) = self.known
+        if let Some(TimeBound { number, place }) = self.earliest_with_unit
             && !(i64::MIN.into()..u64::MAX.into()).contains(&number)
         {
             let expected = "times within 292 years of zero (is their unit right?)";
@@ -371,6 +355,39 @@ impl Clock {
         Ok(self.wrapped(zero))
     }
 
+    /// Fails unless one unit fits all bare numbers from `least` to `most`, which count billionths.
+    /// The size of a number shows whether it is a date, and in which unit.
+    fn check_single_unit(&self, least: TimeBound, most: TimeBound) -> Result<(), ReadError> {
+        let first_date_unit = Unit::of_date(least.number / BILLION);
+        let last_date_unit = Unit::of_date(most.number / BILLION);
+        // Nanoseconds since a start pass through the range of dates in seconds.
+        let are_since_start = first_date_unit.is_none() && self.format_unit.is_some();
+        if (first_date_unit != last_date_unit && !are_since_start)
+            || self.earliest_with_unit.is_some()
+        {
+            let line = self.earliest_with_unit.unwrap_or(least).place.line;
+            return Err(ReadError {
+                place: most.place,
+                problem: ReadProblem::TimesOfTwoUnits { line },
+            });
+        }
+
+        // The unit was guessed from the first records, and must fit the whole file.
+        let latest = most
+            .number
+            .saturating_mul(self.guessed_unit().nanoseconds())
+            / BILLION;
+        let is_span_too_short = are_since_start && !self.has_plausible_span();
+        let loses_digits = self.has_fractions && (is_span_too_short || latest > u64::MAX.into());
+        if loses_digits || self.unit.is_some_and(|unit| unit != self.guessed_unit()) {
+            return Err(ReadError {
+                place: most.place,
+                problem: ReadProblem::TimesWithoutUnit,
+            });
+        }
+        Ok(())
+    }
+
     /// Raises doubts if the unit of the times was guessed, and returns the warning about it. Only
     /// promises with a duration, and a clock error, depend on the unit.
     pub(super) fn doubt(
@@ -380,16 +397,16 @@ impl Clock {
         ledger: &mut Ledger,
     ) -> Result<Option<Warning>, ReadError> {
         // Only bare numbers need a guess.
-        let Some([least, most]) = self.counted else {
+        let Some([least, most]) = self.bare_range else {
             return Ok(None);
         };
 
         // The size of a date shows its unit, and a plausible span confirms the format's own.
-        let fits_format_unit = self.usual.is_some() && self.has_usual_span();
-        if Unit::of_date(least.number / FINE).is_some() || fits_format_unit {
+        let fits_format_unit = self.format_unit.is_some() && self.has_plausible_span();
+        if Unit::of_date(least.number / BILLION).is_some() || fits_format_unit {
             return Ok(None);
         }
-        if clock_error > 0 && self.usual.is_none() {
+        if clock_error > 0 && self.format_unit.is_none() {
             return Err(ReadError {
                 place: first_place,
                 problem: ReadProblem::TimesWithoutUnit,
@@ -397,9 +414,9 @@ impl Clock {
         }
 
         // Another unit is plausible if the test then lasts less than a month.
-        let unit = self.suggested();
+        let unit = self.guessed_unit();
         let line = first_place.line;
-        let span = most.number.saturating_sub(least.number) / FINE;
+        let span = most.number.saturating_sub(least.number) / BILLION;
         let month_in_nanoseconds = 30 * 86_400 * 1_000_000_000;
         for other in [
             Unit::Milliseconds,
@@ -427,7 +444,7 @@ impl Clock {
             ledger.doubt(doubt);
         }
 
-        if self.usual.is_some() {
+        if self.format_unit.is_some() {
             return Ok(None);
         }
         let unit = unit.name();
@@ -470,8 +487,8 @@ mod tests {
         let mut clock = Clock::default();
         moments
             .iter()
-            .for_each(|moment| clock.see(*moment, Place::default()));
-        let zero = clock.zero().map_err(|_| ())?;
+            .for_each(|moment| clock.observe(*moment, Place::default()));
+        let zero = clock.origin().map_err(|_| ())?;
         let time = |moment| {
             let time = clock.nanoseconds(moment, Place::default());
             clock.wrapped(time).wrapping_sub(zero)

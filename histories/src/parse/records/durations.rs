@@ -19,12 +19,12 @@ use crate::reading::fields::{Part, Unit};
 struct SampledSpan<'a> {
     client: Option<&'a Value>,
     time: i128,
-    took: i128,
+    duration: i128,
 }
 
 /// Decides whether the one timestamp of a record with a duration is its start or its end. It is the
 /// end if only that keeps each client's calls from overlapping. Raises a doubt if it stays unclear.
-pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledger) {
+pub(super) fn infer_timestamp_part(records: &[Record], layout: &mut Layout, ledger: &mut Ledger) {
     let records: Vec<&Record> = records
         .iter()
         .filter(|record| {
@@ -36,35 +36,40 @@ pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledge
     let spans: Vec<SampledSpan<'_>> = records
         .iter()
         .filter_map(|record| {
-            let (start, end) = layout.moments(record).ok()?;
+            let (start, end) = layout.start_and_end(record).ok()?;
             let client = record.value(Part::Process);
             let time = start.number();
-            let took = end?.number().saturating_sub(time);
-            Some(SampledSpan { client, time, took })
+            let duration = end?.number().saturating_sub(time);
+            Some(SampledSpan {
+                client,
+                time,
+                duration,
+            })
         })
         .collect();
 
     // A client makes one call at a time, so overlaps speak against a reading.
-    let as_start = overlaps(&spans, |span| {
-        (span.time, span.time.saturating_add(span.took))
+    let overlaps_if_start = overlaps(&spans, |span| {
+        (span.time, span.time.saturating_add(span.duration))
     });
-    let as_end = overlaps(&spans, |span| {
-        (span.time.saturating_sub(span.took), span.time)
+    let overlaps_if_end = overlaps(&spans, |span| {
+        (span.time.saturating_sub(span.duration), span.time)
     });
 
     // Only a plain timestamp may be the end, and only if the user has not named its part.
     if first.cell(Part::Start).is_none()
         && let Some(stamp) = first.cell(Part::Time)
-        && !layout.fields[stamp.field as usize].is_told
-        && as_end.overlapping == 0
+        && !layout.fields[stamp.field as usize].is_named_by_user
+        && overlaps_if_end.overlapping == 0
     {
         let field = &mut layout.fields[stamp.field as usize];
-        if as_start.overlapping == 0 {
+        if overlaps_if_start.overlapping == 0 {
             doubt_stamp(&field.name, &spans, first.line, ledger);
         } else if let Some(named) = &mut field.named {
+            // Calls overlap only if the timestamp is their start, so it is their end.
             named.part = Part::End;
         }
-    } else if 2 * as_start.overlapping > as_start.successions {
+    } else if 2 * overlaps_if_start.overlapping > overlaps_if_start.consecutive_calls {
         // Most calls of a client overlap, so the durations may be in another unit.
         doubt_unit(first, layout, ledger);
     }
@@ -73,7 +78,7 @@ pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledge
 #[derive(Default)]
 struct OverlapCounts {
     /// How many calls follow an earlier call of the same client.
-    successions: usize,
+    consecutive_calls: usize,
     /// How many calls start before their client's previous call ends.
     overlapping: usize,
 }
@@ -92,7 +97,7 @@ fn overlaps(
     let mut counts = OverlapCounts::default();
     for ((start, end), client) in named {
         if let Some(before) = ends.insert(client, end) {
-            counts.successions += 1;
+            counts.consecutive_calls += 1;
             counts.overlapping += usize::from(start < before);
         }
     }
@@ -106,7 +111,7 @@ fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &m
     if !spans.is_sorted_by_key(|span| span.time) {
         return;
     }
-    let is_likely = !spans.is_sorted_by_key(|span| span.time.saturating_add(span.took));
+    let is_likely = !spans.is_sorted_by_key(|span| span.time.saturating_add(span.duration));
     for concern in [Concern::Violation]
         .into_iter()
         .chain(is_likely.then_some(Concern::Pass))

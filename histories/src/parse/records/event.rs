@@ -10,7 +10,8 @@ use super::RecordCollector;
 use super::record::Record;
 use crate::interpret::packed::Placed;
 use crate::interpret::{
-    SuggestedOutcome, has_result, is_known, is_read, names_fault, removes, unnamed_process, writes,
+    RecordShape, SuggestedOutcome, has_result, is_known, is_read, names_fault, removes,
+    unnamed_process, writes,
 };
 use crate::reading::definition::is_same_word;
 use crate::reading::fields::Part;
@@ -22,9 +23,9 @@ enum EventWord {
     Call,
     /// The call returned, and the rest of the record may say how it went.
     Return,
-    Told(Kind),
+    Explicit(Kind),
     /// The call ended with a word such as `timeout`, which is read as its status.
-    Otherwise,
+    Status,
 }
 
 impl EventWord {
@@ -34,7 +35,7 @@ impl EventWord {
             return Some(if kind == Kind::Invoke {
                 EventWord::Call
             } else {
-                EventWord::Told(kind)
+                EventWord::Explicit(kind)
             });
         }
         let word: String = word.chars().filter(|next| next.is_alphanumeric()).collect();
@@ -45,11 +46,11 @@ impl EventWord {
             | "finish" | "finished" | "complete" | "completed" | "completion" | "done" => {
                 EventWord::Return
             }
-            "ok" | "success" | "succeeded" => EventWord::Told(Kind::Ok),
-            "fail" => EventWord::Told(Kind::Fail),
-            "info" => EventWord::Told(Kind::Info),
+            "ok" | "success" | "succeeded" => EventWord::Explicit(Kind::Ok),
+            "fail" => EventWord::Explicit(Kind::Fail),
+            "info" => EventWord::Explicit(Kind::Info),
             "failed" | "failure" | "error" | "timeout" | "timedout" | "abort" | "aborted"
-            | "cancelled" | "canceled" | "unknown" | "crash" | "crashed" => EventWord::Otherwise,
+            | "cancelled" | "canceled" | "unknown" | "crash" | "crashed" => EventWord::Status,
             _ => return None,
         })
     }
@@ -68,7 +69,7 @@ pub(super) fn usual_kind(word: &str) -> Option<UsualKind> {
     let word = EventWord::of(&Value::str(word))?;
     let kind = match word {
         EventWord::Call => Kind::Invoke,
-        EventWord::Told(kind) if kind != Kind::Fail => kind,
+        EventWord::Explicit(kind) if kind != Kind::Fail => kind,
         EventWord::Return => Kind::Info,
         _ => return None,
     };
@@ -84,7 +85,7 @@ pub(super) fn is_event(record: &Record) -> bool {
     let word = record.value(Part::Type).and_then(EventWord::of);
     let is_whole = record.value(Part::Start).is_some() && record.value(Part::End).is_some();
     let is_typed = word.is_some_and(|word| word == EventWord::Call || !is_whole);
-    is_typed && (record.cell(Part::F).is_some() || record.has_micros())
+    is_typed && (record.cell(Part::F).is_some() || record.has_micro_operations())
 }
 
 /// Whether a record is a call, and if so, whether it is called `invoke`, as Jepsen and we do. Then
@@ -118,7 +119,7 @@ fn denying_status(record: &Record, event: &Event) -> Option<Value> {
 impl RecordCollector<'_, '_> {
     /// Whether a record only marks a moment, such as a phase of the test: it has no client, no data
     /// and no operation. A damaged operation has one of these, and stays an error.
-    pub(super) fn is_marker(&self, record: &Record) -> bool {
+    pub(super) fn is_phase_marker(&self, record: &Record) -> bool {
         let parts = [Part::Key, Part::Value, Part::Output, Part::Transaction];
         let is_nemesis = |client| &*word_of(client) == "nemesis" && record.value(Part::F).is_none();
         if !record.value(Part::Process).is_none_or(is_nemesis)
@@ -127,9 +128,9 @@ impl RecordCollector<'_, '_> {
             return false;
         }
         let is_linked = self
-            .returns
+            .call_links
             .as_ref()
-            .is_some_and(|returns| returns.name(record).is_some());
+            .is_some_and(|links| links.name(record).is_some());
         let has_ended = record
             .value(Part::End)
             .or(record.value(Part::Duration))
@@ -138,27 +139,26 @@ impl RecordCollector<'_, '_> {
         match &record.f {
             _ if is_linked => false,
             Some(f) if names_fault(f.name()) => self.raw.model() != Some(Model::Own) || !is_called,
-            Some(f) if self.raw.ledger.told.function(f.name()) == Some(None) => true,
+            Some(f) if self.raw.ledger.user_reading.skips(f.name()) => true,
             Some(f) if is_known(None, f) || matches!(f.name(), "invoke" | "ok" | "fail") => false,
             _ => !is_called,
         }
     }
 
+    /// Converts the record of one call or completion to an event, and adds it to the recording.
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
-        let link = match &mut self.returns {
-            Some(returns) => returns.link(record)?,
+        // A completion that has only the id of its call gets that call's function and client.
+        let call_number = match &mut self.call_links {
+            Some(links) => links.link(record)?,
             None => None,
         };
-        let is_txn = record.has_micros();
-        let time = match record.span {
-            Some((time, _)) => Some(time),
-            None => self.layout.time(record)?,
-        };
-        let time = time.and_then(|time| self.clock.of_event(time, record.place(Part::Time)));
+        let is_txn = record.has_micro_operations();
+        let time = self.event_time(record)?;
         let columns = record.columns();
+
         let f = match record.cell(Part::F) {
             None if is_txn => Function::Txn,
-            None if self.returns.is_some()
+            None if self.call_links.is_some()
                 && let Some(f) = &record.f =>
             {
                 f.clone()
@@ -166,60 +166,73 @@ impl RecordCollector<'_, '_> {
             None => return Err(record.error(Part::F, ReadProblem::MissingPart("f"))),
             Some(_) => record.function()?,
         };
-        self.has_compared |= f == Function::Cas;
-        let (kind, said) = self.kind(record, &f)?;
-        record.spread(&f, &self.layout);
+        self.has_cas |= f == Function::Cas;
+        let (kind, suggested) = self.read_type(record, &f)?;
+        record.split_argument_list(&f, &self.layout);
         let process = match record.process() {
             Some(process) => process,
-            None if link.is_some() => self.raw.nameless_client(),
+            None if call_number.is_some() => self.raw.nameless_client(),
             None if is_txn => unnamed_process(),
             None => return Err(record.error(Part::Process, ReadProblem::MissingPart("process"))),
         };
 
         let mut event = Event::new(process, kind, f);
         event.time = time;
-        event.key = record.key(self.key_fields);
-        event.node = record.node();
-        event.error = record.told(Part::Error);
-        if said.is_none() && event.error.is_none() {
-            event.error = denying_status(record, &event);
-        }
-        let answer = record.take(Part::Output);
-        event.value = record.argument(&event.f);
-        if said.is_some() && event.f == Function::Cas {
-            self.compare(record, &mut event, answer);
-        } else {
-            self.answer(&mut event, answer);
-            match (record.flag(), &event.f) {
-                (Some(Value::Bool(got)), Function::Acquire)
-                    if kind != Kind::Invoke && (!got || event.value.is_none()) =>
-                {
-                    event.value = Some(Value::Bool(got));
-                }
-                (Some(Value::Bool(swapped)), f)
-                    if kind != Kind::Invoke && (*f == Function::Cas || writes(f)) =>
-                {
-                    event.swapped = Some(swapped);
-                }
-                _ => {}
-            }
-        }
-        event.actual = record.take(Part::Actual);
-        event.extra = record.rest(&self.layout, true);
+        self.fill_event(record, &mut event, &suggested);
+
         let placed = Placed {
             event,
             line: record.line,
             columns,
             is_indexed: false,
         };
-        match link {
-            Some(link) => self.raw.linked_event(link, placed, said),
-            None => self.raw.event(placed, said),
+        match call_number {
+            Some(call_number) => self.raw.linked_event(call_number, placed, suggested),
+            None => self.raw.event(placed, suggested),
         }
     }
 
-    /// The kind of event if its type states one, or else the outcome that the record suggests.
-    fn kind(
+    /// Returns the time of an event in nanoseconds, if it has one.
+    fn event_time(&mut self, record: &Record) -> Result<Option<u64>, ReadError> {
+        let time = match record.span {
+            Some((time, _)) => Some(time),
+            None => self.layout.time(record)?,
+        };
+        Ok(time.and_then(|time| self.clock.of_event(time, record.place(Part::Time))))
+    }
+
+    /// Moves a record's key, argument, answer and remaining fields into its event. `suggested` is
+    /// `None` if the event's type states the outcome.
+    fn fill_event(&mut self, record: &mut Record, event: &mut Event, suggested: &SuggestedOutcome) {
+        event.key = record.key(self.key_fields);
+        event.node = record.node();
+        event.error = record.take_non_null(Part::Error);
+        if suggested.is_none() && event.error.is_none() {
+            event.error = denying_status(record, event);
+        }
+
+        let answer = record.take(Part::Output);
+        event.value = record.argument(&event.f);
+        if suggested.is_some() && event.f == Function::Cas {
+            self.set_cas_answer(record, event, answer);
+        } else {
+            self.answer(event, answer);
+            let flag = record.take_success_flag();
+            if event.kind != Kind::Invoke
+                && let Some(Value::Bool(took_effect)) = flag
+            {
+                apply_success_flag(event, took_effect);
+            }
+        }
+
+        event.actual = record.take(Part::Actual);
+        event.extra = record.take_extra_fields(&self.layout, RecordShape::Events);
+    }
+
+    /// Reads the `type` of an event. A type such as `invoke` or `ok` gives the kind directly. For
+    /// one such as `return` or `timeout`, the kind is `Info` for now, and the second result is the
+    /// outcome that the record suggests.
+    fn read_type(
         &mut self,
         record: &Record,
         f: &Function,
@@ -229,7 +242,7 @@ impl RecordCollector<'_, '_> {
 
         // An unfamiliar type is accepted if the user's reading gives it a meaning.
         let word = value.and_then(|value| match EventWord::of(value) {
-            None if ledger.told_meaning(&word_of(value)).is_some() => Some(EventWord::Otherwise),
+            None if ledger.user_meaning(&word_of(value)).is_some() => Some(EventWord::Status),
             word => word,
         });
         let (Some(word), Some(value)) = (word, value) else {
@@ -245,26 +258,33 @@ impl RecordCollector<'_, '_> {
         Ok(match word {
             EventWord::Call => (Kind::Invoke, None),
             // `fail` is certain only where calls are named `invoke`, as in Jepsen.
-            EventWord::Told(kind) if kind != Kind::Fail || self.are_invoked => (kind, None),
-            EventWord::Told(_) | EventWord::Otherwise => {
+            EventWord::Explicit(kind) if kind != Kind::Fail || self.uses_jepsen_types => {
+                (kind, None)
+            }
+            EventWord::Explicit(_) | EventWord::Status => {
                 // Treat the event's type as its status, which an error field may refine.
                 let mut record = record.clone();
-                record.state(value.clone());
-                let said = self.outcomes.read(&record, f, &self.layout, ledger);
-                (Kind::Info, Some(said))
+                record.override_status(value.clone());
+                let suggested = self.outcomes.read(&record, f, &self.layout, ledger);
+                (Kind::Info, Some(suggested))
             }
             EventWord::Return => {
-                let said = self.outcomes.read(record, f, &self.layout, ledger);
-                (Kind::Info, Some(said))
+                let suggested = self.outcomes.read(record, f, &self.layout, ledger);
+                (Kind::Info, Some(suggested))
             }
         })
     }
 
     /// Puts the flag and the answer of a compare-and-set into its completion.
-    pub(super) fn compare(&mut self, record: &mut Record, end: &mut Event, answer: Option<Value>) {
-        self.has_compared = true;
+    pub(super) fn set_cas_answer(
+        &mut self,
+        record: &mut Record,
+        end: &mut Event,
+        answer: Option<Value>,
+    ) {
+        self.has_cas = true;
         let answer = answer.filter(|answer| *answer != Value::Null && *answer != Value::str(""));
-        match (record.flag(), answer) {
+        match (record.take_success_flag(), answer) {
             (Some(Value::Bool(swapped)), answer) => {
                 end.swapped = Some(swapped);
                 end.result = answer.filter(|answer| !matches!(answer, Value::Bool(_)));
@@ -289,7 +309,7 @@ impl RecordCollector<'_, '_> {
             .as_ref()
             .is_some_and(|value| *value != Value::Null);
         // A completion that only names its call has the key of that call.
-        let is_bare = self.returns.is_some() && self.raw.model() != Some(Model::Set);
+        let is_bare = self.call_links.is_some() && self.raw.model() != Some(Model::Set);
         let has_no_place = match &event.f {
             f if writes(f) => answer != Value::Bool(false),
             f if removes(f) => (event.key.is_some() || is_bare) && truth(&answer).is_none(),
@@ -297,10 +317,20 @@ impl RecordCollector<'_, '_> {
         };
         let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
         let compares = event.f == Function::Cas && truth(&answer).is_none();
-        if has_value || is_aside || compares || (self.are_invoked && !is_read(&event.f)) {
+        if has_value || is_aside || compares || (self.uses_jepsen_types && !is_read(&event.f)) {
             event.result = Some(answer);
         } else {
             event.value = Some(answer);
         }
+    }
+}
+
+/// Stores in a completion whether its lock was granted, or its update took effect.
+fn apply_success_flag(end: &mut Event, took_effect: bool) {
+    // A lock that was granted keeps its token.
+    if end.f == Function::Acquire && (!took_effect || end.value.is_none()) {
+        end.value = Some(Value::Bool(took_effect));
+    } else if end.f == Function::Cas || writes(&end.f) {
+        end.swapped = Some(took_effect);
     }
 }

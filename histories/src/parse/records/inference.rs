@@ -14,6 +14,8 @@ use crate::reading::outcomes::{Meaning, is_no_error, is_zero, names_success, tru
 
 /// How many records at the start of a file are used to infer its layout.
 pub(super) const SAMPLE: usize = 2_000;
+/// How many fields are checked against their sampled values.
+const CORRECTED_FIELDS_MAX: usize = 256;
 
 /// The first records, with the parts that the names of their fields give them.
 pub(super) struct Sample<'a> {
@@ -24,7 +26,7 @@ pub(super) struct Sample<'a> {
 
 impl<'a> Sample<'a> {
     pub(super) fn new(records: &'a [Record]) -> Self {
-        let updates = records.iter().filter(|record| !record.asks());
+        let updates = records.iter().filter(|record| !record.asks_for_value());
         let arguments =
             updates.flat_map(|record| [Part::Value, Part::New].map(|part| record.value(part)));
         let written = arguments.flatten().flat_map(|value| match value {
@@ -137,7 +139,8 @@ impl<'a> Sample<'a> {
     /// Whether a status is a flag that only comparisons have, beside the status of their call.
     fn tells_swaps(&self, field: usize) -> bool {
         let is_second = |record: &Record| {
-            record.f == Some(Function::Cas) && record.outranked(Part::Status).next().is_some()
+            record.f == Some(Function::Cas)
+                && record.secondary_values(Part::Status).next().is_some()
         };
         let flags = self.values(field, is_second);
         !flags.is_empty()
@@ -156,51 +159,56 @@ impl<'a> Sample<'a> {
     /// Fields that the user named are left alone.
     pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
         let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
-        let mut answers = Vec::new();
+        let mut answer_candidates = Vec::new();
 
-        for number in 0..layout.fields.len().min(256) {
-            let field = &layout.fields[number];
-            if field.is_told {
+        for field_index in 0..layout.fields.len().min(CORRECTED_FIELDS_MAX) {
+            let field = &layout.fields[field_index];
+            if field.is_named_by_user {
                 continue;
             }
 
-            let part = match field.part() {
+            let corrected_part = match field.part() {
                 // If another field holds the end time, as in `"end":20,"return":7`, then `return`
                 // is the answer.
-                Some(Part::End) if field.is_called(&["return"]) && self.has_other_end(number) => {
+                Some(Part::End)
+                    if field.is_called(&["return"]) && self.has_other_end(field_index) =>
+                {
                     Some(Part::Output)
                 }
                 // If a whole operation names its function elsewhere, its type is at most a status.
                 Some(Part::Type) if !are_events && self.has(Part::F) => {
-                    self.holds_outcomes(number).then_some(Part::Status)
+                    self.holds_outcomes(field_index).then_some(Part::Status)
                 }
-                Some(Part::Output) if self.are_outcomes(&self.values(number, Record::reads)) => {
+                Some(Part::Output)
+                    if self.are_outcomes(&self.values(field_index, Record::reads)) =>
+                {
                     Some(Part::Status)
                 }
-                Some(Part::Status) if self.tells_swaps(number) => Some(Part::Swapped),
+                Some(Part::Status) if self.tells_swaps(field_index) => Some(Part::Swapped),
                 // A field that may be a key loses its part, so that it can be doubted.
                 Some(Part::Node | Part::Index) => {
-                    let of_calls =
-                        self.values(number, |record| !are_events || invokes(record).is_some());
-                    if !may_hide_key(&field.name, &of_calls, self.has(Part::Key)) {
+                    let values_on_calls = self.values(field_index, |record| {
+                        !are_events || invokes(record).is_some()
+                    });
+                    if !may_hide_key(&field.name, &values_on_calls, self.has(Part::Key)) {
                         continue;
                     }
                     None
                 }
-                None if !are_events && !has_outcomes && self.holds_outcomes(number) => {
+                None if !are_events && !has_outcomes && self.holds_outcomes(field_index) => {
                     Some(Part::Status)
                 }
-                None if may_name_answer(&field.name) && self.holds_answers(number) => {
-                    answers.push(number);
+                None if may_name_answer(&field.name) && self.holds_answers(field_index) => {
+                    answer_candidates.push(field_index);
                     continue;
                 }
                 _ => continue,
             };
-            assign_part(layout, number, part);
+            assign_part(layout, field_index, corrected_part);
         }
 
         // An unread field becomes that of the answers only if no other could be.
-        if let [only] = answers[..] {
+        if let [only] = answer_candidates[..] {
             assign_part(layout, only, Some(Part::Output));
         }
     }

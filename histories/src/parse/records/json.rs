@@ -10,12 +10,12 @@ use super::RecordCollector;
 use super::layout::{Field, Layout};
 use super::part::{Parser, RecordScanner};
 use super::record::{Cell, Record};
-use super::usual::{Found, UsualReader, UsualRecord};
+use super::usual::{CellToken, FastReader, FastRecord};
 use crate::decode::window::{Starts, Window};
 use crate::reading::fields::Part;
 
 /// Under which names an object keeps the records of a run.
-const LISTS: [&str; 8] = [
+const RECORD_LIST_KEYS: [&str; 8] = [
     "ops",
     "operations",
     "events",
@@ -26,7 +26,8 @@ const LISTS: [&str; 8] = [
     "log",
 ];
 
-/// Hands the records of a text to a collector. O(n) in its length.
+/// Parses JSON objects, which stand one after the other or in lists, and hands each to the
+/// collector. A last line that was cut off is only a warning. O(n) in the length of the text.
 pub(super) fn read(
     text: &mut Window<'_>,
     collector: &mut RecordCollector<'_, '_>,
@@ -47,7 +48,8 @@ pub(super) fn read(
         }
 
         // This leaves at least one object, which is read below.
-        objects.read_in_parts(false)?;
+        let is_in_list = false;
+        objects.read_in_parts(is_in_list)?;
 
         // The recorder may have been killed while it wrote the last of several lines.
         let (before, rest) = objects.text.text().split_at(objects.at);
@@ -59,7 +61,7 @@ pub(super) fn read(
                 problem: ReadProblem::Unfinished(_),
             }) if is_last_line => {
                 // The end of a window must not be taken for the end of the file.
-                objects.text.confirm(usize::MAX)?;
+                objects.text.check_not_cut_off(usize::MAX)?;
                 let warning = Warning::TornLastLine { line: place.line };
                 objects.collector.raw.warnings.push(warning);
                 return Ok(());
@@ -80,12 +82,28 @@ struct Objects<'a, 'w, 'c, 'r> {
     record: Record,
 }
 
+/// Where the parsing of an object stopped.
+#[derive(Clone, Copy)]
+enum ObjectEnd {
+    /// After the object's closing brace.
+    Closed(usize),
+    /// At the list of records that the object encloses.
+    AtRecordList(usize),
+}
+
+impl ObjectEnd {
+    fn offset(self) -> usize {
+        let (ObjectEnd::Closed(offset) | ObjectEnd::AtRecordList(offset)) = self;
+        offset
+    }
+}
+
 /// Reads the fields of objects.
 #[derive(Default)]
 struct Fields {
     strings: Strings,
     /// The fields of the record before, in order. Most records have the same.
-    expected: Vec<u32>,
+    previous_fields: Vec<u32>,
     /// The quoted JSON keys of the layout's first 64 fields, prepared for fast comparison.
     keys: Vec<QuotedKey>,
     has_records: bool,
@@ -99,7 +117,7 @@ impl Objects<'_, '_, '_, '_> {
         loop {
             self.at = self.text.advance(self.at)?;
             let next = self.parse(|syntax| Ok(syntax.upcoming()))?;
-            self.text.confirm(self.at)?;
+            self.text.check_not_cut_off(self.at)?;
             if next != Some(b'#') {
                 return Ok(next);
             }
@@ -193,9 +211,9 @@ impl Objects<'_, '_, '_, '_> {
         }
         let layout = &mut self.collector.layout;
         let read = self.fields.read(self.text, start, layout, &mut self.record);
-        let has_list;
-        (self.at, has_list) = read.map_err(|error| self.placed(error))?;
-        if has_list {
+        let end = read.map_err(|error| self.placed(error))?;
+        self.at = end.offset();
+        if let ObjectEnd::AtRecordList(_) = end {
             self.collector.take_settings(&self.record);
             self.fields.has_records = true;
             self.list()?;
@@ -232,15 +250,17 @@ impl Fields {
         (syntax.upcoming()? == b'{').then_some(syntax.at)
     }
 
-    /// Reads the object at `start` into a record. Returns where it stopped, and whether that is at
-    /// a list of records.
+    /// Parses the JSON object at `start` into a record with one cell for each member.
+    ///
+    /// An object such as `{"model":"kv","ops":[...]}` is no record, but encloses them. There,
+    /// parsing stops at the list.
     fn read(
         &mut self,
         text: &mut Window<'_>,
         start: usize,
         layout: &mut Layout,
         record: &mut Record,
-    ) -> Result<(usize, bool), LineError> {
+    ) -> Result<ObjectEnd, LineError> {
         let place = text.place(start);
         record.begin(place);
 
@@ -250,12 +270,12 @@ impl Fields {
         let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
         syntax.at = start;
         let read = syntax.members(|syntax| {
-            let at = syntax.at;
+            let key_start = syntax.at;
             let position = record.cells.len();
 
             // Most records have the fields of the record before, which saves looking up the key.
             let field = if !may_enclose_list
-                && let Some(&expected) = self.expected.get(position)
+                && let Some(&expected) = self.previous_fields.get(position)
                 && let Some(known) = layout.fields.get(expected as usize)
                 && known.is_plain
                 && syntax.has_key(&known.name)
@@ -264,19 +284,24 @@ impl Fields {
             } else {
                 let key = syntax.key()?;
                 if may_enclose_list
-                    && LISTS.iter().any(|list| list.eq_ignore_ascii_case(&key))
+                    && RECORD_LIST_KEYS
+                        .iter()
+                        .any(|list| list.eq_ignore_ascii_case(&key))
                     && syntax.upcoming() == Some(b'[')
                 {
                     // This error only stops the parser at the list, and is not reported.
                     has_list = true;
                     return Err(syntax.error(ReadProblem::NoRecord));
                 }
-                self.expected.truncate(position);
-                *self.expected.push_mut(layout.field(&key))
+                self.previous_fields.truncate(position);
+                let field = layout.field(&key);
+                self.previous_fields.push(field);
+                field
             };
 
-            // Until the end of the object is known, a cell has its distance in place of its column.
-            let distance = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
+            // Until the end of the object is known, a cell has its offset in place of its column.
+            let offset_in_object = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
+            // Keys, functions and the like repeat often, so their strings are interned.
             let value = match layout.fields[field as usize].part() {
                 None | Some(Part::Value | Part::Output) => syntax.value()?,
                 Some(part) => {
@@ -284,24 +309,25 @@ impl Fields {
                     syntax.recurring()?
                 }
             };
-            if layout.meet(field, place) {
-                return Err(duplicate(at, &layout.fields[field as usize].name));
+            let is_duplicate = layout.note_occurrence(field, place);
+            if is_duplicate {
+                return Err(duplicate(key_start, &layout.fields[field as usize].name));
             }
-            record.cells.push(Cell::new(field, value, distance));
+            record.cells.push(Cell::new(field, value, offset_in_object));
             Ok(())
         });
 
         let end = syntax.at;
         if has_list {
-            return Ok((end, true));
+            return Ok(ObjectEnd::AtRecordList(end));
         }
         read?;
 
-        let column = text.columns(place, start, end);
+        let column_at = text.columns(place, start, end);
         for cell in &mut record.cells {
-            cell.column = column(start + cell.column as usize);
+            cell.column = column_at(start + cell.column as usize);
         }
-        Ok((end, false))
+        Ok(ObjectEnd::Closed(end))
     }
 }
 
@@ -316,24 +342,24 @@ impl Parser for Fields {
         if text.text().as_bytes().get(at) != Some(&b'{') {
             return None;
         }
-        let (end, _) = self.read(text, at, layout, record).ok()?;
+        let end = self.read(text, at, layout, record).ok()?.offset();
         self.next_object(text.text(), end)
     }
 
     /// The fast path for a JSON object whose keys have all been seen before. Returns where the next
     /// object starts, or `None` to leave this one to the general parser.
-    fn parse_usual(
+    fn parse_fast(
         &mut self,
         text: &mut Window<'_>,
         start: usize,
         layout: &mut Layout,
-        reader: &mut UsualReader,
-        record: &mut UsualRecord,
+        reader: &mut FastReader,
+        record: &mut FastRecord,
     ) -> Option<usize> {
         let place = text.place(start);
         reader.begin(record, place);
 
-        // Each field has a bit in `seen`, so the fast path knows only the first 64.
+        // Each field has a bit in `seen_fields`, so the fast path knows only the first 64.
         let fields = layout.fields[..layout.fields.len().min(64)].iter();
         self.keys
             .extend(fields.skip(self.keys.len()).map(QuotedKey::new));
@@ -341,31 +367,32 @@ impl Parser for Fields {
         let text = text.text();
         let mut at = start;
         let bytes = text.as_bytes();
-        let mut seen = 0_u64;
+        let mut seen_fields = 0_u64;
         let mut field = 0;
         let mut delimiter = b'{';
         while *bytes.get(at)? == delimiter {
-            at = behind_spaces(bytes, at + 1);
+            at = skip_spaces(bytes, at + 1);
             delimiter = b',';
 
             // Most records have their fields in the order in which the first had them.
             field = (field..self.keys.len())
                 .chain(0..field)
-                .find(|&next| self.keys[next].begins(&bytes[at..]))?;
-            if seen >> field & 1 == 1 {
+                .find(|&next| self.keys[next].is_prefix_of(&bytes[at..]))?;
+            let field_bit = 1 << field;
+            if seen_fields & field_bit != 0 {
                 return None;
             }
-            seen |= 1 << field;
+            seen_fields |= field_bit;
 
-            at = behind_spaces(bytes, at + self.keys[field].length);
+            at = skip_spaces(bytes, at + self.keys[field].length);
             let column = place.column.checked_add(u32::try_from(at - start).ok()?)?;
             let (token, end) = token(text, at)?;
             reader.cell(u32::try_from(field).ok()?, column, token, layout, record)?;
-            at = behind_spaces(bytes, end);
+            at = skip_spaces(bytes, end);
             field += 1;
         }
 
-        if seen == 0 || bytes[at] != b'}' {
+        if seen_fields == 0 || bytes[at] != b'}' {
             return None;
         }
         self.next_object(text, at + 1)
@@ -401,7 +428,7 @@ impl QuotedKey {
     }
 
     #[inline(always)]
-    fn begins(&self, text: &[u8]) -> bool {
+    fn is_prefix_of(&self, text: &[u8]) -> bool {
         let text = text.first_chunk().map(halves);
         text.is_some_and(|halves| {
             [halves[0] & self.masks[0], halves[1] & self.masks[1]] == self.bytes
@@ -416,7 +443,7 @@ fn halves(bytes: &[u8; 32]) -> [u128; 2] {
 }
 
 #[inline(always)]
-fn behind_spaces(bytes: &[u8], mut at: usize) -> usize {
+fn skip_spaces(bytes: &[u8], mut at: usize) -> usize {
     while bytes.get(at) == Some(&b' ') {
         at += 1;
     }
@@ -425,7 +452,7 @@ fn behind_spaces(bytes: &[u8], mut at: usize) -> usize {
 
 /// The value at `at` and its end, unless it is a list, a map or a text with an escape.
 #[inline(always)]
-fn token(text: &str, at: usize) -> Option<(Found<'_>, usize)> {
+fn token(text: &str, at: usize) -> Option<(CellToken<'_>, usize)> {
     let rest = text.as_bytes().get(at..)?;
     if let [b'"', inside @ ..] = rest {
         let length = inside
@@ -435,14 +462,14 @@ fn token(text: &str, at: usize) -> Option<(Found<'_>, usize)> {
             return None;
         }
         let word = text.get(at + 1..at + 1 + length)?;
-        return Some((Found::Text(word), at + length + 2));
+        return Some((CellToken::Text(word), at + length + 2));
     }
-    let (value, length) = match Found::natural(rest) {
+    let (value, length) = match CellToken::natural(rest) {
         Some((number, digits)) if matches!(rest.get(digits)?, b',' | b'}') => (number, digits),
         _ if rest.starts_with(b"null") => (Value::Null, 4),
         _ => rarer_value(text.get(at..)?)?,
     };
-    Some((Found::Other(value), at + length))
+    Some((CellToken::Other(value), at + length))
 }
 
 #[inline(never)]

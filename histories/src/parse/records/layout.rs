@@ -8,7 +8,7 @@ use testimony_core::{Function, Model, Place, Value};
 
 use super::record::{self, Cell, Record};
 use crate::account::DraftReading;
-use crate::interpret::{Raw, of_store};
+use crate::interpret::{Raw, store_command_function};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::{Named, Part, Unit, names_options};
 use crate::reading::outcomes::familiar_mark;
@@ -19,13 +19,13 @@ pub(super) struct Field {
     pub(super) name: Arc<str>,
     pub(super) named: Option<Named>,
     /// Whether the user's reading gives the field a part.
-    pub(super) is_told: bool,
+    pub(super) is_named_by_user: bool,
     /// Whether a map in the field is always split into its members.
-    is_opened: bool,
+    is_always_split: bool,
     /// Whether JSON writes the field's name without an escape.
     pub(super) is_plain: bool,
     /// Whether any record has the field.
-    pub(super) is_met: bool,
+    pub(super) is_present: bool,
     /// Whether any record took one of its parts from the field.
     pub(super) is_read: bool,
     /// The place of the latest record that had the field, to detect a repeated key.
@@ -33,7 +33,7 @@ pub(super) struct Field {
 }
 
 pub(super) struct Layout {
-    told: Reading,
+    user_reading: Reading,
     pub(super) fields: Vec<Field>,
     numbers: FxHashMap<Arc<str>, u32>,
     members: FxHashMap<(u32, Arc<str>), u32>,
@@ -41,9 +41,9 @@ pub(super) struct Layout {
     writes_maps: bool,
     /// Whether a written map has only members with names such as `value` or `error`, and so looks
     /// like an answer.
-    writes_answers: bool,
+    writes_answer_like_maps: bool,
     /// Whether answers have been taken apart, and whether they are wrapped in `Ok`.
-    opens_answers: bool,
+    has_split_answers: bool,
     has_tags: bool,
     /// Whether a store's command names, such as `del`, stay untranslated, as a user's own model
     /// needs them.
@@ -59,7 +59,7 @@ pub(super) struct Layout {
 }
 
 /// The role that a member has inside a call's map, such as `{"op":"put","key":"x","value":1}`.
-fn in_call(named: Named) -> Option<Named> {
+fn part_in_call(named: Named) -> Option<Named> {
     let part = match named.part {
         Part::Type | Part::F => Part::F,
         Part::Key | Part::Value | Part::Old | Part::New => named.part,
@@ -70,7 +70,7 @@ fn in_call(named: Named) -> Option<Named> {
 
 /// The role that a member has inside an answer's map, such as
 /// `{"type":"ok","value":1,"error":null}`.
-fn in_answer(named: Named) -> Option<Named> {
+fn part_in_answer(named: Named) -> Option<Named> {
     let part = match named.part {
         Part::Type | Part::Status => Part::Status,
         Part::Value | Part::Output => Part::Output,
@@ -111,18 +111,20 @@ impl Field {
 }
 
 impl Layout {
-    pub(super) fn new(told: Reading) -> Self {
+    pub(super) fn new(user_reading: Reading) -> Self {
         Layout {
             functions: FxHashMap::default(),
-            renames_numbers: ["0", "1"].iter().any(|word| told.function(word).is_some()),
-            unit: told.unit(),
-            told,
+            renames_numbers: ["0", "1"]
+                .iter()
+                .any(|word| user_reading.function(word).is_some()),
+            unit: user_reading.unit(),
+            user_reading,
             fields: Vec::new(),
             numbers: FxHashMap::default(),
             members: FxHashMap::default(),
             writes_maps: false,
-            writes_answers: false,
-            opens_answers: false,
+            writes_answer_like_maps: false,
+            has_split_answers: false,
             has_tags: false,
             spells_null: false,
             keeps_names: false,
@@ -143,7 +145,7 @@ impl Layout {
             ..field.clone()
         };
         Layout {
-            told: self.told.clone(),
+            user_reading: self.user_reading.clone(),
             fields: self.fields.iter().map(field).collect(),
             numbers: self.numbers.clone(),
             members: self.members.clone(),
@@ -156,8 +158,8 @@ impl Layout {
     pub(super) fn version(&self) -> usize {
         let learnt = [
             self.writes_maps,
-            self.writes_answers,
-            self.opens_answers,
+            self.writes_answer_like_maps,
+            self.has_split_answers,
             self.has_tags,
         ];
         self.fields.len() + learnt.iter().filter(|is_learnt| **is_learnt).count()
@@ -166,12 +168,12 @@ impl Layout {
     /// The role of a field, such as key or value: the one that the user gave, or else the default
     /// `usual`, unless the user's reading rules that out.
     pub(super) fn part_of(&self, name: &str, usual: Option<Named>) -> Option<Named> {
-        let is_allowed = |named: &Named| match self.told.fields(named.part) {
+        let is_allowed = |named: &Named| match self.user_reading.fields(named.part) {
             Some(names) => !names.is_empty() && named.part != Part::Key,
             None => true,
         };
-        let usual = usual.filter(|named| is_allowed(named) && !self.told.ignores(name));
-        self.told.part_of(name).or(usual)
+        let usual = usual.filter(|named| is_allowed(named) && !self.user_reading.ignores(name));
+        self.user_reading.part_of(name).or(usual)
     }
 
     /// The number of a field.
@@ -184,7 +186,7 @@ impl Layout {
 
     fn add(&mut self, name: Arc<str>, usual: Option<Named>) -> u32 {
         let prefix = format!("{name}.");
-        let is_opened = self.told.entries().iter().any(|entry| match entry {
+        let is_always_split = self.user_reading.entries().iter().any(|entry| match entry {
             Entry::Fields(_, names, _) | Entry::Updates(_, names) => {
                 names.iter().any(|name| name.starts_with(&prefix))
             }
@@ -193,17 +195,17 @@ impl Layout {
         });
         // The options of a call hold its condition or its time to live.
         let holds_options = names_options(&name)
-            && self.told.part_of(&name).is_none()
-            && !self.told.ignores(&name)
+            && self.user_reading.part_of(&name).is_none()
+            && !self.user_reading.ignores(&name)
             && !self.keeps_names;
-        let is_opened = is_opened || holds_options;
+        let is_always_split = is_always_split || holds_options;
         let number = index32(self.fields.len());
         self.fields.push(Field {
             named: self.part_of(&name, usual),
-            is_told: self.told.part_of(&name).is_some(),
-            is_opened,
+            is_named_by_user: self.user_reading.part_of(&name).is_some(),
+            is_always_split,
             is_plain: !name.contains(|next| matches!(next, '"' | '\\' | ..' ')),
-            is_met: false,
+            is_present: false,
             is_read: false,
             latest: Place::default(),
             name: Arc::clone(&name),
@@ -213,16 +215,16 @@ impl Layout {
     }
 
     /// Notes that the record at a place has a field. Returns whether it has it twice.
-    pub(super) fn meet(&mut self, field: u32, place: Place) -> bool {
+    pub(super) fn note_occurrence(&mut self, field: u32, place: Place) -> bool {
         let field = &mut self.fields[field as usize];
-        field.is_met = true;
+        field.is_present = true;
         std::mem::replace(&mut field.latest, place) == place
     }
 
     /// Whether the user named this map member as the one that holds the function. In an answer, the
     /// same member then holds the outcome, as `type` does.
     fn is_tag(&self, member: &str) -> bool {
-        let mut paths = self.told.fields(Part::F).into_iter().flatten();
+        let mut paths = self.user_reading.fields(Part::F).into_iter().flatten();
         paths.any(|path| {
             path.rsplit_once('.')
                 .is_some_and(|(_, last)| last == member)
@@ -240,10 +242,10 @@ impl Layout {
         let usual = Named::of(if self.is_tag(name) { "type" } else { name });
         let number = self.add(path.into(), usual.and_then(inside));
         // A person may name a member without its parent.
-        if let Some(named) = self.told.part_of(name).and_then(inside) {
+        if let Some(named) = self.user_reading.part_of(name).and_then(inside) {
             self.fields[number as usize].named = Some(named);
             let alone = self.field(name);
-            self.fields[alone as usize].is_met = true;
+            self.fields[alone as usize].is_present = true;
         }
         self.members.insert(key, number);
         number
@@ -252,25 +254,25 @@ impl Layout {
     /// Gives a record its parts and its function.
     pub(super) fn arrange(&mut self, record: &mut Record) {
         self.place_cells(record);
-        record.f = match record.called() {
+        record.f = match record.operation_name() {
             Some(Value::Str(word)) if let Some(f) = self.functions.get(word) => Some(f.clone()),
             Some(Value::Str(word)) => Some(self.function(word)),
             Some(Value::Int(number)) if self.renames_numbers => {
                 Some(self.function(&number.to_string().into()))
             }
-            None if record.has_micros() => Some(Function::Txn),
+            None if record.has_micro_operations() => Some(Function::Txn),
             _ => record.numbered().map(Function::from_name),
         };
     }
 
     /// The function that a name of an operation means.
     pub(super) fn function(&mut self, word: &Arc<str>) -> Function {
-        let f = match self.told.function(word) {
+        let f = match self.user_reading.function(word) {
             Some(Some(f)) => f.clone(),
             // A skipped operation keeps its name, by which it is dropped later.
             Some(None) => Function::Other(Arc::clone(word)),
             None if self.keeps_names => record::function(word),
-            None => of_store(word).unwrap_or_else(|| record::function(word)),
+            None => store_command_function(word).unwrap_or_else(|| record::function(word)),
         };
         self.functions.insert(Arc::clone(word), f.clone());
         f
@@ -290,7 +292,7 @@ impl Layout {
         let mut at = 0;
         while at < record.cells.len() {
             self.untag(record, at);
-            self.open(record, at);
+            self.split_map(record, at);
             at += 1;
         }
     }
@@ -306,7 +308,7 @@ impl Layout {
         let [(tag, inner)] = &entries[..] else { return };
         let is_flag = matches!(inner, Value::Bool(_))
             || (&**tag == "ok" && matches!(inner, Value::Int(0 | 1)));
-        let is_answer = field.part() == Some(Part::Output) && !field.is_opened;
+        let is_answer = field.part() == Some(Part::Output) && !field.is_always_split;
         if is_answer && tag.eq_ignore_ascii_case("ok") && (self.has_tags || !is_flag) {
             self.has_tags = true;
             let inner = inner.clone();
@@ -321,7 +323,7 @@ impl Layout {
     ///
     /// So `"input": {"key": "x", "value": 1}` becomes a cell for the key and one for the value. A
     /// part is the role of a field in an operation.
-    fn open(&mut self, record: &mut Record, at: usize) {
+    fn split_map(&mut self, record: &mut Record, at: usize) {
         let cell = &record.cells[at];
         let Value::Map(entries) = &cell.value else {
             return;
@@ -331,30 +333,31 @@ impl Layout {
         let column = cell.column;
 
         let field = &self.fields[parent as usize];
-        if !field.is_opened && !self.describes_operation(field, &entries, record) {
+        if !field.is_always_split && !self.describes_operation(field, &entries, record) {
             // Once a map is written as a value, a map in an answer may be that value.
             if field.part() == Some(Part::Value) {
                 self.writes_maps = true;
-                self.writes_answers |= count_known(&entries, in_answer) == entries.len();
+                let looks_like_answer = count_known(&entries, part_in_answer) == entries.len();
+                self.writes_answer_like_maps |= looks_like_answer;
             }
             return;
         }
 
         // The members of a field without a part get no part from their names.
         let is_answer = field.part() == Some(Part::Output);
-        self.opens_answers |= is_answer;
+        self.has_split_answers |= is_answer;
         let part_of_member: fn(Named) -> Option<Named> = if field.named.is_none() {
             |_| None
         } else if is_answer {
-            in_answer
+            part_in_answer
         } else {
-            in_call
+            part_in_call
         };
 
         record.remove(at);
         for (name, value) in entries.iter() {
             let field = self.member(parent, name, part_of_member);
-            self.fields[field as usize].is_met = true;
+            self.fields[field as usize].is_present = true;
             record.cells.push(Cell::new(field, value.clone(), column));
             record.place_cell(record.cells.len() - 1, self.fields[field as usize].named);
         }
@@ -365,15 +368,15 @@ impl Layout {
         let is_nested = field.name.contains('.');
         match field.part() {
             // Split a map in the function field, so that one of its members can name the operation.
-            Some(Part::F) => count_known(entries, in_call) > 0 || has_text(entries),
+            Some(Part::F) => count_known(entries, part_in_call) > 0 || has_text(entries),
             Some(Part::Type) => record.cell(Part::F).is_none() && has_text(entries),
             // In a field called `value`, a map is the written value itself.
             Some(Part::Value) => {
-                !is_nested && !field.is_called(&["value"]) && count_known(entries, in_call) > 0
+                !is_nested && !field.is_called(&["value"]) && count_known(entries, part_in_call) > 0
             }
             Some(Part::Output) if is_nested => false,
             Some(Part::Output) if self.writes_maps => {
-                !self.writes_answers
+                !self.writes_answer_like_maps
                     && !entries.is_empty()
                     && count_of_answer(entries) == entries.len()
             }
@@ -381,7 +384,7 @@ impl Layout {
             Some(Part::Output) => {
                 entries.iter().any(|(name, _)| self.is_tag(name))
                     || count_of_answer(entries) > 0
-                    || (self.opens_answers && entries.is_empty())
+                    || (self.has_split_answers && entries.is_empty())
             }
             _ => false,
         }
@@ -396,16 +399,20 @@ impl Layout {
     }
 
     /// A field that the user named, and that the file does not have.
-    pub(super) fn missing(&self) -> Option<&Arc<str>> {
-        let told = self.told.entries().iter().flat_map(|entry| match entry {
-            Entry::Fields(_, names, _) => &names[..],
-            _ => &[],
-        });
-        let is_met = |name: &Arc<str>| {
+    pub(super) fn missing_user_field(&self) -> Option<&Arc<str>> {
+        let names = self
+            .user_reading
+            .entries()
+            .iter()
+            .flat_map(|entry| match entry {
+                Entry::Fields(_, names, _) => &names[..],
+                _ => &[],
+            });
+        let is_present = |name: &Arc<str>| {
             let number = self.numbers.get(name);
-            number.is_some_and(|number| self.fields[*number as usize].is_met)
+            number.is_some_and(|number| self.fields[*number as usize].is_present)
         };
-        told.into_iter().find(|name| !is_met(name))
+        names.into_iter().find(|name| !is_present(name))
     }
 
     /// The fields that parts were read from, as entries of a reading.
@@ -423,10 +430,10 @@ impl Layout {
                     .is_some_and(|rest| rest.starts_with('.'))
             })
         };
-        let met = || self.fields.iter().filter(|field| field.is_met);
+        let met = || self.fields.iter().filter(|field| field.is_present);
         let unread = met().filter(|field| field.named.is_none() && !is_parent(field));
         DraftReading {
-            reading: self.entries_of(|field| field.is_met && !is_parent(field)),
+            reading: self.entries_of(|field| field.is_present && !is_parent(field)),
             lacking: lacking(
                 &met()
                     .filter(|field| !is_parent(field))
@@ -474,7 +481,7 @@ fn count_of_answer(entries: &Members) -> usize {
     let marks = entries
         .iter()
         .filter(|(name, value)| matches!(value, Value::Bool(_)) && familiar_mark(name).is_some());
-    count_known(entries, in_answer) + marks.count()
+    count_known(entries, part_in_answer) + marks.count()
 }
 
 fn has_text(entries: &Members) -> bool {

@@ -9,29 +9,30 @@ use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
 use crate::interpret::packed::{Pair, Placed};
-use crate::interpret::{removes, writes};
+use crate::interpret::{RecordShape, removes, writes};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
 
 impl RecordCollector<'_, '_> {
-    /// Makes a call and a completion of the record of a whole operation.
+    /// Converts the record of a whole operation to a call and a completion, and adds both to the
+    /// recording.
     pub(super) fn take_operation(&mut self, record: &mut Record) -> Result<(), ReadError> {
         let (start, returned) = self.times(record)?;
         let columns = record.columns();
         let f = record.function()?;
-        self.are_numbered |=
-            matches!(record.called(), Some(Value::Int(_))) && !self.layout.renames_numbers;
+        self.has_numbered_functions |=
+            matches!(record.operation_name(), Some(Value::Int(_))) && !self.layout.renames_numbers;
 
         // An operation without an end has an unknown outcome, whatever its status says.
-        let said = Some(match returned {
+        let suggested = Some(match returned {
             Some(_) => self
                 .outcomes
                 .read(record, &f, &self.layout, &mut self.raw.ledger),
-            None if self.outcomes.are_ours => (Meaning::Unknown, Why::Stated),
+            None if self.outcomes.is_native_format => (Meaning::Unknown, Why::Stated),
             None => (Meaning::Unknown, Why::NoEnd),
         });
 
-        record.spread(&f, &self.layout);
+        record.split_argument_list(&f, &self.layout);
         let process = record
             .process()
             .unwrap_or_else(|| self.raw.nameless_client());
@@ -60,17 +61,18 @@ impl RecordCollector<'_, '_> {
             end.event.time = returned;
             self.fill(record, &mut call.event, &mut end.event);
         }
-        self.raw.operation(&mut pair, said)
+        self.raw.operation(&mut pair, suggested)
     }
 
-    /// Moves the parts of a record into its two events, which are too large to be moved often.
+    /// Moves a record's key, argument, answer and remaining fields into its call and completion.
+    /// The events are filled in place, since they are too large to be moved often.
     fn fill(&mut self, record: &mut Record, call: &mut Event, end: &mut Event) {
         call.key = record
             .key(self.key_fields)
             .filter(|key| *key != Value::Null);
         call.node = record.node();
         end.key.clone_from(&call.key);
-        end.error = record.told(Part::Error);
+        end.error = record.take_non_null(Part::Error);
 
         let answer = record.take(Part::Output);
         (call.value, end.value) = argument_and_answer(
@@ -83,29 +85,31 @@ impl RecordCollector<'_, '_> {
         // A flag says whether a comparison matched, a lock was granted or an update took effect.
         if call.f == Function::Cas {
             let answer = end.value.take();
-            self.compare(record, end, answer);
-        } else if let Some(Value::Bool(got)) = record.flag() {
+            self.set_cas_answer(record, end, answer);
+        } else if let Some(Value::Bool(took_effect)) = record.take_success_flag() {
             match &call.f {
                 // A lock that was granted keeps its token.
-                Function::Acquire if !got || !matches!(end.value, Some(Value::Int(2..))) => {
-                    end.value = Some(Value::Bool(got));
+                Function::Acquire
+                    if !took_effect || !matches!(end.value, Some(Value::Int(2..))) =>
+                {
+                    end.value = Some(Value::Bool(took_effect));
                 }
                 f if (writes(f) || removes(f)) && self.raw.model() != Some(Model::Own) => {
-                    end.swapped = Some(got);
+                    end.swapped = Some(took_effect);
                 }
                 _ => {}
             }
         }
 
         end.actual = record.take(Part::Actual);
-        end.extra = record.rest(&self.layout, false);
+        end.extra = record.take_extra_fields(&self.layout, RecordShape::Operations);
     }
 
     /// When an operation started and ended, in nanoseconds.
     fn times(&mut self, record: &Record) -> Result<(u64, Option<u64>), ReadError> {
         let (start, end) = record
             .span
-            .map_or_else(|| self.layout.moments(record), Ok)?;
+            .map_or_else(|| self.layout.start_and_end(record), Ok)?;
         self.has_ends |= record
             .cell(Part::End)
             .or(record.cell(Part::Duration))
@@ -128,7 +132,7 @@ impl RecordCollector<'_, '_> {
         if end.is_some_and(|end| end < start) {
             // Report mixed time units first, since they are the likelier reason for an end before
             // its start.
-            self.clock.zero()?;
+            self.clock.origin()?;
             let problem = ReadProblem::EndsBeforeItStarts;
             return Err(ReadError { place, problem });
         }
@@ -166,7 +170,10 @@ impl Layout {
     }
 
     /// When an operation started, and when it ended if it did.
-    pub(super) fn moments(&self, record: &Record) -> Result<(Moment, Option<Moment>), ReadError> {
+    pub(super) fn start_and_end(
+        &self,
+        record: &Record,
+    ) -> Result<(Moment, Option<Moment>), ReadError> {
         let start = match self.moment(record, Part::Start)? {
             None => self.moment(record, Part::Time)?,
             start => start,
@@ -175,7 +182,7 @@ impl Layout {
             let Some(took) = self.moment(record, Part::Duration)? else {
                 return Ok(None);
             };
-            if took.is_counted() && time.is_date() {
+            if took.lacks_unit() && time.is_date() {
                 return Err(record.error(Part::Duration, ReadProblem::DurationWithoutUnit));
             }
             let unitless = || record.error(Part::Start, ReadProblem::TimesWithoutUnit);

@@ -22,7 +22,7 @@ pub(super) const EMPTY_ERROR: &str = "{}";
 #[derive(Default)]
 pub(super) struct RecordOutcomes {
     /// Whether the file is a table that Testimony wrote.
-    pub(super) are_ours: bool,
+    pub(super) is_native_format: bool,
     /// Whether an answer that looks like an error may be a value.
     pub(super) writes_error_texts: bool,
     /// Whether `{}` is a real error, because the file spells "no error" in another way.
@@ -44,11 +44,12 @@ pub(super) struct RecordOutcomes {
 impl RecordOutcomes {
     /// Notes whether a sampled record states a success, before any record is read.
     pub(super) fn preview(&mut self, record: &Record, f: &Function, ledger: &mut Ledger) {
-        let said = self.words(record, f, ledger);
-        self.has_successes |= matches!(said, Some((Meaning::Completed, Why::Word(_))));
+        let suggested = self.read_stated_outcome(record, f, ledger);
+        self.has_successes |= matches!(suggested, Some((Meaning::Completed, Why::Word(_))));
     }
 
-    /// The outcome that a record gives for a call of `f`.
+    /// Determines the outcome of a call of `f` from its record's status, error and answer. Returns
+    /// the outcome and the reason for it.
     pub(super) fn read(
         &mut self,
         record: &Record,
@@ -57,7 +58,7 @@ impl RecordOutcomes {
         ledger: &mut Ledger,
     ) -> (Meaning, Why) {
         // Our own tables state each outcome by its name.
-        if self.are_ours {
+        if self.is_native_format {
             let meaning = match record.value(Part::Status) {
                 Some(Value::Str(word)) => Meaning::from_name(word),
                 _ => None,
@@ -65,11 +66,13 @@ impl RecordOutcomes {
             return (meaning.unwrap_or(Meaning::Unknown), Why::Stated);
         }
 
-        let said = self.words_remembering_success(record, f, ledger);
-        self.has_failures |= matches!(said, Some((Meaning::Unknown | Meaning::Failed, _)));
-        let (meaning, why) = said.unwrap_or_else(|| self.of_unstated(record, f, ledger));
+        let stated = self.read_stated_outcome_cached(record, f, ledger);
+        self.has_failures |= matches!(stated, Some((Meaning::Unknown | Meaning::Failed, _)));
+        let (meaning, why) =
+            stated.unwrap_or_else(|| self.outcome_when_unstated(record, f, ledger));
 
-        // Where one struct serves all operations, a write also says that it did not swap.
+        // A flag such as `applied=false` on a successful update leaves its outcome unknown. But
+        // `swapped=false` is harmless: where one struct serves all operations, every write has it.
         if let Some(flag) = record.cell(Part::Swapped)
             && flag.value == Value::Bool(false)
             && !is_read(f)
@@ -90,7 +93,7 @@ impl RecordOutcomes {
 
     /// A status that is known to mean success.
     pub(super) fn success(&self) -> Option<Value> {
-        if self.are_ours {
+        if self.is_native_format {
             Some(Value::str(Meaning::Completed.name()))
         } else {
             self.success.clone()
@@ -100,12 +103,13 @@ impl RecordOutcomes {
     /// Whether further records without a stated outcome can count as completed without any more
     /// checks.
     pub(super) fn trusts_silence(&self, ledger: &Ledger) -> bool {
-        self.ended_update.is_some() && !self.has_successes && ledger.told_meaning("").is_none()
+        self.ended_update.is_some() && !self.has_successes && ledger.user_meaning("").is_none()
     }
 
-    /// Like `words`, but caches the latest status of success, which nearly all records repeat.
+    /// Like `read_stated_outcome`, but caches the latest status of success, which nearly all
+    /// records repeat.
     #[inline]
-    fn words_remembering_success(
+    fn read_stated_outcome_cached(
         &mut self,
         record: &Record,
         f: &Function,
@@ -114,7 +118,7 @@ impl RecordOutcomes {
         let is_alone = record
             .value(Part::Error)
             .is_none_or(|error| self.is_no_error(error))
-            && record.outranked(Part::Status).next().is_none();
+            && record.secondary_values(Part::Status).next().is_none();
         let status = if is_alone {
             record.value(Part::Status)
         } else {
@@ -123,22 +127,29 @@ impl RecordOutcomes {
         if status.is_some() && status == self.success.as_ref() {
             return Some((Meaning::Completed, Why::Stated));
         }
-        let said = self.words(record, f, ledger);
-        if let (Some(status), Some((Meaning::Completed, Why::Word(word)))) = (status, &said)
+        let suggested = self.read_stated_outcome(record, f, ledger);
+        if let (Some(status), Some((Meaning::Completed, Why::Word(word)))) = (status, &suggested)
             && !word.is_empty()
         {
             self.success = Some(status.clone());
         }
-        said
+        suggested
     }
 
     /// The outcome of a record that states none.
-    fn of_unstated(&mut self, record: &Record, f: &Function, ledger: &Ledger) -> (Meaning, Why) {
+    fn outcome_when_unstated(
+        &mut self,
+        record: &Record,
+        f: &Function,
+        ledger: &Ledger,
+    ) -> (Meaning, Why) {
         let none: Arc<str> = Arc::default();
         // If the file never states a success, an answer implies one.
         let has_answer = record.value(Part::Swapped).is_some()
-            || (record.asks() && *f != Function::Acquire && record.value(Part::Value).is_some());
-        match ledger.told_meaning("") {
+            || (record.asks_for_value()
+                && *f != Function::Acquire
+                && record.value(Part::Value).is_some());
+        match ledger.user_meaning("") {
             Some(_) if has_answer && !self.has_successes => {
                 return (Meaning::Completed, Why::Stated);
             }
@@ -161,12 +172,15 @@ impl RecordOutcomes {
         }
     }
 
-    /// The outcome given by a record's status, its error or else its answer, if any.
-    ///
-    /// Each of these fields holds a word, such as `ok` or `timeout`. A meaning of `None` below
-    /// stands for a word that is unfamiliar. Its outcome is unknown, unless the user has explained
-    /// it.
-    fn words(&self, record: &Record, f: &Function, ledger: &mut Ledger) -> Option<(Meaning, Why)> {
+    /// Reads the outcome from the word in a record's status or error, such as `ok` or `timeout`, or
+    /// else from its answer. Returns `None` if the record has none of these. An unfamiliar word
+    /// gives an unknown outcome, unless the user has explained it.
+    fn read_stated_outcome(
+        &self,
+        record: &Record,
+        f: &Function,
+        ledger: &mut Ledger,
+    ) -> Option<(Meaning, Why)> {
         let error = record.cell(Part::Error).map(|cell| &cell.value);
         let error_word = error.filter(|error| !self.is_no_error(error)).map(word_of);
         let status_word = record
@@ -181,52 +195,34 @@ impl RecordOutcomes {
             };
         }
 
-        // If the record has both, the error counts, with three exceptions.
         let has_error = error_word.is_some();
-        let by_error = error_word.map(|word| (meaning(&word, f, record, ledger), word));
-        let by_status = status_word.map(|word| (meaning(&word, f, record, ledger), word));
-        let (mut meant, mut word) = match (by_error, by_status) {
-            // The status says "no such key".
-            (_, Some(absent @ (Some(Meaning::Absent), _))) => absent,
-            // The error is unfamiliar, and the status says exactly what went wrong.
-            (Some((None, _)), Some((Some(meaning), word)))
-                if meaning != Meaning::Completed && !is_vague(&word) =>
-            {
-                (Some(meaning), word)
-            }
-            // The error itself tells of success.
-            (Some((Some(Meaning::Completed), _)), Some(status)) => status,
+        let error = error_word.map(|word| OutcomeWord::look_up(word, f, record, ledger));
+        let status = status_word.map(|word| OutcomeWord::look_up(word, f, record, ledger));
+        let mut deciding = match (error, status) {
+            (Some(error), Some(status)) if status.overrules_error(&error) => status,
             (error, status) => error.or(status)?,
         };
 
         // Check further status fields: one may explain a bare `false`, and a timeout in one
         // outweighs a success.
-        for other in record.outranked(Part::Status).map(word_of) {
-            let other_meant = meaning(&other, f, record, ledger);
-            let outweighs = match (meant, other_meant) {
-                (None, _) => !has_error && other_meant != Some(Meaning::Completed),
-                (Some(Meaning::Completed), Some(Meaning::Unknown)) => true,
-                // If an update has no other answer, `"succeeded":false` counts even beside the
-                // status 200.
-                (Some(Meaning::Completed), Some(Meaning::Failed | Meaning::Refused)) => {
-                    is_bare_update(record, f)
-                }
-                (Some(Meaning::Completed), None) => {
-                    is_bare_update(record, f) && looks_like_failure(&other)
-                }
-                _ => false,
+        for word in record.secondary_values(Part::Status).map(word_of) {
+            let other = OutcomeWord::look_up(word, f, record, ledger);
+            let outweighs = match deciding.meaning {
+                None => !has_error && other.meaning != Some(Meaning::Completed),
+                Some(Meaning::Completed) => other.overrules_success(record, f),
+                Some(_) => false,
             };
             if outweighs {
-                meant = other_meant;
-                word = other;
+                deciding = other;
                 break;
             }
         }
 
-        Some(match meant {
+        let OutcomeWord { word, meaning } = deciding;
+        Some(match meaning {
             // "No such key" answers only a lookup, and the user may explain it for one function.
             Some(Meaning::Absent)
-                if !looks_up(f) || ledger.told_meaning(&format!("{f} {word}")).is_some() =>
+                if !looks_up(f) || ledger.user_meaning(&format!("{f} {word}")).is_some() =>
             {
                 ledger.unfamiliar(format!("{f} {word}").into())
             }
@@ -235,8 +231,8 @@ impl RecordOutcomes {
         })
     }
 
-    /// The outcome that an answer alone implies: `"result":"timeout"` is no answer, and an update
-    /// that was answered has succeeded.
+    /// Infers the outcome of a record that has an answer but no status. An answer means success,
+    /// unless it is an error text such as `"timeout"`. Returns `None` if there is no answer.
     fn read_answer(
         &self,
         record: &Record,
@@ -244,7 +240,7 @@ impl RecordOutcomes {
         ledger: &mut Ledger,
     ) -> Option<(Meaning, Why)> {
         let answer = record.value(Part::Output)?;
-        let success = if record.asks() {
+        let success = if record.asks_for_value() {
             (Meaning::Completed, Why::Stated)
         } else {
             (Meaning::Completed, Why::Word(Arc::default()))
@@ -254,12 +250,12 @@ impl RecordOutcomes {
         };
 
         // The answer of a call that asks for a value may be any text, so fewer texts are errors.
-        let fails = if record.asks() {
+        let looks_like_error = if record.asks_for_value() {
             !self.writes_error_texts && *f != Function::Acquire && is_error_text(text)
         } else {
             is_error_text(text) || looks_like_failure(text)
         };
-        if !fails || record.value(Part::Value) == Some(answer) {
+        if !looks_like_error || record.value(Part::Value) == Some(answer) {
             return Some(success);
         }
 
@@ -312,6 +308,43 @@ fn meaning(word: &Arc<str>, f: &Function, record: &Record, ledger: &mut Ledger) 
     let meaning = ledger
         .meaning(word)
         .or((&**word == EMPTY_ERROR).then_some(Meaning::Unknown));
-    let is_txn = || *f == Function::Txn || record.has_micros();
+    let is_txn = || *f == Function::Txn || record.has_micro_operations();
     meaning.or_else(|| (is_txn() && says_aborted(word)).then_some(Meaning::Failed))
+}
+
+/// The word in a status or an error field.
+struct OutcomeWord {
+    word: Arc<str>,
+    /// `None` if the word is unfamiliar.
+    meaning: Option<Meaning>,
+}
+
+impl OutcomeWord {
+    fn look_up(word: Arc<str>, f: &Function, record: &Record, ledger: &mut Ledger) -> Self {
+        let meaning = meaning(&word, f, record, ledger);
+        OutcomeWord { word, meaning }
+    }
+
+    /// Whether this status decides the outcome, although its record has an error too.
+    fn overrules_error(&self, error: &OutcomeWord) -> bool {
+        match (self.meaning, error.meaning) {
+            // The status says "no such key", or the error itself tells of success.
+            (Some(Meaning::Absent), _) | (_, Some(Meaning::Completed)) => true,
+            // The error is unfamiliar, and the status may say exactly what went wrong.
+            (Some(meaning), None) => meaning != Meaning::Completed && !is_vague(&self.word),
+            _ => false,
+        }
+    }
+
+    /// Whether this further status decides the outcome, although the first one tells of success.
+    fn overrules_success(&self, record: &Record, f: &Function) -> bool {
+        match self.meaning {
+            Some(Meaning::Unknown) => true,
+            // If an update has no other answer, `"succeeded":false` counts even beside the status
+            // 200.
+            Some(Meaning::Failed | Meaning::Refused) => is_bare_update(record, f),
+            None => is_bare_update(record, f) && looks_like_failure(&self.word),
+            _ => false,
+        }
+    }
 }

@@ -8,7 +8,7 @@ use testimony_core::ReadError;
 use super::RecordCollector;
 use super::layout::Layout;
 use super::record::Record;
-use super::usual::{UsualReader, UsualRecord};
+use super::usual::{FastReader, FastRecord};
 use crate::decode::relay;
 use crate::decode::window::{PartScanner, Starts, Window};
 use crate::interpret::RecordShape;
@@ -31,67 +31,67 @@ pub(super) trait Parser: Send {
 
     /// Like [`Parser::parse`], on the [fast path](super::usual). A failure may leave the record
     /// half filled.
-    fn parse_usual(
+    fn parse_fast(
         &mut self,
         text: &mut Window<'_>,
         at: usize,
         layout: &mut Layout,
-        reader: &mut UsualReader,
-        record: &mut UsualRecord,
+        reader: &mut FastReader,
+        record: &mut FastRecord,
     ) -> Option<usize>;
 }
 
 /// After this many unusual records in a row, the fast path is tried only at this interval.
-const PAUSE_MAX: u32 = 64;
+const RETRY_INTERVAL: u32 = 64;
 
 /// Parses and holds the records in one part of a file, on one thread.
 pub(super) struct RecordScanner<P> {
     pub(super) parser: P,
     layout: Layout,
     shape: RecordShape,
-    reader: UsualReader,
+    reader: FastReader,
     /// For each record of the chunk, whether the fast path read it.
-    are_usual: Vec<bool>,
-    /// Reused buffers. Only the first `record_count` and `usual_count` belong to the current part.
+    took_fast_path: Vec<bool>,
+    /// Reused buffers. Only the first `record_count` and `fast_count` belong to the current part.
     records: Vec<Record>,
-    usual: Vec<UsualRecord>,
+    fast_records: Vec<FastRecord>,
     record_count: usize,
-    usual_count: usize,
-    /// How many records in a row the fast path has not read; see [`PAUSE_MAX`].
-    unusual: u32,
+    fast_count: usize,
+    /// How many records in a row the fast path has not read; see [`RETRY_INTERVAL`].
+    fast_path_misses: u32,
 }
 
 impl<P: Parser> RecordScanner<P> {
-    fn usual_record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
-        if self.usual_count == self.usual.len() {
-            self.usual.push(UsualRecord::default());
+    fn try_fast_path(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
+        if self.fast_count == self.fast_records.len() {
+            self.fast_records.push(FastRecord::default());
         }
-        let record = &mut self.usual[self.usual_count];
+        let record = &mut self.fast_records[self.fast_count];
         let next = self
             .parser
-            .parse_usual(text, at, &mut self.layout, &mut self.reader, record);
+            .parse_fast(text, at, &mut self.layout, &mut self.reader, record);
         if next.is_none() || self.reader.end(record).is_none() {
-            *record = UsualRecord::default();
+            *record = FastRecord::default();
             return None;
         }
-        self.usual_count += 1;
+        self.fast_count += 1;
         next
     }
 }
 
 impl<P: Parser> PartScanner for RecordScanner<P> {
-    /// Parses and stores the record at `at`, and returns where the next starts. A record is usual
-    /// if the fast path can read it. `None` leaves it to the collector, which reads sequentially.
+    /// Parses and stores the record at `at`, on the fast path if possible, and returns where the
+    /// next starts. `None` leaves the record to the collector, which reads sequentially.
     fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
-        // After many unusual records in a row, the fast path is tried only now and then.
-        if (self.unusual < PAUSE_MAX || self.unusual.is_multiple_of(PAUSE_MAX))
-            && let Some(next) = self.usual_record(text, at)
-        {
-            self.unusual = 0;
-            self.are_usual.push(true);
+        // After many misses in a row, the fast path is tried only now and then.
+        let tries_fast_path = self.fast_path_misses < RETRY_INTERVAL
+            || self.fast_path_misses.is_multiple_of(RETRY_INTERVAL);
+        if tries_fast_path && let Some(next) = self.try_fast_path(text, at) {
+            self.fast_path_misses = 0;
+            self.took_fast_path.push(true);
             return Some(next);
         }
-        self.unusual = self.unusual.wrapping_add(1);
+        self.fast_path_misses = self.fast_path_misses.wrapping_add(1);
 
         if self.record_count == self.records.len() {
             self.records.push(Record::default());
@@ -101,7 +101,7 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
         let next = self.parser.parse(text, at, &mut self.layout, record)?;
         self.layout.arrange(record);
         record.span = match self.shape {
-            RecordShape::Operations => self.layout.moments(record).ok(),
+            RecordShape::Operations => self.layout.start_and_end(record).ok(),
             _ => self
                 .layout
                 .time(record)
@@ -116,7 +116,7 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
         }
 
         self.record_count += 1;
-        self.are_usual.push(false);
+        self.took_fast_path.push(false);
         Some(next)
     }
 }
@@ -128,13 +128,13 @@ impl RecordCollector<'_, '_> {
             parser: parser(),
             layout: self.layout.copy(),
             shape: self.raw.shape,
-            reader: UsualReader::default(),
-            are_usual: Vec::new(),
+            reader: FastReader::default(),
+            took_fast_path: Vec::new(),
             records: Vec::new(),
-            usual: Vec::new(),
+            fast_records: Vec::new(),
             record_count: 0,
-            usual_count: 0,
-            unusual: 0,
+            fast_count: 0,
+            fast_path_misses: 0,
         })
     }
 
@@ -148,12 +148,13 @@ impl RecordCollector<'_, '_> {
         scanners: &mut [RecordScanner<P>],
     ) -> Result<usize, ReadError> {
         // Rows have few bytes, and their records would outgrow the cache.
-        let size = match starts {
+        let part_bytes = match starts {
             Starts::Line => self.raw.block_bytes().div_ceil(2),
             Starts::FirstKey => self.raw.block_bytes(),
         };
-        let is_settled = self.first.is_some() && self.layout.fields.len() <= FIELDS_MAX;
-        if !is_settled || !text.has_parts(at, size) {
+        let has_stable_layout =
+            self.first_operation_place.is_some() && self.layout.fields.len() <= FIELDS_MAX;
+        if !has_stable_layout || !text.has_parts(at, part_bytes) {
             return Ok(at);
         }
 
@@ -163,27 +164,28 @@ impl RecordCollector<'_, '_> {
             scanner.shape = self.raw.shape;
             scanner.reader.follow(self);
             // A part that was scanned and never taken has left its records behind.
-            scanner.usual[..scanner.usual_count].fill_with(UsualRecord::default);
+            scanner.fast_records[..scanner.fast_count].fill_with(FastRecord::default);
             scanner.record_count = 0;
-            scanner.usual_count = 0;
-            scanner.are_usual.clear();
+            scanner.fast_count = 0;
+            scanner.took_fast_path.clear();
         }
 
-        // A scanner keeps two kinds of records apart, and `are_usual` has their order in the file.
-        text.read_in_parts(at, size, starts, scanners, |scanner| {
-            let mut records = 0;
-            let mut usual = 0;
-            for is_usual in scanner.are_usual.drain(..) {
-                if is_usual {
-                    self.take_usual(&mut scanner.usual[usual])?;
-                    usual += 1;
+        // A scanner keeps two kinds of records apart, and `took_fast_path` has their order in the
+        // file.
+        text.read_in_parts(at, part_bytes, starts, scanners, |scanner| {
+            let mut next_general = 0;
+            let mut next_fast = 0;
+            for took_fast_path in scanner.took_fast_path.drain(..) {
+                if took_fast_path {
+                    self.take_fast_record(&mut scanner.fast_records[next_fast])?;
+                    next_fast += 1;
                 } else {
-                    self.read(&mut scanner.records[records])?;
-                    records += 1;
+                    self.read(&mut scanner.records[next_general])?;
+                    next_general += 1;
                 }
             }
             scanner.record_count = 0;
-            scanner.usual_count = 0;
+            scanner.fast_count = 0;
             Ok(())
         })
     }

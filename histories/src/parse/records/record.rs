@@ -8,7 +8,7 @@ use testimony_core::{Columns, Function, Place, Process, ReadError, ReadProblem, 
 
 use super::clock::Moment;
 use super::layout::Layout;
-use crate::interpret::{is_read, is_transaction, known, writes};
+use crate::interpret::{RecordShape, is_read, is_transaction, known, writes};
 use crate::parse::jsonl::is_field;
 use crate::reading::fields::{Named, PARTS, Part};
 use crate::reading::outcomes::{is_zero, truth, word_of};
@@ -45,7 +45,7 @@ impl Cell {
 #[derive(Clone, Default)]
 pub(super) struct Record {
     pub(super) cells: Vec<Cell>,
-    places: [Option<u32>; PARTS],
+    cell_by_part: [Option<u32>; PARTS],
     /// The function that the record calls, once that is known.
     pub(super) f: Option<Function>,
     /// The record's start and its end, if a scanner has read them already.
@@ -59,7 +59,7 @@ impl Record {
     /// Clears the record, to reuse it for the one that starts at `place`.
     pub(super) fn begin(&mut self, place: Place) {
         self.cells.clear();
-        self.places = [None; PARTS];
+        self.cell_by_part = [None; PARTS];
         self.f = None;
         self.span = None;
         self.line = place.line;
@@ -80,12 +80,12 @@ impl Record {
         };
         let other = self.cell(named.part);
         if other.is_none_or(|other| merit(&self.cells[at]) < merit(other)) {
-            self.places[named.part as usize] = u32::try_from(at).ok();
+            self.cell_by_part[named.part as usize] = u32::try_from(at).ok();
         }
     }
 
     /// Gives the record a status that outranks any other.
-    pub(super) fn state(&mut self, status: Value) {
+    pub(super) fn override_status(&mut self, status: Value) {
         self.cells.push(Cell::new(u32::MAX, status, 0));
         self.place_cell(
             self.cells.len() - 1,
@@ -109,13 +109,13 @@ impl Record {
     }
 
     pub(super) fn cell(&self, part: Part) -> Option<&Cell> {
-        self.places[part as usize].map(|at| &self.cells[at as usize])
+        self.cell_by_part[part as usize].map(|at| &self.cells[at as usize])
     }
 
     /// Whether the cell at this position is the one that counts for its part.
     pub(super) fn is_placed(&self, at: usize) -> bool {
         let named = self.cells[at].named;
-        named.is_some_and(|named| self.places[named.part as usize] == u32::try_from(at).ok())
+        named.is_some_and(|named| self.cell_by_part[named.part as usize] == u32::try_from(at).ok())
     }
 
     /// The value of a part, unless that is null.
@@ -125,7 +125,7 @@ impl Record {
     }
 
     /// The values of the fields that also have this part, but lost to another field.
-    pub(super) fn outranked(&self, part: Part) -> impl Iterator<Item = &Value> {
+    pub(super) fn secondary_values(&self, part: Part) -> impl Iterator<Item = &Value> {
         let first = self.cell(part).map(|cell| cell.field);
         let cells = self.cells.iter().filter(move |cell| {
             let is_of_part = cell.named.is_some_and(|named| named.part == part);
@@ -138,17 +138,17 @@ impl Record {
         let cell = &mut self.cells[at];
         cell.is_taken = true;
         if let Some(named) = cell.named {
-            self.places[named.part as usize].take_if(|place| *place as usize == at);
+            self.cell_by_part[named.part as usize].take_if(|place| *place as usize == at);
         }
         std::mem::take(&mut cell.value)
     }
 
     pub(super) fn take(&mut self, part: Part) -> Option<Value> {
-        self.places[part as usize].map(|at| self.remove(at as usize))
+        self.cell_by_part[part as usize].map(|at| self.remove(at as usize))
     }
 
     /// Takes a part that has a value.
-    pub(super) fn told(&mut self, part: Part) -> Option<Value> {
+    pub(super) fn take_non_null(&mut self, part: Part) -> Option<Value> {
         self.take(part).filter(|value| *value != Value::Null)
     }
 
@@ -171,7 +171,11 @@ impl Record {
 
     /// Takes the fields that stay on the event as extra ones: those from which no part, such as the
     /// key or the value, was read, and the one that names a transaction. `None` if there are none.
-    pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
+    pub(super) fn take_extra_fields(
+        &mut self,
+        layout: &Layout,
+        shape: RecordShape,
+    ) -> Option<Extra> {
         let f = self.f.as_ref();
         let mut rest = Vec::new();
         for (at, cell) in (0..).zip(&mut self.cells) {
@@ -182,22 +186,15 @@ impl Record {
             let is_extra = match cell.named {
                 None => true,
                 Some(named) if named.part == Part::Transaction => true,
-                // Only a `cas` reads the old and new values, so other calls keep them as extra
-                // fields. A zero is dropped as a default, unless a write may expect it.
                 Some(Named {
                     part: part @ (Part::Old | Part::New),
                     ..
-                }) => {
-                    let may_expect = part == Part::Old
-                        && f.is_some_and(writes)
-                        && (layout.spells_null || cell.value != Value::Null);
-                    f != Some(&Function::Cas) && (may_expect || !is_zero(&cell.value))
-                }
+                }) => is_unread_cas_operand(part, &cell.value, f, layout),
                 // A cell that lost its part to another field is unread.
                 Some(named) => {
                     let may_matter = matches!(named.part, Part::Key | Part::Value | Part::Output);
                     may_matter
-                        && self.places[named.part as usize] != Some(at)
+                        && self.cell_by_part[named.part as usize] != Some(at)
                         && cell.value != Value::Null
                 }
             };
@@ -206,9 +203,10 @@ impl Record {
             }
 
             let name = &layout.fields[cell.field as usize].name;
-            // An unread `index` field may be a key, so keep it for inference. It is dropped
-            // afterwards.
-            if !(are_events && is_field(name)) || (cell.named.is_none() && &**name == "index") {
+            // An event's extra field must not have a name that our format reserves. An unread
+            // `index` may be a key, so it is kept for inference and dropped afterwards.
+            let is_reserved = shape == RecordShape::Events && is_field(name);
+            if !is_reserved || (cell.named.is_none() && &**name == "index") {
                 rest.push((Arc::clone(name), std::mem::take(&mut cell.value)));
             }
         }
@@ -260,7 +258,7 @@ impl Record {
     }
 
     /// The name of the operation: the function field, or `type` if there is no such field.
-    pub(super) fn called(&self) -> Option<&Value> {
+    pub(super) fn operation_name(&self) -> Option<&Value> {
         let cell = self.cell(Part::F).or_else(|| self.cell(Part::Type));
         cell.map(|cell| &cell.value)
     }
@@ -284,7 +282,7 @@ impl Record {
 
     /// Whether the record's value is a transaction. elle-cli's examples then leave out function and
     /// process.
-    pub(super) fn has_micros(&self) -> bool {
+    pub(super) fn has_micro_operations(&self) -> bool {
         self.value(Part::Value).is_some_and(is_transaction)
     }
 
@@ -301,7 +299,7 @@ impl Record {
     }
 
     /// Whether the record is a read, a dequeue or an acquire, whose answer is a value.
-    pub(super) fn asks(&self) -> bool {
+    pub(super) fn asks_for_value(&self) -> bool {
         let takes = |f: &Function| matches!(f, Function::Dequeue | Function::Acquire);
         self.f.as_ref().is_some_and(|f| is_read(f) || takes(f))
     }
@@ -313,7 +311,7 @@ impl Record {
     }
 
     /// Splits the key from the value if a call's arguments are one list, such as `["x", 1]`.
-    pub(super) fn spread(&mut self, f: &Function, layout: &Layout) {
+    pub(super) fn split_argument_list(&mut self, f: &Function, layout: &Layout) {
         let (Some(cell), None) = (self.cell(Part::Value), self.cell(Part::Key)) else {
             return;
         };
@@ -366,32 +364,32 @@ impl Record {
     }
 
     /// Takes the flag that says whether a comparison matched or a lock was granted.
-    pub(super) fn flag(&mut self) -> Option<Value> {
-        let flag = self.told(Part::Swapped)?;
+    pub(super) fn take_success_flag(&mut self) -> Option<Value> {
+        let flag = self.take_non_null(Part::Swapped)?;
         Some(truth(&flag).map_or(flag, Value::Bool))
     }
 
     /// The client that called.
     pub(super) fn process(&mut self) -> Option<Process> {
-        self.told(Part::Process).map(process_named)
+        self.take_non_null(Part::Process).map(process_named)
     }
 
     /// The node that was asked.
     pub(super) fn node(&mut self) -> Option<Arc<str>> {
-        self.told(Part::Node).map(node_named)
+        self.take_non_null(Part::Node).map(node_named)
     }
 
     /// The argument of a call: `old` and `new` are those of a compare-and-set.
     pub(super) fn argument(&mut self, f: &Function) -> Option<Value> {
         let value = self.take(Part::Value);
         if writes(f) && matches!(value, None | Some(Value::Null)) {
-            return self.told(Part::New).or(value);
+            return self.take_non_null(Part::New).or(value);
         }
         if *f != Function::Cas || matches!(value, Some(Value::List(_))) {
             return value;
         }
         let old = self.take(Part::Old);
-        match (old, self.told(Part::New).or(value)) {
+        match (old, self.take_non_null(Part::New).or(value)) {
             (None, value) => value,
             (Some(old), new) => Some(Value::list([old, new.unwrap_or_default()])),
         }
@@ -442,4 +440,15 @@ pub(super) fn function(word: &str) -> Function {
         _ if word.chars().any(char::is_uppercase) => Function::from_name(&word.to_lowercase()),
         _ => Function::from_name(word),
     }
+}
+
+/// Whether an old or a new value stays as an extra field, because its call is no compare-and-set. A
+/// zero is dropped as a default, unless a write may expect it.
+fn is_unread_cas_operand(part: Part, value: &Value, f: Option<&Function>, layout: &Layout) -> bool {
+    if f == Some(&Function::Cas) {
+        return false;
+    }
+    let may_be_expected =
+        part == Part::Old && f.is_some_and(writes) && (layout.spells_null || *value != Value::Null);
+    may_be_expected || !is_zero(value)
 }

@@ -16,7 +16,7 @@ use super::RecordCollector;
 use super::layout::{Layout, lacking};
 use super::part::Parser;
 use super::record::{self, Record};
-use super::usual::{Found, UsualReader, UsualRecord};
+use super::usual::{CellToken, FastReader, FastRecord};
 use crate::decode::window::{Starts, Window};
 use crate::interpret::Conventions;
 use crate::parse::records::table::writer::{COLUMNS, unmarked};
@@ -30,74 +30,53 @@ const TITLES_MAX: usize = 20;
 /// Whether a text begins with a table of events or operations.
 pub(crate) fn has_columns(text: &str, conventions: &Conventions) -> bool {
     // Errors in the user's field names are reported when the table is read.
-    let told = conventions.told();
-    told.map_or(true, |told| {
-        Heading::find(text, &Layout::new(told)).is_some()
+    let user_reading = conventions.user_reading();
+    user_reading.map_or(true, |user_reading| {
+        Heading::find(text, &Layout::new(user_reading)).is_some()
     })
 }
 
-/// Hands the rows of a text to a collector. O(n) in its length.
+/// Parses a table such as CSV, and hands each row to the collector. A last row that was cut off is
+/// only a warning. O(n) in the length of the text.
 pub(super) fn read(
     window: &mut Window<'_>,
     collector: &mut RecordCollector<'_, '_>,
 ) -> Result<(), ReadError> {
     let text = window.text();
     let Some(heading) = Heading::find(text, &collector.layout) else {
-        let line = text.lines().find(|line| !line.trim().is_empty());
-        return Err(ReadError {
-            place: Place { line: 1, column: 1 },
-            problem: match line {
-                None => ReadProblem::Empty,
-                Some(line) => ReadProblem::NoColumns(excerpt(line)),
-            },
-        });
+        return Err(no_heading_error(text));
     };
-    collector.outcomes.are_ours = heading.is_ours;
-    collector.raw.actuals.are_empty_cells = !heading.is_ours;
+    collector.outcomes.is_native_format = heading.is_native_format;
+    collector.raw.actuals.are_empty_cells = !heading.is_native_format;
     let fields = heading.fields(&mut collector.layout);
-    if !heading.lacking.is_empty() {
-        let parts: Vec<String> = heading
-            .lacking
-            .iter()
-            .map(|part| format!("the {}", part.name()))
-            .collect();
-        return Err(ReadError::of_file(ReadProblem::LacksColumns(
-            parts.join(" and ").into(),
-        )));
-    }
-    let above = text[..heading.end]
-        .trim_end()
-        .rsplit_once('\n')
-        .map_or("", |(above, _)| above);
-    for (line, title) in (1..).zip(above.lines()) {
-        if title.starts_with('#') {
-            collector.raw.ledger.count_comment(line);
-        }
-    }
+    require_columns(&heading)?;
+    count_comments_above(&heading, text, collector);
 
-    let rows = || Rows {
+    let new_parser = || Rows {
         heading: &heading,
         fields: &fields,
         strings: Strings::default(),
     };
-    let mut scanners = collector.scanners(rows);
-    let mut rows = rows();
+    let mut scanners = collector.scanners(new_parser);
+    let mut rows = new_parser();
     let mut record = Record::default();
     let mut at = heading.end;
     loop {
+        // Read as many rows as possible in parallel, and then one on this thread.
         at = collector.read_in_parts(window, at, Starts::Line, &mut scanners)?;
         at = window.advance(at)?;
         if at == window.text().len() {
-            return window.confirm(at);
+            return window.check_not_cut_off(at);
         }
         if let Some(end) = heading.comment_end(window.text(), at) {
             collector.raw.ledger.count_comment(window.place(at).line);
             at = end;
             continue;
         }
+
         let row = rows.read(window, at, &mut record)?;
         at = row.end;
-        window.confirm(at)?;
+        window.check_not_cut_off(at)?;
         if row.is_blank {
             continue;
         }
@@ -114,6 +93,44 @@ pub(super) fn read(
             return Err(ReadError { place, problem });
         }
         collector.take(&mut record)?;
+    }
+}
+
+fn no_heading_error(text: &str) -> ReadError {
+    let line = text.lines().find(|line| !line.trim().is_empty());
+    ReadError {
+        place: Place { line: 1, column: 1 },
+        problem: match line {
+            None => ReadProblem::Empty,
+            Some(line) => ReadProblem::NoColumns(excerpt(line)),
+        },
+    }
+}
+
+/// Fails if the table has no column for a part that every history needs.
+fn require_columns(heading: &Heading) -> Result<(), ReadError> {
+    if !heading.lacking.is_empty() {
+        let parts: Vec<String> = heading
+            .lacking
+            .iter()
+            .map(|part| format!("the {}", part.name()))
+            .collect();
+        return Err(ReadError::of_file(ReadProblem::LacksColumns(
+            parts.join(" and ").into(),
+        )));
+    }
+    Ok(())
+}
+
+fn count_comments_above(heading: &Heading, text: &str, collector: &mut RecordCollector<'_, '_>) {
+    let above = text[..heading.end]
+        .trim_end()
+        .rsplit_once('\n')
+        .map_or("", |(above, _)| above);
+    for (line, title) in (1..).zip(above.lines()) {
+        if title.starts_with('#') {
+            collector.raw.ledger.count_comment(line);
+        }
     }
 }
 
@@ -193,13 +210,15 @@ impl Parser for Rows<'_> {
         (row.has_newline && !row.is_blank && row.surplus.is_none()).then_some(row.end)
     }
 
-    fn parse_usual(
+    /// Parses the row at `start` on the fast path, and returns where the next row starts. `None`
+    /// leaves the row to the general parser.
+    fn parse_fast(
         &mut self,
         text: &mut Window<'_>,
         start: usize,
         layout: &mut Layout,
-        reader: &mut UsualReader,
-        record: &mut UsualRecord,
+        reader: &mut FastReader,
+        record: &mut FastRecord,
     ) -> Option<usize> {
         if self.heading.comment_end(text.text(), start).is_some() {
             return None;
@@ -232,18 +251,19 @@ impl Parser for Rows<'_> {
 }
 
 impl Rows<'_> {
-    /// The cell at `at` and the place of what ends it, unless it has a quote, a list or a map.
+    /// Parses the cell at `at` on the fast path. Returns its value and the offset of the separator
+    /// or newline after it, or `None` if the cell has a quote, a list or a map.
     #[inline(always)]
-    fn token<'t>(&mut self, text: &'t str, at: usize) -> Option<(Found<'t>, usize)> {
+    fn token<'t>(&mut self, text: &'t str, at: usize) -> Option<(CellToken<'t>, usize)> {
         let rest = text.as_bytes().get(at..)?;
         let separator = self.heading.separator;
 
         // A whole number is parsed in the same pass that finds its end.
-        if let Some((number, digits)) = Found::natural(rest)
+        if let Some((number, digits)) = CellToken::natural(rest)
             && let Some(&next) = rest.get(digits)
             && (next == separator || next == b'\n')
         {
-            return Some((Found::Other(number), at + digits));
+            return Some((CellToken::Other(number), at + digits));
         }
 
         let length = rest
@@ -255,8 +275,8 @@ impl Rows<'_> {
 
         let cell = text.get(at..at + length)?;
         let token = match cell.trim_end_matches('\r') {
-            "" => Found::Other(Value::Null),
-            word if is_word(word) => Found::Text(word),
+            "" => CellToken::Other(Value::Null),
+            word if is_word(word) => CellToken::Text(word),
             other => {
                 let cell = TableCell {
                     text: other.into(),
@@ -265,7 +285,7 @@ impl Rows<'_> {
                 };
                 match self.heading.value(&cell, &mut self.strings) {
                     Value::List(_) | Value::Map(_) => return None,
-                    value => Found::Other(value),
+                    value => CellToken::Other(value),
                 }
             }
         };
@@ -293,7 +313,7 @@ struct Heading {
     separator: u8,
     /// Where the rows begin.
     end: usize,
-    is_ours: bool,
+    is_native_format: bool,
 }
 
 impl Heading {
@@ -372,7 +392,7 @@ impl Heading {
             known: parts.len(),
             separator,
             end,
-            is_ours: line.trim_end() == COLUMNS.trim_end(),
+            is_native_format: line.trim_end() == COLUMNS.trim_end(),
         })
     }
 
@@ -383,14 +403,17 @@ impl Heading {
                 return None;
             }
             let field = layout.field(title);
-            (!layout.meet(field, Place { line: 0, column: 1 })).then_some(field)
+            (!layout.note_occurrence(field, Place { line: 0, column: 1 })).then_some(field)
         };
         self.titles.iter().map(field).collect()
     }
 
     /// Whether a cell stands for no field at all. Our own tables spell a null `actual` out.
     fn omits(&self, column: usize, cell: &TableCell<'_>) -> bool {
-        self.is_ours && cell.text.is_empty() && !cell.is_quoted && self.titles[column] == "actual"
+        self.is_native_format
+            && cell.text.is_empty()
+            && !cell.is_quoted
+            && self.titles[column] == "actual"
     }
 
     #[inline]
@@ -406,7 +429,7 @@ impl Heading {
             _ if is_word(&cell.text) => return Value::Str(strings.shared(&cell.text)),
             _ => {}
         }
-        match (self.is_ours, cell.is_quoted) {
+        match (self.is_native_format, cell.is_quoted) {
             (true, true) => match is_nested(&cell.text).then(|| Value::parse(&cell.text)) {
                 Some(Ok(nested)) => nested,
                 _ => Value::str(unmarked(&cell.text)),

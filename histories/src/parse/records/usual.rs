@@ -27,7 +27,7 @@ use crate::reading::outcomes::{Meaning, is_no_error, is_zero};
 const WORDS_MAX: usize = 16;
 
 /// The content of a cell. A text is not copied unless it is kept.
-pub(super) enum Found<'a> {
+pub(super) enum CellToken<'a> {
     Text(&'a str),
     /// Any other value but a list or a map.
     Other(Value),
@@ -44,7 +44,7 @@ enum FieldUse {
 
 /// The fields of an event or operation that the fast path has read.
 #[derive(Default)]
-pub(super) struct UsualRecord {
+pub(super) struct FastRecord {
     line: u32,
     columns: Columns,
     process: Option<Process>,
@@ -57,17 +57,18 @@ pub(super) struct UsualRecord {
     error: Option<Value>,
     node: Option<Arc<str>>,
     /// The record's start, or the time of an event, and its end; each with its column.
-    times: [Option<(Moment, u32)>; 2],
+    start_time: Option<(Moment, u32)>,
+    end_time: Option<(Moment, u32)>,
     extra: Vec<(Arc<str>, Value)>,
 }
 
 /// One thread's state for reading records on the fast path.
 #[derive(Default)]
-pub(super) struct UsualReader {
+pub(super) struct FastReader {
     /// How each field of the layout is read.
     uses: Vec<FieldUse>,
     are_events: bool,
-    are_ours: bool,
+    is_native_format: bool,
     /// Whether a null `actual` on a usual record would show nothing new about the file.
     skips_null_actual: bool,
     /// The status that is known to mean success.
@@ -82,7 +83,7 @@ pub(super) struct UsualReader {
     has_succeeded: Option<bool>,
     duration: Option<Moment>,
     /// The index in `extra` of a zero or empty expected value, which is kept only on a write.
-    expected: Option<usize>,
+    expected_value_index: Option<usize>,
 }
 
 /// A cache of words and their meanings. `None` marks a word that needs the general reader.
@@ -90,7 +91,7 @@ type Words<T> = Vec<(Box<str>, Option<T>)>;
 
 /// The meaning of a word, cached for the first few words.
 #[inline(always)]
-fn remembered<T: Clone>(
+fn cached_lookup<T: Clone>(
     words: &mut Words<T>,
     word: &str,
     meaning: impl FnOnce() -> Option<T>,
@@ -111,12 +112,13 @@ fn is_same(one: &str, other: &str) -> bool {
     one.len() == other.len() && one.bytes().zip(other.bytes()).all(|(a, b)| a == b)
 }
 
-impl UsualReader {
+impl FastReader {
     /// Copies the collector's current knowledge of fields and outcomes.
     pub(super) fn follow(&mut self, collector: &RecordCollector<'_, '_>) {
         self.are_events = collector.raw.shape != RecordShape::Operations;
-        self.are_ours = collector.outcomes.are_ours;
-        self.skips_null_actual = !collector.layout.spells_null || collector.raw.actuals.has_default;
+        self.is_native_format = collector.outcomes.is_native_format;
+        self.skips_null_actual =
+            !collector.layout.spells_null || collector.raw.actuals.has_null_as_default;
         self.success = collector.outcomes.success();
         self.trusts_silence = collector.outcomes.trusts_silence(&collector.raw.ledger);
         let uses = collector
@@ -124,7 +126,10 @@ impl UsualReader {
             .fields
             .iter()
             .map(|field| match field.named {
-                _ if !field.is_met || collector.key_fields > 1 || collector.returns.is_some() => {
+                _ if !field.is_present
+                    || collector.key_fields > 1
+                    || collector.call_links.is_some() =>
+                {
                     FieldUse::Unusual
                 }
                 Some(named) if field.is_read => FieldUse::Part(named.part, named.unit),
@@ -136,32 +141,37 @@ impl UsualReader {
 
     /// Begins the record at a place.
     #[inline]
-    pub(super) fn begin(&mut self, record: &mut UsualRecord, place: Place) {
+    pub(super) fn begin(&mut self, record: &mut FastRecord, place: Place) {
         self.parts = 0;
         self.has_succeeded = None;
         self.duration = None;
         record.line = place.line;
-        self.expected = None;
+        self.expected_value_index = None;
         record.columns = Columns {
             event: place.column,
             ..Columns::default()
         };
     }
 
+    #[inline(always)]
+    fn mark_present(&mut self, part: Part) {
+        self.parts |= 1 << part as u32;
+    }
+
     fn has(&self, part: Part) -> bool {
         self.parts >> part as u32 & 1 == 1
     }
 
-    /// Stores a cell in the record on the fast path. Returns `None` if the general reader is
-    /// needed.
+    /// Stores a cell's value in the record, according to the part of an operation that its field
+    /// holds. This is the fast path, which returns `None` if the record needs the general reader.
     #[inline(always)]
     pub(super) fn cell(
         &mut self,
         field: u32,
         column: u32,
-        token: Found<'_>,
+        token: CellToken<'_>,
         layout: &mut Layout,
-        record: &mut UsualRecord,
+        record: &mut FastRecord,
     ) -> Option<()> {
         let (part, unit) = match *self.uses.get(field as usize)? {
             FieldUse::Part(part, unit) if !self.has(part) => (part, unit),
@@ -173,16 +183,16 @@ impl UsualReader {
             // Only the general reader can choose between two fields for one part.
             _ => return None,
         };
-        self.parts |= 1 << part as u32;
+        self.mark_present(part);
 
         let columns = &mut record.columns;
         match (part, token) {
-            (Part::Type, Found::Text(word)) if self.are_events => {
-                record.kind = Some(remembered(&mut self.kinds, word, || usual_kind(word))?);
+            (Part::Type, CellToken::Text(word)) if self.are_events => {
+                record.kind = Some(cached_lookup(&mut self.kinds, word, || usual_kind(word))?);
             }
-            (Part::F, Found::Text(word)) => {
+            (Part::F, CellToken::Text(word)) => {
                 columns.f = column;
-                record.f = Some(remembered(&mut self.functions, word, || {
+                record.f = Some(cached_lookup(&mut self.functions, word, || {
                     match layout.function(&word.into()) {
                         Function::Cas | Function::Txn | Function::Acquire => None,
                         f => Some(f),
@@ -209,7 +219,7 @@ impl UsualReader {
                 record.node = unless_null(self.value(token)).map(node_named);
             }
             (Part::Error, token) => record.error = unless_null(self.value(token)),
-            (Part::Status, Found::Other(Value::Null)) => {}
+            (Part::Status, CellToken::Other(Value::Null)) => {}
             (Part::Status, token) => {
                 self.has_succeeded = Some(
                     self.success
@@ -222,27 +232,27 @@ impl UsualReader {
                 let moment = Moment::parse(&token.owned(), unit.or(layout.unit)).ok()??;
                 match part {
                     Part::Duration => self.duration = Some(moment),
-                    Part::End => record.times[1] = Some((moment, column)),
-                    _ => record.times[0] = Some((moment, column)),
+                    Part::End => record.end_time = Some((moment, column)),
+                    _ => record.start_time = Some((moment, column)),
                 }
             }
 
             (Part::Index, _) => {}
-            // The fields of a compare-and-set are usual only while they hold a default.
-            (Part::New | Part::Swapped, Found::Other(Value::Null)) => {}
-            (Part::Old, Found::Other(Value::Null)) if !layout.spells_null => {}
+            // The fields of a compare-and-set fit the fast path only while they hold a default.
+            (Part::New | Part::Swapped, CellToken::Other(Value::Null)) => {}
+            (Part::Old, CellToken::Other(Value::Null)) if !layout.spells_null => {}
             (Part::Old | Part::New, token) => {
                 let zero = self.value(token);
                 if !is_zero(&zero) {
                     return None;
                 }
                 if part == Part::Old {
-                    self.expected = Some(record.extra.len());
+                    self.expected_value_index = Some(record.extra.len());
                     let name = Arc::clone(&layout.fields[field as usize].name);
                     record.extra.push((name, zero));
                 }
             }
-            (Part::Actual, Found::Other(Value::Null))
+            (Part::Actual, CellToken::Other(Value::Null))
                 if !self.are_events && self.skips_null_actual => {}
             _ => return None,
         }
@@ -250,66 +260,80 @@ impl UsualReader {
     }
 
     #[inline(always)]
-    fn value(&mut self, token: Found<'_>) -> Value {
+    fn value(&mut self, token: CellToken<'_>) -> Value {
         match token {
-            Found::Text(text) => Value::Str(self.strings.shared(text)),
-            Found::Other(value) => value,
+            CellToken::Text(text) => Value::Str(self.strings.shared(text)),
+            CellToken::Other(value) => value,
         }
     }
 
     /// Finishes a record on the fast path. Returns `None` if it lacks a field or has an unclear
     /// outcome, and so needs the general reader.
     #[inline]
-    pub(super) fn end(&self, record: &mut UsualRecord) -> Option<()> {
+    pub(super) fn end(&self, record: &mut FastRecord) -> Option<()> {
         let has_two_starts = self.has(Part::Start) && self.has(Part::Time);
         if !self.has(Part::Process) || !self.has(Part::F) || has_two_starts {
             return None;
         }
 
-        // Only a write may expect a zero. On any other call it is a default, and is dropped.
+        // The fields of a compare-and-set hold zeros here. A write may really expect that zero, but
+        // on any other call it is a default, and is dropped.
         if self.has(Part::Old) || self.has(Part::New) {
             if record.f.as_ref().is_some_and(writes) {
                 if matches!(record.value, None | Some(Value::Null)) {
                     return None;
                 }
-            } else if let Some(at) = self.expected {
+            } else if let Some(at) = self.expected_value_index {
                 record.extra.remove(at);
             }
         }
 
         // An error about a time points at the record, unless the field has the expected part.
-        let expected = if self.are_events {
+        let expected_time_part = if self.are_events {
             Part::Time
         } else {
             Part::Start
         };
-        if !self.has(expected)
-            && let Some((_, column)) = &mut record.times[0]
+        if !self.has(expected_time_part)
+            && let Some((_, column)) = &mut record.start_time
         {
             *column = record.columns.event;
         }
 
         if self.are_events {
-            let has_only_end = record.times[0].is_none() && self.has(Part::End);
-            if !self.has(Part::Type) || has_only_end {
-                return None;
-            }
-            if record.kind?.is_return && !self.has_completed(record) {
-                return None;
-            }
-            return Some(());
+            self.check_event(record)
+        } else {
+            self.finish_operation(record)
         }
+    }
 
-        // A whole operation needs an end, which may come from its duration.
-        let (start, _) = record.times[0]?;
-        if record.times[1].is_none() {
-            let took = self.duration?;
-            if took.is_counted() && start.is_date() {
+    /// Returns `None` if an event lacks its type, has only an end time, or returns without a clear
+    /// success.
+    #[inline]
+    fn check_event(&self, record: &FastRecord) -> Option<()> {
+        let has_only_end = record.start_time.is_none() && self.has(Part::End);
+        if !self.has(Part::Type) || has_only_end {
+            return None;
+        }
+        if record.kind?.is_return && !self.has_completed(record) {
+            return None;
+        }
+        Some(())
+    }
+
+    /// Computes a missing end time from the duration. Returns `None` unless the operation has both
+    /// times and a clear success.
+    #[inline]
+    fn finish_operation(&self, record: &mut FastRecord) -> Option<()> {
+        let (start, _) = record.start_time?;
+        if record.end_time.is_none() {
+            let duration = self.duration?;
+            if duration.lacks_unit() && start.is_date() {
                 return None;
             }
-            record.times[1] = Some((start.after(took)?, record.columns.event));
+            record.end_time = Some((start.after(duration)?, record.columns.event));
         }
-        let (end, _) = record.times[1]?;
+        let (end, _) = record.end_time?;
         if end.is_never(start) || !self.has_completed(record) {
             return None;
         }
@@ -319,12 +343,15 @@ impl UsualReader {
     /// Whether it is certain that [`RecordOutcomes`](super::outcome::RecordOutcomes) would count
     /// the operation as completed, and would learn nothing from it.
     #[inline]
-    fn has_completed(&self, record: &UsualRecord) -> bool {
-        let is_told = |value: &&Value| **value != Value::Null;
+    fn has_completed(&self, record: &FastRecord) -> bool {
+        let is_non_null = |value: &&Value| **value != Value::Null;
         let reads = record.f.as_ref().is_some_and(is_read);
-        let is_success = match (self.has_succeeded, record.answer.as_ref().filter(is_told)) {
+        let is_success = match (
+            self.has_succeeded,
+            record.answer.as_ref().filter(is_non_null),
+        ) {
             (Some(has_succeeded), _) => has_succeeded,
-            _ if self.are_ours => false,
+            _ if self.is_native_format => false,
             // As Go writes it, an error that is nil tells of success.
             _ if self.has(Part::Error) => true,
             (None, Some(Value::Str(text))) => {
@@ -332,7 +359,8 @@ impl UsualReader {
             }
             (None, Some(_)) => true,
             (None, None) => {
-                self.trusts_silence && (!reads || record.value.as_ref().filter(is_told).is_some())
+                self.trusts_silence
+                    && (!reads || record.value.as_ref().filter(is_non_null).is_some())
             }
         };
         is_success && record.error.as_ref().is_none_or(is_no_error)
@@ -348,7 +376,7 @@ fn unless_null(value: Value) -> Option<Value> {
     }
 }
 
-impl Found<'_> {
+impl CellToken<'_> {
     /// The whole number that some bytes begin with, and its length: at most 18 digits, and no
     /// leading zero.
     #[inline(always)]
@@ -368,22 +396,22 @@ impl Found<'_> {
     #[inline(always)]
     fn owned(self) -> Value {
         match self {
-            Found::Text(text) => Value::str(text),
-            Found::Other(value) => value,
+            CellToken::Text(text) => Value::str(text),
+            CellToken::Other(value) => value,
         }
     }
 
     #[inline(always)]
     fn is(&self, value: &Value) -> bool {
         match (self, value) {
-            (Found::Text(text), Value::Str(other)) => is_same(text, other),
-            (Found::Text(_), _) => false,
-            (Found::Other(other), _) => other == value,
+            (CellToken::Text(text), Value::Str(other)) => is_same(text, other),
+            (CellToken::Text(_), _) => false,
+            (CellToken::Other(other), _) => other == value,
         }
     }
 }
 
-impl UsualRecord {
+impl FastRecord {
     /// An event with only the record's client, function and position in the file.
     #[inline(always)]
     fn placed(&self, kind: Kind) -> Option<Placed> {
@@ -404,17 +432,22 @@ impl UsualRecord {
         }
     }
 
-    fn time(&mut self, end: usize) -> Option<(Moment, Place)> {
-        let (moment, column) = self.times[end].take()?;
+    /// Takes the start and the end time, each with its place in the file.
+    #[inline]
+    fn take_times(&mut self) -> [Option<(Moment, Place)>; 2] {
         let line = self.line;
-        Some((moment, Place { line, column }))
+        let with_place = |(moment, column)| (moment, Place { line, column });
+        [
+            self.start_time.take().map(with_place),
+            self.end_time.take().map(with_place),
+        ]
     }
 }
 
 impl RecordCollector<'_, '_> {
     /// Adds a record from the fast path to the recording, and leaves it empty for reuse.
-    pub(super) fn take_usual(&mut self, record: &mut UsualRecord) -> Result<(), ReadError> {
-        let times = [record.time(0), record.time(1)];
+    pub(super) fn take_fast_record(&mut self, record: &mut FastRecord) -> Result<(), ReadError> {
+        let times = record.take_times();
         match (record.kind, times) {
             (Some(kind), [time, _]) => self.take_usual_event(record, kind, time),
             (None, [Some(start), end]) => {
@@ -431,7 +464,7 @@ impl RecordCollector<'_, '_> {
 
     fn take_usual_event(
         &mut self,
-        record: &mut UsualRecord,
+        record: &mut FastRecord,
         usual: UsualKind,
         time: Option<(Moment, Place)>,
     ) -> Result<(), ReadError> {
@@ -444,13 +477,13 @@ impl RecordCollector<'_, '_> {
             self.answer(event, record.answer.take());
             record.complete(event);
         }
-        let said = usual.is_return.then_some((Meaning::Completed, Why::Stated));
-        self.raw.take_event(&mut slot, said)
+        let suggested = usual.is_return.then_some((Meaning::Completed, Why::Stated));
+        self.raw.take_event(&mut slot, suggested)
     }
 
     fn take_usual_operation(
         &mut self,
-        record: &mut UsualRecord,
+        record: &mut FastRecord,
         start: u64,
         returned: Option<u64>,
     ) -> Result<(), ReadError> {

@@ -14,9 +14,13 @@ pub(super) fn is_bincode(bytes: &[u8]) -> bool {
         .is_some_and(|head| head.chunks(8).all(is_small) && head != [0; 48])
 }
 
+/// Parses a history in dbcop's binary format into sessions of transactions.
 pub(super) fn read_bincode(bytes: &[u8]) -> Result<SessionCollector, ReadError> {
     // The file begins with five numbers and three texts, none of which is needed.
-    let file = &mut Binary { bytes, at: 40 };
+    let file = &mut Binary {
+        bytes,
+        at: 5 * size_of::<u64>(),
+    };
     for _name_start_and_end in 0..3 {
         for _ in 0..number(file)? {
             file.take::<1>()?;
@@ -147,6 +151,7 @@ fn event_of_json(event: &Value) -> Option<Micro> {
     Some(Micro::new(verb, part("variable")?, part("version")?))
 }
 
+/// Parses a history in dbcop's JSON format into sessions of transactions.
 fn read_json(text: &str) -> Result<SessionCollector, ReadError> {
     let mut strings = Strings::default();
     let mut syntax = JsonSyntax::new(text, &mut strings);

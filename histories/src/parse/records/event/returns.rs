@@ -26,14 +26,14 @@ struct AwaitedCall {
 
 /// The calls that wait for their completion.
 #[derive(Clone)]
-pub(in crate::parse::records) struct Returns {
+pub(in crate::parse::records) struct CallLinks {
     /// The field by which a completion names its call; that of the client if there is no other.
     field: u32,
     /// Whether completions name their client too, so that each client may count its own calls.
     names_client: bool,
     has_ids: bool,
     /// Whether another field pairs the events as well, so that this one may be the key.
-    has_rival: bool,
+    may_be_key: bool,
 
     open: FxHashMap<CallName, AwaitedCall>,
     calls: u64,
@@ -54,22 +54,23 @@ fn id(record: &Record, field: u32) -> Option<&Value> {
         .filter(|value| **value != Value::Null)
 }
 
-impl Returns {
+impl CallLinks {
     /// Finds the field by which completions refer to their calls, as `id` in
     /// `{"type":"ok","id":7}`, from the first records. `needs_ids` says that a client has several
     /// open calls somewhere in the file. `None` if completions need no such field, or none pairs
     /// them.
     pub(in crate::parse::records) fn infer(records: &[Record], needs_ids: bool) -> Option<Self> {
-        let ends: Vec<&Record> = records
+        let completions: Vec<&Record> = records
             .iter()
             .filter(|record| is_completion(record))
             .collect();
-        let example = ends.iter().find(|end| {
-            let has_function = end.value(Part::F).is_some() || end.has_micros();
-            let may_be_linked = needs_ids && !end.is_of_nemesis();
-            may_be_linked || !has_function || end.value(Part::Process).is_none()
-        })?;
-        let names_client = ends.iter().all(|end| end.value(Part::Process).is_some());
+        // The fields of one completion that needs a link to its call are the candidates.
+        let example = completions
+            .iter()
+            .find(|end| needs_link_to_call(end, needs_ids))?;
+        let names_client = completions
+            .iter()
+            .all(|end| end.value(Part::Process).is_some());
 
         // The client is tried first, and then each field that is unread or an index.
         let client_cell = if names_client && !needs_ids {
@@ -84,21 +85,23 @@ impl Returns {
         let mut candidates = client_cell
             .into_iter()
             .chain(id_cells)
-            .map(|cell| Returns {
+            .map(|cell| CallLinks {
                 field: cell.field,
                 names_client,
                 has_ids: client_cell.is_none_or(|client| client.field != cell.field),
-                has_rival: false,
+                may_be_key: false,
                 open: FxHashMap::default(),
                 calls: 0,
                 lacks_clients: false,
             })
-            .filter(|returns| returns.pairs(records) && (!needs_ids || returns.is_unique(records)));
+            .filter(|links| {
+                links.pairs_all_events(records) && (!needs_ids || links.is_unique(records))
+            });
 
         // If the field repeats and another pairs the events too, this one may really be the key.
-        let mut returns = candidates.next()?;
-        returns.has_rival = candidates.next().is_some() && !returns.is_unique(records);
-        Some(returns)
+        let mut links = candidates.next()?;
+        links.may_be_key = candidates.next().is_some() && !links.is_unique(records);
+        Some(links)
     }
 
     /// Whether no two calls have the same name. While a client makes one call at a time, any field
@@ -118,7 +121,7 @@ impl Returns {
     }
 
     /// Whether each completion names a call that is open, and no two open calls are alike.
-    fn pairs(&self, records: &[Record]) -> bool {
+    fn pairs_all_events(&self, records: &[Record]) -> bool {
         let mut open = FxHashSet::default();
         records
             .iter()
@@ -142,19 +145,20 @@ impl Returns {
         })
     }
 
-    /// Remembers a call, or gives a completion the function and the client of its call. Returns the
-    /// number of the call, if an id pairs the two.
+    /// Links a completion to its call by the id field. A call is remembered, and a completion gets
+    /// the function and the client of its call. Returns the number of the call, or `None` if no id
+    /// pairs the two.
     pub(in crate::parse::records) fn link(
         &mut self,
         record: &mut Record,
     ) -> Result<Option<u64>, ReadError> {
-        let Some(name) = self.name(record) else {
+        let Some(call_id) = self.name(record) else {
             return Ok(None);
         };
 
         // The id is used up here. If it may also be the key, it stays on the call, to be doubted.
         let is_call = invokes(record).is_some();
-        let stays_unread = is_call && self.has_rival;
+        let stays_unread = is_call && self.may_be_key;
         if !stays_unread
             && let Some(at) = record
                 .cells
@@ -168,24 +172,25 @@ impl Returns {
         if is_call {
             let number = self.calls;
             let process = record.value(Part::Process).cloned();
-            let f = if !has_function && record.has_micros() {
+            let f = if !has_function && record.has_micro_operations() {
                 Some(Function::Txn)
             } else {
                 record.f.clone()
             };
             self.calls += 1;
             self.lacks_clients |= process.is_none();
-            self.open.insert(name, AwaitedCall { f, process, number });
+            self.open
+                .insert(call_id, AwaitedCall { f, process, number });
             return Ok(self.has_ids.then_some(number));
         }
 
         // A completion that names its own function can do without a remembered call.
-        let Some(call) = self.open.remove(&name) else {
-            if has_function || record.has_micros() {
+        let Some(call) = self.open.remove(&call_id) else {
+            if has_function || record.has_micro_operations() {
                 return Ok(None);
             }
             let expected = "the id or the client of a call that is open";
-            let found = excerpt(&name.id.to_string());
+            let found = excerpt(&call_id.id.to_string());
             return Err(record.error(Part::Process, ReadProblem::Expected { expected, found }));
         };
         if let Some(process) = call.process
@@ -199,4 +204,11 @@ impl Returns {
         }
         Ok(self.has_ids.then_some(call.number))
     }
+}
+
+/// Whether a completion cannot be paired by its client and function alone.
+fn needs_link_to_call(completion: &Record, needs_ids: bool) -> bool {
+    let has_function = completion.value(Part::F).is_some() || completion.has_micro_operations();
+    let has_client = completion.value(Part::Process).is_some();
+    !has_function || !has_client || (needs_ids && !completion.is_of_nemesis())
 }
