@@ -65,7 +65,7 @@ pub struct Raft<M: StateMachine> {
     /// The node's clock at the last tick, if the runner passes it.
     clock: Option<Duration>,
     /// When a leader was last heard, of this term or an earlier one.
-    heard: Option<u64>,
+    last_heard_at: Option<u64>,
     /// The tick at which the election timeout expires.
     deadline: u64,
     election_timeout: ElectionTimeout,
@@ -101,11 +101,12 @@ impl<M: StateMachine> Raft<M> {
     pub fn new(config: Config, durable: Durable<M::Command>) -> Result<Self, RaftStartError> {
         config.check()?;
         durable.check_order()?;
+        // A planted bug can leave a log whose terms are out of order.
         if config.bug.is_none() {
             durable.check_terms()?;
         }
 
-        let base = durable.base();
+        let snapshot_end = durable.base();
         let Durable {
             term,
             vote,
@@ -123,8 +124,8 @@ impl<M: StateMachine> Raft<M> {
         };
 
         // A change of the members counts as soon as it is in the log, committed or not.
-        let mut members = Members::new(base.index, voters);
-        members.note(&entries);
+        let mut members = Members::new(snapshot_end.index, voters);
+        members.record_changes(&entries);
 
         // The commit index is not saved, so only the snapshot is known to be committed.
         let mut raft = Raft {
@@ -132,16 +133,16 @@ impl<M: StateMachine> Raft<M> {
             config,
             term,
             vote,
-            log: Log::new(base, entries),
+            log: Log::new(snapshot_end, entries),
             members,
             snapshot,
-            commit: base.index,
+            commit: snapshot_end.index,
             state,
             role: RoleState::Follower,
             leader: None,
             now: 0,
             clock: None,
-            heard: None,
+            last_heard_at: None,
             deadline: 0,
             proposals: BTreeMap::new(),
             handover: None,
@@ -240,6 +241,7 @@ impl<M: StateMachine> Raft<M> {
         self.replicate();
     }
 
+    /// Passes a message from another node to the handler for its kind.
     fn receive(&mut self, from: NodeId, message: RaftMessage<M::Command>) {
         let RaftMessage { term, body } = message;
 

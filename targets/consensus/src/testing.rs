@@ -86,7 +86,7 @@ impl<R: Replica> Net<R> {
             ..self.setup.clone()
         };
         let place = self.members.partition_point(|member| member.id < id);
-        if self.place(id.0).is_none() {
+        if self.member_index(id.0).is_none() {
             self.members.insert(place, Member::new(id));
         }
 
@@ -101,7 +101,7 @@ impl<R: Replica> Net<R> {
         self.clocks.entry(id).or_insert(Duration::from_secs(1));
     }
 
-    fn place(&self, id: u64) -> Option<usize> {
+    fn member_index(&self, id: u64) -> Option<usize> {
         self.members.iter().position(|member| member.id.0 == id)
     }
 
@@ -117,19 +117,19 @@ impl<R: Replica> Net<R> {
     }
 
     pub(crate) fn disk(&mut self, id: u64) -> &mut R::Disk {
-        let place = self.place(id).expect("the node has started");
+        let place = self.member_index(id).expect("the node has started");
         &mut self.members[place].disk
     }
 
     pub(crate) fn crash(&mut self, id: u64) {
-        if let Some(place) = self.place(id) {
+        if let Some(place) = self.member_index(id) {
             self.members[place].node = None;
             self.observe(place, &AuditEvent::Crashed);
         }
     }
 
     fn running(&self, id: u64) -> Option<&R> {
-        self.members[self.place(id)?].node.as_ref()
+        self.members[self.member_index(id)?].node.as_ref()
     }
 
     pub(crate) fn is_up(&self, id: u64) -> bool {
@@ -189,48 +189,58 @@ impl<R: Replica> Net<R> {
         self.step(id, Input::Tick, None);
     }
 
-    /// Steps a node. With `survive`, the node crashes after that many outputs.
-    pub(crate) fn step(&mut self, id: u64, input: Input<R>, survive: Option<usize>) {
+    /// Gives node `id` one input, if it runs, and carries out its outputs. The audits see each of
+    /// these events. With `crash_after`, the node crashes after that many outputs, and the rest are
+    /// lost.
+    pub(crate) fn step(&mut self, id: u64, input: Input<R>, crash_after: Option<usize>) {
         if !self.is_up(id) {
             return;
         }
-        let place = self.place(id).expect("the node runs");
+        let index = self.member_index(id).expect("the node runs");
         let id = NodeId(id);
-        self.observe(place, &AuditEvent::Input(&input));
-        let node = self.members[place].node.as_mut().expect("the node runs");
+        self.observe(index, &AuditEvent::Input(&input));
+        let node = self.members[index].node.as_mut().expect("the node runs");
         let mut outputs = Vec::new();
         node.step(self.clocks[&id], input, &mut outputs);
-        self.breaches
-            .extend(self.audit.stepped(id, node, &outputs).err());
-        self.observe(place, &AuditEvent::Stepped(&outputs));
-
-        let done = survive.unwrap_or(usize::MAX);
-        for output in outputs.into_iter().take(done) {
-            match output {
-                Output::Save(record) => {
-                    self.members[place].disk.save(&record);
-                    self.observe(place, &AuditEvent::Saved);
-                }
-                Output::Send { to, message } => {
-                    let sent = AuditEvent::Sent {
-                        to,
-                        message: &message,
-                    };
-                    self.observe(place, &sent);
-                    let Description { kind, .. } = R::describe(&message);
-                    *self.sent.entry(kind).or_default() += 1;
-                    self.wire.push((id, to, message));
-                }
-                Output::Reply { ticket, reply } => {
-                    let before = self.replies.insert(ticket, reply);
-                    assert!(before.is_none(), "request {ticket} is answered twice");
-                }
-                Output::Note(note) => self.notes.push((id, note)),
-            }
+        if let Err(breach) = self.audit.stepped(id, node, &outputs) {
+            self.breaches.push(breach);
         }
-        match survive {
+        self.observe(index, &AuditEvent::Stepped(&outputs));
+
+        if let Some(count) = crash_after {
+            outputs.truncate(count);
+        }
+        for output in outputs {
+            self.carry_out(id, index, output);
+        }
+        match crash_after {
             Some(_) => self.crash(id.0),
-            None => self.observe(place, &AuditEvent::Released),
+            None => self.observe(index, &AuditEvent::Released),
+        }
+    }
+
+    /// Carries out one output of node `id`, which is the member at `index`.
+    fn carry_out(&mut self, id: NodeId, index: usize, output: Output<R>) {
+        match output {
+            Output::Save(record) => {
+                self.members[index].disk.save(&record);
+                self.observe(index, &AuditEvent::Saved);
+            }
+            Output::Send { to, message } => {
+                let sent = AuditEvent::Sent {
+                    to,
+                    message: &message,
+                };
+                self.observe(index, &sent);
+                let Description { kind, .. } = R::describe(&message);
+                *self.sent.entry(kind).or_default() += 1;
+                self.wire.push((id, to, message));
+            }
+            Output::Reply { ticket, reply } => {
+                let before = self.replies.insert(ticket, reply);
+                assert!(before.is_none(), "request {ticket} is answered twice");
+            }
+            Output::Note(note) => self.notes.push((id, note)),
         }
     }
 
@@ -291,7 +301,7 @@ impl<R: Replica> Net<R> {
 
     /// Crashes a node after some of the outputs of its next step.
     fn crash_in_step(&mut self, id: u64) {
-        let survive = self.chance.random_range(0..6);
+        let crash_after = self.chance.random_range(0..6);
         let to = |(_, to, _): &(NodeId, NodeId, R::Message)| to.0 == id;
         let input = match self.wire.iter().position(to) {
             Some(place) => {
@@ -300,7 +310,7 @@ impl<R: Replica> Net<R> {
             }
             None => Input::Tick,
         };
-        self.step(id, input, Some(survive));
+        self.step(id, input, Some(crash_after));
     }
 
     /// Restores all links, and restarts the nodes that are down.

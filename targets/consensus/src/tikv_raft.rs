@@ -69,7 +69,7 @@ pub struct TikvRaft<M: StateMachine> {
     sent_snapshots: BTreeMap<NodeId, u64>,
     elections: u64,
     /// The node's term and role after the last step.
-    was: (Term, StateRole),
+    last_term_and_role: (Term, StateRole),
     outputs: Vec<Output<Self>>,
 }
 
@@ -102,7 +102,7 @@ impl<M: StateMachine> TikvRaft<M> {
     /// Notes any change of the leader in this step.
     fn report_role_change(&mut self) {
         let now = (self.node.raft.term, self.node.raft.state);
-        let before = std::mem::replace(&mut self.was, now);
+        let before = std::mem::replace(&mut self.last_term_and_role, now);
         if now == before {
             return;
         }

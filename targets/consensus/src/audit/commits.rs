@@ -1,6 +1,7 @@
 //! Checks that the nodes agree on the committed entries, and that no election can lose one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use super::elections::{Elections, Voters, listed};
 use super::shown::{Family, Shown, ShownEntry};
@@ -15,18 +16,18 @@ use crate::replica::{Breach, Role};
 const COMPARED_AGAIN: u64 = 32;
 /// How far before its disk's first entry a node is asked for entries. It may compact an entry in
 /// the step that commits it, and a snapshot may skip any number.
-const COMPACTED_MAX: u64 = 256;
+const COMPACTION_MARGIN: u64 = 256;
 
 /// Everything that any node has ever shown as committed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Commits {
     entries: BTreeMap<u64, CommittedEntry>,
     /// The highest committed index.
-    pub(super) last: u64,
+    pub(super) highest_index: u64,
     /// For each term, the highest index that was first shown as committed by a node in that term.
-    last_by_term: BTreeMap<u64, u64>,
+    highest_index_by_term: BTreeMap<u64, u64>,
     /// The index up to which each node's entries were compared.
-    compared: BTreeMap<NodeId, u64>,
+    compared_up_to: BTreeMap<NodeId, u64>,
     /// The voters among which the last committed entry is safe, if they are known.
     voters: Option<Voters>,
     /// The nodes whose disks a fault has emptied. A protocol that survives that keeps them from
@@ -38,20 +39,27 @@ pub(super) struct Commits {
 struct CommittedEntry {
     entry: ShownEntry,
     /// The node that showed it first.
-    by: NodeId,
+    committed_by: NodeId,
 }
 
 /// How a disk would do in an election. A node supports every disk that ranks no lower than its own.
+/// Later variants rank higher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
-    term: u64,
-    length: u64,
+enum ElectionRank {
+    /// A whole log, in the protocols that compare those.
+    Log { last_term: u64, length: u64 },
+    /// An acceptor of Multi-Paxos has nothing at the index.
+    NothingAccepted,
+    /// An acceptor of Multi-Paxos has accepted an entry at the index in this term.
+    Accepted { term: u64 },
+    /// An acceptor of Multi-Paxos answers with its snapshot, which outweighs any accepted entry.
+    InSnapshot,
 }
 
 /// One disk, with regard to one committed entry.
-struct Standing {
+struct VoterDisk {
     id: NodeId,
-    rank: Rank,
+    rank: ElectionRank,
     has_entry: bool,
 }
 
@@ -61,18 +69,21 @@ impl Commits {
     }
 
     pub(super) fn restarted(&mut self, id: NodeId) {
-        if let Some(compared) = self.compared.get_mut(&id) {
-            *compared = compared.saturating_sub(COMPARED_AGAIN);
+        if let Some(compared_up_to) = self.compared_up_to.get_mut(&id) {
+            *compared_up_to = compared_up_to.saturating_sub(COMPARED_AGAIN);
         }
     }
 
     pub(super) fn wiped(&mut self, id: NodeId) {
-        self.compared.remove(&id);
+        self.compared_up_to.remove(&id);
         self.wiped.insert(id);
     }
 
-    /// Checks what a node has committed since its outputs last left. Before they leave, a crash may
-    /// still take a commit back, such as that of a cluster's only member.
+    /// Checks the entries that `member` has committed since the last call. They must equal what
+    /// other nodes committed, survive any election, and be in the log of every later leader.
+    ///
+    /// This runs when the node releases its outputs. Until then, a crash may still take a commit
+    /// back, such as that of a cluster's only member.
     pub(super) fn check_node<R: Shown>(
         &mut self,
         member: &Member<R>,
@@ -84,29 +95,25 @@ impl Commits {
             return Ok(());
         };
         let view = node.view();
-        let compared = self.compared.get(&member.id).copied().unwrap_or(0);
-        if view.commit <= compared {
+        let compared_up_to = self.compared_up_to.get(&member.id).copied().unwrap_or(0);
+        if view.commit <= compared_up_to {
             return Ok(());
         }
-        self.compared.insert(member.id, view.commit);
+        self.compared_up_to.insert(member.id, view.commit);
 
-        let oldest = R::stored(&member.disk).first.saturating_sub(COMPACTED_MAX);
-        let first = compared.max(oldest).max(1);
-        for index in first..=view.commit {
-            match node.entry(index) {
-                Some(entry) => self.compare::<R>(member.id, index, entry, verdicts)?,
-                // A wrong commit index may lie any distance beyond the log.
-                None if index > self.last + COMPACTED_MAX => break,
-                None => {}
-            }
-        }
-        if view.commit <= self.last {
+        // The node may still show entries that its disk has just compacted.
+        let first_on_disk = R::stored(&member.disk).first;
+        let oldest_available = first_on_disk.saturating_sub(COMPACTION_MARGIN).max(1);
+        let first = compared_up_to.max(oldest_available);
+        self.check_agreement(member.id, node, first..=view.commit, verdicts)?;
+
+        // The other checks are needed only for entries that no node has committed before.
+        if view.commit <= self.highest_index {
             return Ok(());
         }
-
-        let first_new = first.max(self.last + 1);
-        self.last = view.commit;
-        self.last_by_term.insert(view.term, view.commit);
+        let first_new = first.max(self.highest_index + 1);
+        self.highest_index = view.commit;
+        self.highest_index_by_term.insert(view.term, view.commit);
 
         // An entry is safe among the voters that committed it, and after any one change of them. A
         // follower may be several changes behind, so only the latest leader knows such voters.
@@ -115,13 +122,7 @@ impl Commits {
             _ => running_leader(cluster, elections).and_then(|node| elections.voters_of(node)),
         };
 
-        // Where a log wins as a whole, its last committed entry stands for all earlier ones.
-        self.check_safe(self.last, cluster, verdicts)?;
-        if R::FAMILY == Family::MultiPaxos {
-            for (index, _) in self.entries.range(first_new..) {
-                self.check_safe(*index, cluster, verdicts)?;
-            }
-        }
+        self.check_new_entries_survive(first_new, cluster, verdicts)?;
 
         for other in cluster.iter().filter(|other| other.id != member.id) {
             self.check_leader(other, verdicts)?;
@@ -129,29 +130,67 @@ impl Commits {
         Ok(())
     }
 
-    fn compare<R: Shown>(
+    /// Checks that the node's entries at `indexes` equal those that other nodes have committed.
+    fn check_agreement<R: Shown>(
+        &mut self,
+        id: NodeId,
+        node: &R,
+        indexes: RangeInclusive<u64>,
+        verdicts: &Verdicts,
+    ) -> Result<(), Breach> {
+        for index in indexes {
+            match node.entry(index) {
+                Some(entry) => self.check_same_entry::<R>(id, index, entry, verdicts)?,
+                // A wrong commit index may lie any distance beyond the log.
+                None if index > self.highest_index + COMPACTION_MARGIN => break,
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that no election can lose a committed entry from `first_new` on.
+    fn check_new_entries_survive<R: Shown>(
+        &self,
+        first_new: u64,
+        cluster: &[Member<R>],
+        verdicts: &Verdicts,
+    ) -> Result<(), Breach> {
+        // Where an election picks a whole log, the last committed entry stands for all earlier
+        // ones. Multi-Paxos picks a value for each index.
+        self.check_survives_election(self.highest_index, cluster, verdicts)?;
+        if R::FAMILY == Family::MultiPaxos {
+            for (index, _) in self.entries.range(first_new..) {
+                self.check_survives_election(*index, cluster, verdicts)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_same_entry<R: Shown>(
         &mut self,
         id: NodeId,
         index: u64,
         entry: ShownEntry,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        let first = *self
-            .entries
-            .entry(index)
-            .or_insert(CommittedEntry { entry, by: id });
+        let first = *self.entries.entry(index).or_insert(CommittedEntry {
+            entry,
+            committed_by: id,
+        });
         if first.entry.is_same_as(entry, R::FAMILY) {
             return Ok(());
         }
         let what = format!(
             "{id} commits an entry {index} of term {}, where {} has committed another, of term {}",
-            entry.term, first.by, first.entry.term
+            entry.term, first.committed_by, first.entry.term
         );
         verdicts.broken(Rule::Agreement, what)
     }
 
-    /// Checks that a member which leads has what was committed in earlier terms. It may lack what
-    /// was committed later, since its votes may have been slow.
+    /// Checks Leader Completeness: if `member` leads, it must have the last entry that was
+    /// committed in an earlier term. It may lack entries of later terms, since its votes may have
+    /// been slow.
     pub(super) fn check_leader<R: Shown>(
         &self,
         member: &Member<R>,
@@ -164,7 +203,7 @@ impl Commits {
         if view.role != Role::Leader {
             return Ok(());
         }
-        let Some((_, &index)) = self.last_by_term.range(..view.term).next_back() else {
+        let Some(index) = self.highest_index_before_term(view.term) else {
             return Ok(());
         };
         let Some(committed) = self.entries.get(&index) else {
@@ -185,9 +224,15 @@ impl Commits {
         }
         let what = format!(
             "{} leads term {} without entry {index}, which {} has committed",
-            member.id, view.term, committed.by
+            member.id, view.term, committed.committed_by
         );
         verdicts.broken(Rule::SafeCommits, what)
+    }
+
+    /// The highest index that was committed in a term before `term`.
+    fn highest_index_before_term(&self, term: u64) -> Option<u64> {
+        let (_, index) = self.highest_index_by_term.range(..term).next_back()?;
+        Some(*index)
     }
 
     /// Checks that a disk which has got another record has not put a committed entry at risk.
@@ -197,14 +242,16 @@ impl Commits {
         cluster: &[Member<R>],
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        if self.standing(member, self.last).has_entry {
+        if self.inspect_disk(member, self.highest_index).has_entry {
             return Ok(());
         }
-        self.check_safe(self.last, cluster, verdicts)
+        self.check_survives_election(self.highest_index, cluster, verdicts)
     }
 
-    /// Checks that no disk without the committed entry at `index` could win an election.
-    fn check_safe<R: Shown>(
+    /// Checks that the committed entry at `index` would survive if all nodes restarted from their
+    /// disks: no voter that lacks the entry may be able to win an election. A node votes for any
+    /// candidate whose log ranks at least as high as its own.
+    fn check_survives_election<R: Shown>(
         &self,
         index: u64,
         cluster: &[Member<R>],
@@ -213,39 +260,41 @@ impl Commits {
         let Some(voters) = &self.voters else {
             return Ok(());
         };
-        let standings: Vec<Standing> = cluster
+        let disks: Vec<VoterDisk> = cluster
             .iter()
             .filter(|member| voters.contains(member.id) && !self.wiped.contains(&member.id))
-            .map(|member| self.standing(member, index))
+            .map(|member| self.inspect_disk(member, index))
             .collect();
 
-        // The best disk without the entry has all the supporters that any such disk has.
-        let lacking = standings.iter().filter(|standing| !standing.has_entry);
-        let Some(best) = lacking.max_by_key(|standing| standing.rank) else {
+        // If the highest-ranking voter without the entry cannot win, then none of them can.
+        let without_entry = disks.iter().filter(|disk| !disk.has_entry);
+        let Some(candidate) = without_entry.max_by_key(|disk| disk.rank) else {
             return Ok(());
         };
-        let supporters = standings
+        let supporters = disks
             .iter()
-            .filter(|standing| standing.rank <= best.rank)
-            .map(|standing| &standing.id);
+            .filter(|disk| disk.rank <= candidate.rank)
+            .map(|disk| &disk.id);
         if !voters.is_quorum(&supporters) {
             return Ok(());
         }
 
         let committed = match self.entries.get(&index) {
-            Some(committed) => format!("{} has committed entry {index}", committed.by),
+            Some(committed) => format!("{} has committed entry {index}", committed.committed_by),
             None => format!("entry {index} is committed"),
         };
         let what = format!(
             "{committed}, but {} lacks it on its disk, and could be elected by {}, a majority of {}",
-            best.id,
+            candidate.id,
             listed(&supporters.copied().collect()),
             voters.in_words()
         );
         verdicts.broken(Rule::SafeCommits, what)
     }
 
-    fn standing<R: Shown>(&self, member: &Member<R>, index: u64) -> Standing {
+    /// Finds out whether the member's disk has the committed entry at `index`, and how the disk
+    /// would rank in an election. A compacted entry counts as present.
+    fn inspect_disk<R: Shown>(&self, member: &Member<R>, index: u64) -> VoterDisk {
         let stored = R::stored(&member.disk);
         let is_compacted = stored.has_compacted(index);
         let entry = if is_compacted {
@@ -256,25 +305,23 @@ impl Commits {
 
         let has_entry = match (entry, self.entries.get(&index)) {
             (Some(entry), Some(committed)) => entry.is_same_as(committed.entry, R::FAMILY),
+            // No node has shown the committed entry, so there is nothing to compare with.
             (Some(_), None) => true,
             (None, _) => is_compacted,
         };
         let rank = match R::FAMILY {
-            Family::Raft | Family::SequencePaxos => Rank {
-                term: stored.last_term,
+            Family::Raft | Family::SequencePaxos => ElectionRank::Log {
+                last_term: stored.last_term,
                 length: stored.last,
             },
-            // An acceptor answers with its snapshot, which outweighs any accepted entry.
-            Family::MultiPaxos if is_compacted => Rank {
-                term: u64::MAX,
-                length: 1,
-            },
-            Family::MultiPaxos => Rank {
-                term: entry.map_or(0, |entry| entry.term),
-                length: entry.is_some().into(),
+            // Multi-Paxos compares only what the acceptors hold at this one index.
+            Family::MultiPaxos => match entry {
+                Some(entry) => ElectionRank::Accepted { term: entry.term },
+                None if is_compacted => ElectionRank::InSnapshot,
+                None => ElectionRank::NothingAccepted,
             },
         };
-        Standing {
+        VoterDisk {
             id: member.id,
             rank,
             has_entry,

@@ -98,7 +98,8 @@ impl Elections {
         }
     }
 
-    /// Checks a node that has just begun to lead in `term`.
+    /// Records that node `id` has begun to lead `term`. Checks that the term has no other leader,
+    /// and that a majority has voted for this one.
     pub(super) fn check_leader<R: Shown>(
         &mut self,
         id: NodeId,
@@ -106,10 +107,13 @@ impl Elections {
         term: u64,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        if let Some(other) = self.leaders.insert(term, id) {
+        let earlier_leader = self.leaders.insert(term, id);
+        if let Some(other) = earlier_leader {
             let what = format!("{other} and {id} lead term {term}");
             return verdicts.broken(Rule::ElectionSafety, what);
         }
+
+        // Votes can be counted only if the protocol shows its votes and its voters to the audit.
         if !self.has_votes {
             return Ok(());
         }
@@ -134,7 +138,8 @@ impl Elections {
         verdicts.broken(Rule::ElectionSafety, what)
     }
 
-    /// Checks Raft's election restriction (Raft paper section 5.4.1) for a vote that leaves.
+    /// Checks Raft's election restriction (Raft paper section 5.4.1) when `voter` sends its vote:
+    /// the candidate's log must be at least as up to date as the voter's.
     pub(super) fn check_restriction<R: Shown>(
         &self,
         voter: &Member<R>,
@@ -148,20 +153,30 @@ impl Elections {
 
         // A vote may leave long after it was given. The disks still have the logs that it compared
         // only if neither node has heard from a leader of this term or a later one.
-        let own = R::stored(&voter.disk);
-        let other = R::stored(&candidate.disk);
-        let is_open = self.leader_of(term).is_none();
-        if !is_open || own.vote.term != term || other.vote.term != term {
+        let voter_log = R::stored(&voter.disk);
+        let candidate_log = R::stored(&candidate.disk);
+        let has_leader = self.leader_of(term).is_some();
+        if has_leader || voter_log.vote.term != term || candidate_log.vote.term != term {
             return Ok(());
         }
 
-        if (other.last_term, other.last) >= (own.last_term, own.last) {
+        let is_up_to_date = if candidate_log.last_term == voter_log.last_term {
+            candidate_log.last >= voter_log.last
+        } else {
+            candidate_log.last_term > voter_log.last_term
+        };
+        if is_up_to_date {
             return Ok(());
         }
         let what = format!(
             "{} votes for {} in term {term}, although its log ends with entry {} of term {}, and \
              the candidate's with entry {} of term {}",
-            voter.id, candidate.id, own.last, own.last_term, other.last, other.last_term
+            voter.id,
+            candidate.id,
+            voter_log.last,
+            voter_log.last_term,
+            candidate_log.last,
+            candidate_log.last_term
         );
         verdicts.broken(Rule::ElectionSafety, what)
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::commits::Commits;
 use super::elections::Elections;
-use super::promises::{Leaving, Promises};
+use super::promises::{OutgoingMessage, Promises};
 use super::reads::Reads;
 use super::shown::{Promise, Shown, ShowsLog};
 use super::verdicts::Verdicts;
@@ -36,6 +36,7 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
         Ok(())
     }
 
+    /// Runs the checks that apply to one event at `member`, and returns the first violation.
     fn observe(
         &mut self,
         event: &AuditEvent<'_, R>,
@@ -90,7 +91,7 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
 impl LogAudit {
     /// Whether the nodes have shown what the rule needs.
     fn has_seen(&self, rule: Rule) -> bool {
-        let has_commits = self.commits.last > 0;
+        let has_commits = self.commits.highest_index > 0;
         match rule {
             Rule::DurablePromises | Rule::KeptPromises => {
                 self.elections.has_votes && self.promises.has_acknowledgements
@@ -132,7 +133,7 @@ impl LogAudit {
         };
         match request {
             Request::Query(query) if !R::Machine::may_lag(query) => {
-                self.reads.began(*ticket, self.commits.last);
+                self.reads.began(*ticket, self.commits.highest_index);
             }
             Request::AddNode(_) | Request::RemoveNode(_) => self.elections.may_have_changed = true,
             _ => {}
@@ -166,14 +167,14 @@ impl LogAudit {
         cluster: &[Member<R>],
     ) -> Result<(), Breach> {
         let receiver = cluster.iter().find(|member| member.id == to);
-        let leaving = Leaving {
+        let outgoing = OutgoingMessage {
             sender,
             to,
             receiver,
             promise,
         };
         self.promises
-            .check_sent(&leaving, &mut self.elections, &self.verdicts)?;
+            .check_sent(&outgoing, &mut self.elections, &self.verdicts)?;
 
         if let (Promise::Vote { term }, Some(candidate)) = (promise, receiver) {
             self.elections

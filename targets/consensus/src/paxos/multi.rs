@@ -89,14 +89,14 @@ pub struct MultiPaxos<M: StateMachine> {
     role: MultiRole<M>,
     leader: Option<NodeId>,
     /// When a leader was last heard.
-    heard: Option<u64>,
+    last_heard_at: Option<u64>,
     /// The tick at which the election timeout expires.
     deadline: u64,
     handover: Option<Handover>,
     elections: u64,
     outputs: Vec<Output<Self>>,
     /// The actions proposed in this step.
-    fresh: Vec<(Position, Action<M::Command>)>,
+    unsaved_proposals: Vec<(Position, Action<M::Command>)>,
 }
 
 /// A node's current role.
@@ -166,8 +166,10 @@ impl<M: StateMachine> MultiPaxos<M> {
                 self.take_snapshot();
             }
             let position = self.commit;
-            let office = self.leadership_mut();
-            if let Some(ticket) = office.and_then(|office| office.waiting.remove(&position)) {
+            let leadership = self.leadership_mut();
+            if let Some(ticket) =
+                leadership.and_then(|leadership| leadership.waiting.remove(&position))
+            {
                 self.reply(ticket, reply);
             }
         }
@@ -180,18 +182,18 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Becomes a follower. A leader also fails its pending writes and reads.
     fn step_down(&mut self, leader: Option<NodeId>) {
         self.leader = leader;
-        let MultiRole::Leader(office) = std::mem::replace(&mut self.role, MultiRole::Follower)
+        let MultiRole::Leader(leadership) = std::mem::replace(&mut self.role, MultiRole::Follower)
         else {
             return;
         };
-        for ticket in office.waiting.into_values() {
+        for ticket in leadership.waiting.into_values() {
             self.reply(ticket, Reply::Uncertain);
         }
-        for read in office.reads {
+        for read in leadership.reads {
             self.reply(read.ticket, Reply::NotLeader { leader });
         }
         self.reset_election_timer();
-        self.tell(Note::StepsDown);
+        self.emit_note(Note::StepsDown);
     }
 
     fn is_leader(&self) -> bool {
@@ -204,14 +206,14 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     fn leadership(&self) -> Option<&MultiLeader<M>> {
         match &self.role {
-            MultiRole::Leader(office) => Some(office),
+            MultiRole::Leader(leadership) => Some(leadership),
             MultiRole::Follower | MultiRole::Candidate(_) => None,
         }
     }
 
     fn leadership_mut(&mut self) -> Option<&mut MultiLeader<M>> {
         match &mut self.role {
-            MultiRole::Leader(office) => Some(office),
+            MultiRole::Leader(leadership) => Some(leadership),
             MultiRole::Follower | MultiRole::Candidate(_) => None,
         }
     }
@@ -246,7 +248,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.outputs.push(Output::Reply { ticket, reply });
     }
 
-    fn tell(&mut self, note: Note) {
+    fn emit_note(&mut self, note: Note) {
         self.outputs.push(Output::Note(note));
     }
 }

@@ -218,6 +218,8 @@ impl PaxosRegister {
             .for_each(|effect| self.carry_out(key, effect));
     }
 
+    /// Carries out an effect that the single-decree Paxos instance (the synod) of `key` has
+    /// requested.
     fn carry_out(&mut self, key: &str, effect: SynodEffect<Proposal>) {
         match effect {
             SynodEffect::Save(kept) => {
@@ -227,12 +229,12 @@ impl PaxosRegister {
                 };
                 self.outputs.push(Output::Save(record));
             }
-            SynodEffect::SendTo(to, said) => {
-                self.send(to, key.to_owned(), RegisterBody::Synod(said));
+            SynodEffect::SendTo(to, message) => {
+                self.send(to, key.to_owned(), RegisterBody::Synod(message));
             }
-            SynodEffect::SendToAll(said) => {
+            SynodEffect::SendToAll(message) => {
                 for &to in Arc::clone(&self.acceptors).iter() {
-                    self.send(to, key.to_owned(), RegisterBody::Synod(said.clone()));
+                    self.send(to, key.to_owned(), RegisterBody::Synod(message.clone()));
                 }
             }
             SynodEffect::Begins(ballot) => {
@@ -240,25 +242,28 @@ impl PaxosRegister {
 
                 let campaigns = Note::Campaigns(ballot.number());
                 self.outputs.push(Output::Note(campaigns));
-                let says = format!("begins round {ballot} for `{key}`");
-                self.outputs.push(Output::Note(Note::Says(says)));
+                let text = format!("begins round {ballot} for `{key}`");
+                self.outputs.push(Output::Note(Note::Says(text)));
             }
             SynodEffect::Chosen(proposal) => {
                 self.learn(key, &proposal);
 
                 // Only the proposer has counted the majority, so it tells the other nodes.
-                let own = self.id;
-                for &to in Arc::clone(&self.acceptors).iter().filter(|to| **to != own) {
+                let own_id = self.id;
+                for &to in Arc::clone(&self.acceptors)
+                    .iter()
+                    .filter(|to| **to != own_id)
+                {
                     self.send(to, key.to_owned(), RegisterBody::Chosen(proposal.clone()));
                 }
             }
-            SynodEffect::Unclaimed { round } => self.unclaimed(key, round),
+            SynodEffect::Unclaimed { round } => self.answer_reads_as_absent(key, round),
         }
     }
 
     /// Handles a round that found no accepted value. Reads that arrived before it began are told
     /// that the key is absent. Later requests need another round.
-    fn unclaimed(&mut self, key: &str, round: u64) {
+    fn answer_reads_as_absent(&mut self, key: &str, round: u64) {
         let state = self.key(key);
         let requests = std::mem::take(&mut state.requests);
         let (known, waiting): (Vec<WaitingRequest>, _) = requests

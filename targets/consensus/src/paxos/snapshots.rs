@@ -67,7 +67,7 @@ impl Snapshots {
     }
 
     /// The snapshot to send to a node that lacks this position, if the position is no longer kept.
-    pub(super) fn in_place_of(&self, position: Position) -> Option<&PaxosSnapshot> {
+    pub(super) fn snapshot_if_compacted(&self, position: Position) -> Option<&PaxosSnapshot> {
         if position > self.base {
             return None;
         }

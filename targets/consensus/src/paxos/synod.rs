@@ -80,7 +80,7 @@ enum Attempt<V> {
         ballot: Ballot,
         promised: BTreeSet<NodeId>,
         /// The proposal with the highest ballot that a promise has reported.
-        best: Option<(Ballot, V)>,
+        highest_accepted: Option<(Ballot, V)>,
         until: u64,
     },
     Proposes {
@@ -199,7 +199,7 @@ impl<V: Clone> Instance<V> {
         self.attempt = Attempt::Prepares {
             ballot,
             promised: BTreeSet::new(),
-            best: None,
+            highest_accepted: None,
             until: self.deadline(context.now),
         };
         context
@@ -286,11 +286,13 @@ impl<V: Clone> Instance<V> {
         context.effects.push(SynodEffect::SendTo(from, refusal));
     }
 
-    /// The proposer's half of phase 1.
+    /// Counts an acceptor's promise in phase 1 of Paxos. `accepted` is the proposal that the
+    /// acceptor last accepted, if any. Once a majority has promised, the node starts phase 2, or
+    /// goes idle if there is no value to propose.
     fn on_promise(
         &mut self,
         from: NodeId,
-        answered: Ballot,
+        promised_ballot: Ballot,
         accepted: Option<(Ballot, V)>,
         own_value: impl FnOnce() -> Option<V>,
         context: &mut SynodContext<'_, V>,
@@ -299,22 +301,25 @@ impl<V: Clone> Instance<V> {
         let Attempt::Prepares {
             ballot,
             promised,
-            best,
+            highest_accepted,
             ..
         } = &mut self.attempt
         else {
             return;
         };
-        if *ballot != answered {
+        if *ballot != promised_ballot {
             return;
         }
 
         promised.insert(from);
-        let highest = best.as_ref().map(|(ballot, _)| *ballot);
-        if let Some((accepted_in, value)) = accepted
-            && Some(accepted_in) > highest
-        {
-            *best = Some((accepted_in, value));
+        if let Some((accepted_in, value)) = accepted {
+            let is_highest = match highest_accepted {
+                Some((highest_ballot, _)) => accepted_in > *highest_ballot,
+                None => true,
+            };
+            if is_highest {
+                *highest_accepted = Some((accepted_in, value));
+            }
         }
         if promised.len() < context.majority {
             return;
@@ -322,12 +327,12 @@ impl<V: Clone> Instance<V> {
 
         // The value of the highest ballot may already be chosen, so the node is free to propose its
         // own only if no promise has reported one.
-        let reported = best.take().map(|(_, value)| value);
+        let reported = highest_accepted.take().map(|(_, value)| value);
         match reported.or_else(own_value) {
-            Some(value) => self.propose(answered, value, context),
+            Some(value) => self.propose(promised_ballot, value, context),
             None => {
                 self.attempt = Attempt::Idle;
-                let round = answered.round;
+                let round = promised_ballot.round;
                 context.effects.push(SynodEffect::Unclaimed { round });
             }
         }

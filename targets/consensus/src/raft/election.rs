@@ -32,7 +32,7 @@ impl<M: StateMachine> Raft<M> {
     /// if it had heard a leader just now.
     pub(super) fn honour_earlier_lease(&mut self) {
         if self.config.lease_reads {
-            self.heard = Some(self.now);
+            self.last_heard_at = Some(self.now);
         }
     }
 
@@ -58,7 +58,7 @@ impl<M: StateMachine> Raft<M> {
         if !pre {
             self.term += 1;
             self.vote = Some(self.config.id);
-            self.heard = None;
+            self.last_heard_at = None;
             self.elections += 1;
             self.save_hard_state();
         }
@@ -134,7 +134,7 @@ impl<M: StateMachine> Raft<M> {
         let guarded = config.pre_vote || config.check_quorum || config.lease_reads;
         guarded
             && self
-                .heard
+                .last_heard_at
                 .is_some_and(|heard| self.now < heard + election_timeout)
     }
 
@@ -178,8 +178,8 @@ impl<M: StateMachine> Raft<M> {
     fn become_leader(&mut self) {
         let last = self.log.last().index;
         let counts_all = self.bug(Bug::CommitEarlierTerm);
-        let began = if counts_all { last } else { last + 1 };
-        self.role = RoleState::Leader(Box::new(Leader::new(began, self.now)));
+        let term_start_index = if counts_all { last } else { last + 1 };
+        self.role = RoleState::Leader(Box::new(Leader::new(term_start_index, self.now)));
         self.leader = Some(self.config.id);
         self.tell(Event::BecameLeader { term: self.term });
         self.track_followers(last + 1);
@@ -191,14 +191,14 @@ impl<M: StateMachine> Raft<M> {
 
     /// Becomes a follower. A leader also fails its pending writes and reads.
     pub(super) fn step_down(&mut self, leader: Option<NodeId>) {
-        let RoleState::Leader(office) = std::mem::replace(&mut self.role, RoleState::Follower)
+        let RoleState::Leader(leadership) = std::mem::replace(&mut self.role, RoleState::Follower)
         else {
             return;
         };
         for proposal in std::mem::take(&mut self.proposals).into_values() {
             self.reply(proposal.ticket, Reply::Uncertain);
         }
-        for read in office.reads {
+        for read in leadership.reads {
             self.reply(read.ticket, Reply::NotLeader { leader });
         }
         self.leader = leader;

@@ -72,7 +72,7 @@ impl<M: StateMachine> Raft<M> {
         }
         self.step_down(Some(leader));
         self.leader = Some(leader);
-        self.heard = Some(self.now);
+        self.last_heard_at = Some(self.now);
         self.reset_election_timer();
         self.conclude_handover(leader);
     }
@@ -120,7 +120,7 @@ impl<M: StateMachine> Raft<M> {
 
     /// Adds entries at the end of the log.
     pub(super) fn extend(&mut self, entries: Vec<RaftEntry<M::Command>>) {
-        self.members.note(&entries);
+        self.members.record_changes(&entries);
         self.log.append(entries.iter().cloned());
         self.outputs.push(RaftOutput::AppendEntries { entries });
         if self.is_leader() {

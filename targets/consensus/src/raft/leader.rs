@@ -17,7 +17,7 @@ use crate::replica::node_id::NodeId;
 pub(super) struct Leader<M: StateMachine> {
     pub(super) followers: BTreeMap<NodeId, Follower>,
     /// The index of the entry with which the leader began its term. Reads wait until it is applied.
-    pub(super) began: Index,
+    pub(super) term_start_index: Index,
     pub(super) rounds: Rounds,
     pub(super) reads: VecDeque<RaftRead<M>>,
     /// When the next heartbeat is due.
@@ -34,9 +34,9 @@ pub(super) struct Follower {
     /// The follower's log matches the leader's up to this index.
     pub(super) matched: Index,
     /// The message that awaits an answer.
-    pub(super) flight: Option<Flight>,
+    pub(super) in_flight: Option<Flight>,
     /// The tick of the follower's last answer.
-    pub(super) heard: u64,
+    pub(super) last_heard_at: u64,
     /// The newest round that the follower has answered.
     pub(super) round: u64,
 }
@@ -105,8 +105,8 @@ impl Follower {
         Follower {
             next,
             matched: 0,
-            flight: None,
-            heard: now,
+            in_flight: None,
+            last_heard_at: now,
             round: 0,
         }
     }
@@ -114,10 +114,10 @@ impl Follower {
     /// Records that the follower's log matches the leader's up to `matched`.
     pub(super) fn accept(&mut self, matched: Index) {
         self.matched = self.matched.max(matched);
-        if self.flight.is_some_and(|flight| flight.last <= matched) {
-            self.flight = None;
+        if self.in_flight.is_some_and(|flight| flight.last <= matched) {
+            self.in_flight = None;
         }
-        if self.flight.is_none() {
+        if self.in_flight.is_none() {
             self.next = self.next.max(matched + 1);
         }
     }
@@ -125,15 +125,15 @@ impl Follower {
     /// Records that the follower rejected the entries in flight, and resumes at index `next`.
     pub(super) fn reject(&mut self, next: Index) {
         self.next = next.max(1);
-        self.flight = None;
+        self.in_flight = None;
     }
 }
 
 impl<M: StateMachine> Leader<M> {
-    pub(super) fn new(began: Index, now: u64) -> Self {
+    pub(super) fn new(term_start_index: Index, now: u64) -> Self {
         Leader {
             followers: BTreeMap::new(),
-            began,
+            term_start_index,
             rounds: Rounds::default(),
             reads: VecDeque::new(),
             heartbeat_at: now,
@@ -160,7 +160,7 @@ impl<M: StateMachine> Leader<M> {
     /// Moves all indexes back after the leader's own log was truncated to `last`. Only planted bugs
     /// need this.
     pub(super) fn truncate_after(&mut self, last: Index) {
-        self.began = self.began.min(last);
+        self.term_start_index = self.term_start_index.min(last);
         for follower in self.followers.values_mut() {
             follower.matched = follower.matched.min(last);
             follower.reject(follower.next.min(last + 1));
@@ -178,11 +178,11 @@ mod tests {
     #[test]
     fn an_answer_to_a_heartbeat_does_not_end_the_flight_of_entries() {
         let mut follower = Follower::new(5, 0);
-        follower.flight = Some(Flight { last: 8, sent: 0 });
+        follower.in_flight = Some(Flight { last: 8, sent: 0 });
         follower.accept(0);
-        assert!(follower.flight.is_some() && follower.next == 5);
+        assert!(follower.in_flight.is_some() && follower.next == 5);
         follower.accept(8);
-        assert!(follower.flight.is_none() && follower.next == 9 && follower.matched == 8);
+        assert!(follower.in_flight.is_none() && follower.next == 9 && follower.matched == 8);
         follower.accept(6);
         assert_eq!((follower.matched, follower.next), (8, 9));
     }

@@ -246,7 +246,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     fn tick(&mut self, outputs: &mut Vec<Output<Self>>) {
         self.silent_ticks += 1;
         if !self.leads() && self.silent_ticks >= FAILOVER_TICKS {
-            self.enter(self.epoch + 1, outputs);
+            self.enter_epoch(self.epoch + 1, outputs);
         }
         if self.leads() && self.silent_ticks >= HEARTBEAT_TICKS {
             self.beat(outputs);
@@ -263,7 +263,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     }
 
     /// Enters a later epoch. Its primary keeps its own state, and a backup waits for the primary's.
-    fn enter(&mut self, epoch: u64, outputs: &mut Vec<Output<Self>>) {
+    fn enter_epoch(&mut self, epoch: u64, outputs: &mut Vec<Output<Self>>) {
         let led = self.leads();
         self.epoch = epoch;
         self.silent_ticks = 0;

@@ -63,7 +63,7 @@ pub struct TwoPhaseCommit<M: StateMachine> {
 enum TwoPhaseRole<C> {
     Coordinator {
         /// The highest number that any transaction had.
-        begun: u64,
+        last_number: u64,
         /// The transaction that is voted on.
         open: Option<Open<C>>,
         /// The updates for the next transaction, with their tickets.
@@ -99,7 +99,7 @@ impl<M: StateMachine> Replica for TwoPhaseCommit<M> {
             kept: disk.journal().updates().len(),
             role: if coordinates {
                 TwoPhaseRole::Coordinator {
-                    begun: disk.begun(),
+                    last_number: disk.begun(),
                     open: None,
                     waiting: Vec::new(),
                 }

@@ -153,16 +153,17 @@ impl<R: Replica<Machine = Counter>> Net<R> {
 }
 
 impl<R: Replica<Machine = Counter>> RandomRun<R> {
-    /// A random schedule with clients that send commands to every leader; with `members`, nodes are
-    /// also added and removed.
-    pub(crate) fn new(seed: u64, bug: Option<Bug>, members: bool) -> Self {
-        let nodes = if seed.is_multiple_of(2) { 3 } else { 5 };
-        let mut net = Net::<R>::new(nodes, None, bug, seed);
+    /// Runs a cluster through a random schedule, in which a client sends commands to every leader,
+    /// and links are cut and healed. With `changes_members`, nodes are also added and removed.
+    pub(crate) fn new(seed: u64, bug: Option<Bug>, changes_members: bool) -> Self {
+        let node_count = if seed.is_multiple_of(2) { 3 } else { 5 };
+        let mut net = Net::<R>::new(node_count, None, bug, seed);
         let session = net.session();
 
         let mut sequence = 0;
         for _ in 0..3_000 {
-            // Most steps bring no command, change of the members, cut or healing.
+            // Of 200 steps, about eight send a command, one changes the members, one cuts a link,
+            // and one heals all links.
             match net.chance.random_range(0..200) {
                 0..8 => {
                     sequence += 1;
@@ -170,8 +171,8 @@ impl<R: Replica<Machine = Counter>> RandomRun<R> {
                         net.ask(id, add(session, sequence));
                     }
                 }
-                8 if members => {
-                    let id = NodeId(net.chance.random_range(1..=nodes));
+                8 if changes_members => {
+                    let id = NodeId(net.chance.random_range(1..=node_count));
                     let request = match net.chance.random_range(0..3) {
                         0 => Request::RemoveNode(id),
                         _ => Request::AddNode(id),
@@ -181,15 +182,16 @@ impl<R: Replica<Machine = Counter>> RandomRun<R> {
                     }
                 }
                 9 => {
-                    let id = net.chance.random_range(1..=nodes);
-                    let other = NodeId(net.chance.random_range(1..=nodes));
+                    let id = net.chance.random_range(1..=node_count);
+                    let other = NodeId(net.chance.random_range(1..=node_count));
                     net.cut.insert((NodeId(id), other));
                     net.cut.insert((other, NodeId(id)));
                 }
                 10 => net.cut.clear(),
                 _ => {}
             }
-            net.random_step(true);
+            let may_crash = true;
+            net.random_step(may_crash);
         }
 
         RandomRun {

@@ -151,14 +151,14 @@ impl TikvDisk {
 pub(super) struct TikvLog {
     pub(super) disk: TikvDisk,
     /// The members that the system begins with.
-    pub(super) began: ConfState,
+    pub(super) initial_members: ConfState,
 }
 
 impl TikvLog {
     /// The members as of the newest snapshot.
     pub(super) fn members(&self) -> &ConfState {
         if self.disk.snapshot.is_empty() {
-            &self.began
+            &self.initial_members
         } else {
             self.disk.snapshot.get_metadata().get_conf_state()
         }

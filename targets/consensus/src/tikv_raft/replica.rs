@@ -34,6 +34,8 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
         Guarantees::default().survives(Cuts::All)
     }
 
+    /// Starts a node from its disk: restores the state machine from the snapshot, and hands the log
+    /// to a `RawNode` of the crate `raft`.
     fn start(setup: &Setup, disk: &TikvDisk) -> Result<Self, StartError> {
         let settings = Settings::new(setup)?;
         let mode = Mode::new(setup)?;
@@ -47,22 +49,22 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
         };
 
         let config = config(setup, &settings, mode, applied);
-        let began = setup.nodes.iter().map(|id| id.0).collect::<Vec<_>>();
+        let voter_ids = setup.nodes.iter().map(|id| id.0).collect::<Vec<_>>();
         let log = TikvLog {
             disk: disk.clone(),
-            began: ConfState::from((began, Vec::new())),
+            initial_members: ConfState::from((voter_ids, Vec::new())),
         };
         let members = log.members().clone();
         let mut node = RawNode::new(&config, log, &Logger::root(Discard, o!()))
             .map_err(|error| setup.refuse(error.to_string()))?;
 
         // Election timeouts are drawn from the node's seed, so that a run can be repeated.
-        let range = config.min_election_tick..config.max_election_tick;
+        let election_ticks = config.min_election_tick..config.max_election_tick;
         let seed = setup.seed ^ setup.id.0.rotate_left(32);
         Ok(TikvRaft {
             id: setup.id,
-            timeout: Timeout::new(range, seed, &mut node.raft),
-            was: (node.raft.term, node.raft.state),
+            timeout: Timeout::new(election_ticks, seed, &mut node.raft),
+            last_term_and_role: (node.raft.term, node.raft.state),
             node,
             ledger,
             applied,

@@ -38,7 +38,7 @@ impl<M: StateMachine> Paxos<M> {
     /// Sends the chosen batches from position `first` up to the next gap, or the snapshot if
     /// `first` was compacted.
     pub(super) fn send_log(&mut self, to: NodeId, first: Position) {
-        if let Some(snapshot) = self.snapshots.in_place_of(first).cloned() {
+        if let Some(snapshot) = self.snapshots.snapshot_if_compacted(first).cloned() {
             return self.send(to, LogBody::Snapshot(snapshot));
         }
         let known = (first..).map_while(|position| self.chosen.get(&position));

@@ -21,7 +21,7 @@ pub(super) struct Poll<M: StateMachine> {
 }
 
 impl<M: StateMachine> Paxos<M> {
-    pub(super) fn poll(&mut self, ticket: u64, query: M::Query) {
+    pub(super) fn start_quorum_read(&mut self, ticket: u64, query: M::Query) {
         let poll = Poll {
             query,
             answers: BTreeMap::new(),

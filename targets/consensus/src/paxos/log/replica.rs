@@ -25,6 +25,8 @@ impl<M: StateMachine> Replica for Paxos<M> {
 
     const SESSIONS: bool = true;
 
+    /// Starts a node from its disk: restores the snapshot and the Paxos instances of the undecided
+    /// log positions, and applies the entries that were chosen after the snapshot.
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
         let reads_by_quorum = match setup.mode.as_deref() {
             None => false,
@@ -32,9 +34,9 @@ impl<M: StateMachine> Replica for Paxos<M> {
             Some(mode) => return Err(setup.refuse(format!("there is no mode `{mode}`"))),
         };
 
-        let every = setup.number("snapshot-every", 1000)?;
-        let snapshots = Snapshots::new(every, disk.snapshot.clone());
-        let open = disk
+        let snapshot_interval = setup.number("snapshot-every", 1000)?;
+        let snapshots = Snapshots::new(snapshot_interval, disk.snapshot.clone());
+        let undecided = disk
             .open
             .iter()
             .map(|(position, kept)| (*position, Instance::new(kept.clone())));
@@ -52,7 +54,7 @@ impl<M: StateMachine> Replica for Paxos<M> {
             applied: snapshots.position(),
             chosen: disk.chosen.clone(),
             snapshots,
-            open: open.collect(),
+            open: undecided.collect(),
             queue: Vec::new(),
             queries: BTreeMap::new(),
             polls: BTreeMap::new(),
@@ -63,7 +65,6 @@ impl<M: StateMachine> Replica for Paxos<M> {
             outputs: Vec::new(),
         };
 
-        // The state is that of the snapshot, and lacks what was chosen after it.
         node.apply_chosen();
         Ok(node)
     }

@@ -20,6 +20,8 @@ pub struct Entry<C> {
 }
 
 impl<M: StateMachine> Paxos<M> {
+    /// Handles a client's request, whose reply will carry `ticket`. Most requests become log
+    /// entries, which wait in a queue until this node proposes them.
     pub(super) fn request(&mut self, ticket: u64, request: Request<M>) {
         let action = match request {
             Request::OpenSession => Action::OpenSession,
@@ -32,7 +34,9 @@ impl<M: StateMachine> Paxos<M> {
                 sequence,
                 command,
             },
-            Request::Query(query) if self.reads_by_quorum => return self.poll(ticket, query),
+            Request::Query(query) if self.reads_by_quorum => {
+                return self.start_quorum_read(ticket, query);
+            }
             Request::Query(query) => {
                 // An empty entry gives the read its place in the log.
                 self.queries.insert(ticket, query);

@@ -8,7 +8,9 @@ use crate::replica::Note;
 use crate::replica::node_id::NodeId;
 
 impl<M: StateMachine> MultiPaxos<M> {
-    /// Phase 1. A repeated request is answered again, because the answer may have been lost.
+    /// Handles a candidate's prepare request (phase 1 of Paxos). Promises to accept no ballot below
+    /// `ballot`, and reports what this node has accepted from position `first` on. A repeated
+    /// request is answered again, because the answer may have been lost.
     pub(super) fn on_prepare(
         &mut self,
         from: NodeId,
@@ -38,9 +40,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.reset_election_timer();
         }
 
-        // The candidate needs all that was accepted from `first` on. The snapshot stands for the
-        // positions that are no longer kept.
-        let snapshot = self.snapshots.in_place_of(first).cloned();
+        // The snapshot is sent in place of the positions that were compacted.
+        let snapshot = self.snapshots.snapshot_if_compacted(first).cloned();
         let first = match &snapshot {
             Some(snapshot) => snapshot.position + 1,
             None => first,
@@ -55,7 +56,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             accepted: accepted.collect(),
         };
         self.send(from, promise);
-        self.tell(Note::Votes(ballot.number()));
+        self.emit_note(Note::Votes(ballot.number()));
     }
 
     /// Whether a leader was heard so recently that this node supports no candidate. Ignoring a
@@ -63,7 +64,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn has_live_leader(&self) -> bool {
         let election_timeout = self.settings.election.start;
         let is_recent = |heard: u64| self.now < heard + election_timeout;
-        self.is_leader() || self.heard.is_some_and(is_recent)
+        self.is_leader() || self.last_heard_at.is_some_and(is_recent)
     }
 
     /// Phase 2: accepts a leader's actions, applies those that are chosen, and acknowledges them.
@@ -124,7 +125,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             MultiRole::Follower | MultiRole::Candidate(_) => self.role = MultiRole::Follower,
         }
         self.leader = Some(from);
-        self.heard = Some(self.now);
+        self.last_heard_at = Some(self.now);
         self.reset_election_timer();
         self.conclude_handover(from);
         true

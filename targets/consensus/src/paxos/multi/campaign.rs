@@ -22,16 +22,16 @@ pub(super) struct MultiCampaign<C> {
     /// The nodes that have promised.
     promised: BTreeSet<NodeId>,
     /// For each position, the proposal with the highest ballot that a promise has reported.
-    best: BTreeMap<Position, Slot<C>>,
+    highest_accepted: BTreeMap<Position, Slot<C>>,
     /// The tick at which the nodes that have not answered are asked again.
     ask_at: u64,
 }
 
 impl<C> MultiCampaign<C> {
-    fn note(&mut self, position: Position, slot: Slot<C>) {
-        let known = self.best.get(&position);
+    fn record_accepted(&mut self, position: Position, slot: Slot<C>) {
+        let known = self.highest_accepted.get(&position);
         if known.is_none_or(|known| known.ballot < slot.ballot) {
-            self.best.insert(position, slot);
+            self.highest_accepted.insert(position, slot);
         }
     }
 }
@@ -67,10 +67,10 @@ impl<M: StateMachine> MultiPaxos<M> {
             members: self.state.members.clone(),
             forced,
             promised: BTreeSet::new(),
-            best: BTreeMap::new(),
+            highest_accepted: BTreeMap::new(),
             ask_at: self.now,
         });
-        self.tell(Note::Campaigns(ballot.number()));
+        self.emit_note(Note::Campaigns(ballot.number()));
         self.ask_for_promises();
         self.count_promises();
     }
@@ -111,7 +111,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
         campaign.promised.insert(from);
         for (position, slot) in accepted {
-            campaign.note(position, slot);
+            campaign.record_accepted(position, slot);
         }
         if let Some(snapshot) = snapshot {
             self.promise(answered);
@@ -165,21 +165,32 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         // This node is part of the majority, so what it has accepted counts too.
         for (position, slot) in self.slots.range(self.commit + 1..) {
-            campaign.note(*position, slot.clone());
+            campaign.record_accepted(*position, slot.clone());
         }
         if self.bug(Bug::PaxosOwnValue) {
-            campaign.best.clear();
+            campaign.highest_accepted.clear();
         }
-        let MultiCampaign { ballot, best, .. } = campaign;
-        let last = best.last_key_value().map_or(0, |(position, _)| *position);
+        let MultiCampaign {
+            ballot,
+            highest_accepted,
+            ..
+        } = campaign;
+        let last_accepted = highest_accepted
+            .last_key_value()
+            .map_or(0, |(position, _)| *position);
 
-        let own = self.id;
-        let others = self.state.members.iter().copied().filter(|id| *id != own);
-        let office = MultiLeader::new(ballot, self.commit, others, self.now);
-        self.role = MultiRole::Leader(Box::new(office));
+        let own_id = self.id;
+        let others = self
+            .state
+            .members
+            .iter()
+            .copied()
+            .filter(|id| *id != own_id);
+        let leadership = MultiLeader::new(ballot, self.commit, others, self.now);
+        self.role = MultiRole::Leader(Box::new(leadership));
 
-        for position in self.commit + 1..=last {
-            let action = best
+        for position in self.commit + 1..=last_accepted {
+            let action = highest_accepted
                 .get(&position)
                 .map_or(Action::Nothing, |slot| slot.action.clone());
             let may_change_members = action.may_change_members();
@@ -189,11 +200,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             }
         }
 
-        if let Some(office) = self.leadership_mut() {
-            office.began = office.last;
+        if let Some(leadership) = self.leadership_mut() {
+            leadership.last_reproposed = leadership.last;
         }
         self.leader = Some(self.id);
-        self.tell(Note::Leads(ballot.number()));
+        self.emit_note(Note::Leads(ballot.number()));
     }
 
     /// Handles an acceptor's refusal: steps down if it has promised a ballot above this node's.
@@ -202,7 +213,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let own = match &self.role {
             MultiRole::Follower => return,
             MultiRole::Candidate(campaign) => campaign.ballot,
-            MultiRole::Leader(office) => office.ballot,
+            MultiRole::Leader(leadership) => leadership.ballot,
         };
         if own == ballot && promised > own {
             self.step_down(None);

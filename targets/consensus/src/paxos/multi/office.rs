@@ -18,9 +18,9 @@ pub(super) struct MultiLeader<M: StateMachine> {
     /// The last position that the leader has proposed, and accepted itself.
     pub(super) last: Position,
     /// The last position that the leader proposed again after its election. Reads wait for it.
-    pub(super) began: Position,
+    pub(super) last_reproposed: Position,
     /// Whether the last position changes the members: nothing may follow.
-    pub(super) is_closed: bool,
+    pub(super) is_changing_members: bool,
     /// For each proposed position, the ticket of the request to answer once it is chosen.
     pub(super) waiting: BTreeMap<Position, u64>,
     pub(super) reads: VecDeque<MultiRead<M>>,
@@ -40,9 +40,9 @@ pub(super) struct MultiFollower {
     /// The follower's log agrees with the leader's up to this position.
     pub(super) matched: Position,
     /// The unanswered message: its last position, and when it was sent.
-    pub(super) flight: Option<MultiFlight>,
+    pub(super) in_flight: Option<MultiFlight>,
     /// The tick of the follower's last answer.
-    pub(super) heard: u64,
+    pub(super) last_heard_at: u64,
     /// The newest heartbeat that the follower has answered.
     pub(super) beat: u64,
 }
@@ -74,20 +74,20 @@ impl<M: StateMachine> MultiLeader<M> {
         others: impl Iterator<Item = NodeId>,
         now: u64,
     ) -> Self {
-        let mut office = MultiLeader {
+        let mut leadership = MultiLeader {
             ballot,
             followers: BTreeMap::new(),
             last: commit,
-            began: commit,
-            is_closed: false,
+            last_reproposed: commit,
+            is_changing_members: false,
             waiting: BTreeMap::new(),
             reads: VecDeque::new(),
             beat: 0,
             confirmed: 0,
             heartbeat_at: now,
         };
-        office.track_followers(others, commit, now);
-        office
+        leadership.track_followers(others, commit, now);
+        leadership
     }
 
     fn track_followers(
@@ -100,8 +100,8 @@ impl<M: StateMachine> MultiLeader<M> {
             let follower = MultiFollower {
                 next: commit + 1,
                 matched: 0,
-                flight: None,
-                heard: now,
+                in_flight: None,
+                last_heard_at: now,
                 beat: 0,
             };
             self.followers.insert(id, follower);
@@ -116,10 +116,10 @@ impl MultiFollower {
     pub(super) fn accept(&mut self, agreed: Position, sent: Position) {
         self.matched = self.matched.max(agreed);
         let is_answered = |flight: MultiFlight| flight.last <= agreed || flight.last == sent;
-        if self.flight.is_some_and(is_answered) {
-            self.flight = None;
+        if self.in_flight.is_some_and(is_answered) {
+            self.in_flight = None;
         }
-        if self.flight.is_none() {
+        if self.in_flight.is_none() {
             self.next = agreed + 1;
         }
     }
@@ -138,14 +138,14 @@ mod tests {
         let mut follower = MultiFollower {
             next: 8,
             matched: 0,
-            flight: Some(flight),
-            heard: 0,
+            in_flight: Some(flight),
+            last_heard_at: 0,
             beat: 0,
         };
         follower.accept(4, 7);
-        assert_eq!((follower.flight, follower.next), (Some(flight), 8));
+        assert_eq!((follower.in_flight, follower.next), (Some(flight), 8));
         follower.accept(4, 9);
-        assert_eq!((follower.flight, follower.next), (None, 5));
+        assert_eq!((follower.in_flight, follower.next), (None, 5));
         follower.accept(9, 9);
         follower.accept(6, 6);
         assert_eq!((follower.matched, follower.next), (9, 7));

@@ -27,6 +27,8 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
         Guarantees::default().survives(Cuts::TwoWay)
     }
 
+    /// Starts a node as a follower, with the promise, the accepted slots and the snapshot on its
+    /// disk.
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
         setup.no_mode()?;
         let settings = Settings::new(setup)?;
@@ -54,12 +56,12 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
             state,
             role: MultiRole::Follower,
             leader: None,
-            heard: None,
+            last_heard_at: None,
             deadline: 0,
             handover: None,
             elections: 0,
             outputs: Vec::new(),
-            fresh: Vec::new(),
+            unsaved_proposals: Vec::new(),
         };
         node.reset_election_timer();
         Ok(node)
@@ -79,7 +81,7 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
         let (role, ballot) = match &self.role {
             MultiRole::Follower => (Role::Follower, self.promised),
             MultiRole::Candidate(campaign) => (Role::Candidate, campaign.ballot),
-            MultiRole::Leader(office) => (Role::Leader, office.ballot),
+            MultiRole::Leader(leadership) => (Role::Leader, leadership.ballot),
         };
         View {
             role,

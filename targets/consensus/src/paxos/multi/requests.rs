@@ -28,7 +28,10 @@ impl<M: StateMachine> MultiPaxos<M> {
             );
             return self.reply(ticket, Reply::Refused(why));
         }
-        if self.leadership().is_some_and(|office| office.is_closed) {
+        if self
+            .leadership()
+            .is_some_and(|leadership| leadership.is_changing_members)
+        {
             let why = "the members are changing: try again".to_owned();
             return self.reply(ticket, Reply::Refused(why));
         }
@@ -58,8 +61,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Proposes an action. Its ticket is answered when it is chosen, or when leadership is lost.
     pub(super) fn order_action(&mut self, ticket: u64, action: Action<M::Command>) {
         let position = self.propose(action);
-        if let Some(office) = self.leadership_mut() {
-            office.waiting.insert(position, ticket);
+        if let Some(leadership) = self.leadership_mut() {
+            leadership.waiting.insert(position, ticket);
         }
     }
 }

@@ -27,7 +27,9 @@ impl<M: StateMachine> ShowsLog<MultiDisk<M::Command>, MultiMessage<M::Command>> 
 
     /// Beyond its own proposals, a leader may still hold actions of earlier ballots.
     fn entry(&self, index: u64) -> Option<ShownEntry> {
-        let last = self.leadership().map_or(self.commit, |office| office.last);
+        let last = self
+            .leadership()
+            .map_or(self.commit, |leadership| leadership.last);
         if index > last {
             return None;
         }

@@ -31,6 +31,6 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.snapshots.cut(&mut self.slots);
         let says = format!("{how} a snapshot up to position {}", snapshot.position);
         self.save(MultiRecord::Snapshot(snapshot));
-        self.tell(Note::Says(says));
+        self.emit_note(Note::Says(says));
     }
 }

@@ -21,7 +21,7 @@ impl<M: StateMachine> Raft<M> {
     /// The last entry that a quorum has. `None` if this node does not lead, or its whole log is
     /// committed.
     fn held_by_quorum(&self) -> Option<Index> {
-        let office = self.leadership()?;
+        let leadership = self.leadership()?;
         let last = self.log.last().index;
         if self.commit >= last {
             return None;
@@ -33,7 +33,7 @@ impl<M: StateMachine> Raft<M> {
             .members
             .voters()
             .iter()
-            .map(|id| match office.followers.get(id) {
+            .map(|id| match leadership.followers.get(id) {
                 Some(follower) => follower.matched,
                 None => last,
             });
@@ -96,10 +96,10 @@ impl<M: StateMachine> Raft<M> {
             return;
         }
         self.begin_round();
-        let RoleState::Leader(office) = &self.role else {
+        let RoleState::Leader(leadership) = &self.role else {
             return;
         };
-        let successor = office
+        let successor = leadership
             .followers
             .iter()
             .max_by_key(|(_, follower)| follower.matched);
@@ -117,8 +117,8 @@ impl<M: StateMachine> Raft<M> {
             self.state = self.state_at(kept);
         }
         self.commit = kept;
-        if let Some(office) = self.leadership_mut() {
-            office.truncate_after(kept);
+        if let Some(leadership) = self.leadership_mut() {
+            leadership.truncate_after(kept);
         }
         for proposal in self.proposals.split_off(&first).into_values() {
             self.reply(proposal.ticket, Reply::Uncertain);

@@ -10,36 +10,36 @@ use crate::raft::{Raft, Reply};
 use crate::replica::node_id::NodeId;
 
 impl<M: StateMachine> Raft<M> {
+    /// Handles a client's read with Raft's `ReadIndex` protocol. The leader queues the read until
+    /// it has applied all that is committed now, and a majority has confirmed in a round of
+    /// heartbeats that it still leads.
     pub(in crate::raft) fn on_query(&mut self, ticket: u64, mut query: M::Query) {
         self.state
             .machine
             .prepare_query(&mut query, self.config.bug);
 
-        // Only a query that may lag is answered at once, unless a planted bug says otherwise.
-        let is_stale_transaction = self.bug(Bug::TxnStaleRead) && M::is_transaction(&query);
-        let skips_confirmation =
-            (self.bug(Bug::StaleLeaderRead) || is_stale_transaction) && self.is_leader();
-        if self.bug(Bug::LocalReads) || skips_confirmation || M::may_lag(&query) {
+        // A query that accepts a stale answer needs no confirmation.
+        if self.bug_skips_confirmation(&query) || M::may_lag(&query) {
             let response = self.state.machine.query(&query);
             return self.reply(ticket, Reply::Answer(response));
         }
 
-        let is_leased = self.is_leased();
+        let has_lease = self.is_leased();
         let commit = self.commit;
         let leader = self.leader;
-        let Some(office) = self.leadership_mut() else {
+        let Some(leadership) = self.leadership_mut() else {
             return self.reply(ticket, Reply::NotLeader { leader });
         };
 
         // All entries that earlier leaders committed are before the one that began the term.
-        let index = commit.max(office.began);
+        let index = commit.max(leadership.term_start_index);
         // Without a lease, a round that begins after this read must confirm the leadership.
-        let round = if is_leased {
-            office.rounds.confirmed
+        let round = if has_lease {
+            leadership.rounds.confirmed
         } else {
-            office.rounds.newest + 1
+            leadership.rounds.newest + 1
         };
-        office.reads.push_back(RaftRead {
+        leadership.reads.push_back(RaftRead {
             ticket,
             query,
             index,
@@ -47,18 +47,25 @@ impl<M: StateMachine> Raft<M> {
         });
     }
 
+    /// Whether a planted bug makes this node answer `query` from its own state at once.
+    fn bug_skips_confirmation(&self, query: &M::Query) -> bool {
+        let is_stale_transaction = self.bug(Bug::TxnStaleRead) && M::is_transaction(query);
+        let skips_as_leader = self.bug(Bug::StaleLeaderRead) || is_stale_transaction;
+        self.bug(Bug::LocalReads) || (skips_as_leader && self.is_leader())
+    }
+
     /// Answers the confirmed reads. Begins a round if others need one and none is under way.
     pub(in crate::raft) fn answer_reads(&mut self) {
         self.confirm_rounds();
         self.answer_confirmed();
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let is_under_way = office.rounds.newest > office.rounds.confirmed;
-        let needs_round = office
+        let is_under_way = leadership.rounds.newest > leadership.rounds.confirmed;
+        let needs_round = leadership
             .reads
             .back()
-            .is_some_and(|read| read.round > office.rounds.newest);
+            .is_some_and(|read| read.round > leadership.rounds.newest);
         if needs_round && !is_under_way {
             self.begin_round();
             self.confirm_rounds();
@@ -68,14 +75,14 @@ impl<M: StateMachine> Raft<M> {
 
     /// Notes which rounds a quorum has answered.
     fn confirm_rounds(&mut self) {
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let newest = office.rounds.newest;
-        if office.rounds.confirmed >= newest {
+        let newest = leadership.rounds.newest;
+        if leadership.rounds.confirmed >= newest {
             return;
         }
-        let answered = |id: &NodeId| match office.followers.get(id) {
+        let answered = |id: &NodeId| match leadership.followers.get(id) {
             Some(follower) => follower.round,
             None => newest,
         };
@@ -83,18 +90,18 @@ impl<M: StateMachine> Raft<M> {
         let Some(round) = self.reached_by_quorum(answered) else {
             return;
         };
-        if let Some(office) = self.leadership_mut() {
-            office.rounds.confirm(round);
+        if let Some(leadership) = self.leadership_mut() {
+            leadership.rounds.confirm(round);
         }
     }
 
     fn answer_confirmed(&mut self) {
         let applied = self.state.applied;
-        while let Some(office) = self.leadership_mut() {
-            let confirmed = office.rounds.confirmed;
+        while let Some(leadership) = self.leadership_mut() {
+            let confirmed = leadership.rounds.confirmed;
             let is_ready =
                 |read: &mut RaftRead<M>| read.round <= confirmed && read.index <= applied;
-            let Some(read) = office.reads.pop_front_if(is_ready) else {
+            let Some(read) = leadership.reads.pop_front_if(is_ready) else {
                 return;
             };
             let response = self.state.machine.query(&read.query);
@@ -107,14 +114,14 @@ impl<M: StateMachine> Raft<M> {
     /// began, less a margin for ticks that fall between and for clocks that drift. A node that was
     /// told to campaign at once does not keep that promise.
     fn is_leased(&self) -> bool {
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return false;
         };
         let promised = u64::from(self.config.election_ticks.start);
         let safe = promised.saturating_sub(2 + promised / 10);
         let is_fresh = |since: u64| self.now < since + safe;
         self.config.lease_reads
-            && !office.handed_over
-            && office.rounds.confirmed_at.is_some_and(is_fresh)
+            && !leadership.handed_over
+            && leadership.rounds.confirmed_at.is_some_and(is_fresh)
     }
 }

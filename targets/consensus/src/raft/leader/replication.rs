@@ -13,14 +13,14 @@ const RESEND_HEARTBEATS: u64 = 2;
 impl<M: StateMachine> Raft<M> {
     pub(in crate::raft) fn leadership(&self) -> Option<&Leader<M>> {
         match &self.role {
-            RoleState::Leader(office) => Some(office),
+            RoleState::Leader(leadership) => Some(leadership),
             RoleState::Follower | RoleState::Candidate(_) => None,
         }
     }
 
     pub(in crate::raft) fn leadership_mut(&mut self) -> Option<&mut Leader<M>> {
         match &mut self.role {
-            RoleState::Leader(office) => Some(office),
+            RoleState::Leader(leadership) => Some(leadership),
             RoleState::Follower | RoleState::Candidate(_) => None,
         }
     }
@@ -32,18 +32,21 @@ impl<M: StateMachine> Raft<M> {
     pub(in crate::raft) fn tick_leader(&mut self) {
         let now = self.now;
         let election_timeout = u64::from(self.config.election_ticks.end);
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
         let is_heard = |id: NodeId| {
-            let heard = office.followers.get(&id).map(|follower| follower.heard);
+            let heard = leadership
+                .followers
+                .get(&id)
+                .map(|follower| follower.last_heard_at);
             id == self.config.id || heard.is_some_and(|heard| now < heard + election_timeout)
         };
         if self.checks_quorum() && !self.is_quorum(is_heard) {
             if !self.bug(Bug::UnsafeMembership) {
                 return self.step_down(None);
             }
-            let heard = office
+            let heard = leadership
                 .followers
                 .keys()
                 .copied()
@@ -51,10 +54,10 @@ impl<M: StateMachine> Raft<M> {
                 .collect();
             self.remove_silent_members(heard);
         }
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        if now >= office.heartbeat_at {
+        if now >= leadership.heartbeat_at {
             self.begin_round();
         }
     }
@@ -73,23 +76,23 @@ impl<M: StateMachine> Raft<M> {
     pub(in crate::raft) fn begin_round(&mut self) {
         let now = self.now;
         let heartbeat = u64::from(self.config.heartbeat_ticks);
-        let Some(office) = self.leadership_mut() else {
+        let Some(leadership) = self.leadership_mut() else {
             return;
         };
-        office.heartbeat_at = now + heartbeat;
-        office.rounds.begin(now);
-        let followers: Vec<NodeId> = office.followers.keys().copied().collect();
+        leadership.heartbeat_at = now + heartbeat;
+        leadership.rounds.begin(now);
+        let followers: Vec<NodeId> = leadership.followers.keys().copied().collect();
         followers.into_iter().for_each(|id| self.replicate_to(id));
     }
 
     /// Sends entries to the followers that lack some and have none under way.
     pub(in crate::raft) fn replicate(&mut self) {
         let last = self.log.last().index;
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let lacks = |follower: &Follower| follower.flight.is_none() && follower.next <= last;
-        let idle = office
+        let lacks = |follower: &Follower| follower.in_flight.is_none() && follower.next <= last;
+        let idle = leadership
             .followers
             .iter()
             .filter(|(_, follower)| lacks(follower));
@@ -101,17 +104,17 @@ impl<M: StateMachine> Raft<M> {
     fn replicate_to(&mut self, id: NodeId) {
         let now = self.now;
         let entries_max = self.config.entries_per_message;
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let Some(follower) = office.followers.get(&id).copied() else {
+        let Some(follower) = leadership.followers.get(&id).copied() else {
             return;
         };
-        let round = office.rounds.newest;
+        let round = leadership.rounds.newest;
 
         // A follower has only one batch under way, until it answers or the batch is overdue.
         let awaits_answer = follower
-            .flight
+            .in_flight
             .is_some_and(|flight| now < flight.sent + self.resend_timeout(flight));
         if awaits_answer {
             let heartbeat = Body::Append {
@@ -124,31 +127,31 @@ impl<M: StateMachine> Raft<M> {
             return;
         }
 
-        let (body, last) = match self.log.position(follower.next - 1) {
+        let (body, last_sent_index) = match self.log.position(follower.next - 1) {
             Some(previous) => {
                 let entries = self.log.batch(follower.next, entries_max);
-                let last = entries.last().map(|entry| entry.index);
+                let last_sent_index = entries.last().map(|entry| entry.index);
                 let append = Body::Append {
                     previous,
                     entries,
                     commit: self.commit,
                     round,
                 };
-                (append, last)
+                (append, last_sent_index)
             }
             // The entries that the follower needs have been compacted.
             None => {
                 let Some(snapshot) = self.snapshot.clone() else {
                     return;
                 };
-                let last = Some(snapshot.index);
-                (Body::InstallSnapshot { snapshot, round }, last)
+                let last_sent_index = Some(snapshot.index);
+                (Body::InstallSnapshot { snapshot, round }, last_sent_index)
             }
         };
 
         self.send(id, body);
         if let Some(follower) = self.follower_mut(id) {
-            follower.flight = last.map(|last| Flight { last, sent: now });
+            follower.in_flight = last_sent_index.map(|last| Flight { last, sent: now });
         }
     }
 
@@ -174,7 +177,7 @@ impl<M: StateMachine> Raft<M> {
         let now = self.now;
         let last = self.log.last().index;
         if let Some(follower) = self.follower_mut(from) {
-            follower.heard = now;
+            follower.last_heard_at = now;
             follower.round = follower.round.max(round);
             follower.accept(matched.min(last));
         }
@@ -192,7 +195,7 @@ impl<M: StateMachine> Raft<M> {
         let now = self.now;
         let next = self.next_after(hint);
         if let Some(follower) = self.follower_mut(from) {
-            follower.heard = now;
+            follower.last_heard_at = now;
             follower.round = follower.round.max(round);
             if follower.next == previous + 1 {
                 follower.reject(next);
@@ -226,8 +229,8 @@ impl<M: StateMachine> Raft<M> {
         let voters = self.members.voters().clone();
         let own = self.config.id;
         let now = self.now;
-        if let Some(office) = self.leadership_mut() {
-            office.track_followers(&voters, own, next, now);
+        if let Some(leadership) = self.leadership_mut() {
+            leadership.track_followers(&voters, own, next, now);
         }
     }
 }

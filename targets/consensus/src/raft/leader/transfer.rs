@@ -26,17 +26,17 @@ impl<M: StateMachine> Raft<M> {
         else {
             return;
         };
-        let Some(office) = self.leadership_mut() else {
+        let Some(leadership) = self.leadership_mut() else {
             return;
         };
-        let has_all = office
+        let has_all = leadership
             .followers
             .get(&to)
             .is_some_and(|follower| follower.matched == last);
         if !has_all {
             return;
         }
-        office.handed_over = true;
+        leadership.handed_over = true;
         if let Some(handover) = &mut self.handover {
             handover.told = true;
         }

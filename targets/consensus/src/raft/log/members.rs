@@ -51,7 +51,7 @@ impl Members {
     }
 
     /// Records the changes of the members in new entries.
-    pub(in crate::raft) fn note<C>(&mut self, entries: &[RaftEntry<C>]) {
+    pub(in crate::raft) fn record_changes<C>(&mut self, entries: &[RaftEntry<C>]) {
         for entry in entries {
             if let Payload::Members(voters) = &entry.payload {
                 self.history.push(Membership {
@@ -102,7 +102,7 @@ mod tests {
     #[test]
     fn a_truncation_brings_the_earlier_members_back() {
         let mut members = Members::new(0, voters(&[1]));
-        members.note(&[entry(3, &[1, 2]), entry(5, &[1, 2, 3])]);
+        members.record_changes(&[entry(3, &[1, 2]), entry(5, &[1, 2, 3])]);
         assert_eq!(
             (members.since(), members.voters()),
             (5, &voters(&[1, 2, 3]))
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn a_compaction_keeps_those_who_count_as_of_it() {
         let mut members = Members::new(0, voters(&[1]));
-        members.note(&[entry(3, &[1, 2]), entry(5, &[1, 2, 3])]);
+        members.record_changes(&[entry(3, &[1, 2]), entry(5, &[1, 2, 3])]);
         members.compact(4);
         assert_eq!(members.at(4), &voters(&[1, 2]));
         assert_eq!(members.at(5), &voters(&[1, 2, 3]));

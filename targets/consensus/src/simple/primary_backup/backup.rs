@@ -9,6 +9,8 @@ use crate::replica::node_id::NodeId;
 const RESENT_MAX: usize = 256;
 
 impl<M: StateMachine> PrimaryBackup<M> {
+    /// Handles a message from another node. Each epoch has one primary, so a message of an older
+    /// epoch is rejected, and one of a newer epoch moves this node to that epoch first.
     pub(super) fn receive(
         &mut self,
         from: NodeId,
@@ -21,7 +23,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
             return;
         }
         if epoch > self.epoch {
-            self.enter(epoch, outputs);
+            self.enter_epoch(epoch, outputs);
         }
 
         match message {
@@ -33,7 +35,9 @@ impl<M: StateMachine> PrimaryBackup<M> {
                 self.silent_ticks = 0;
 
                 // A heartbeat names the primary's last update, which reveals lost copies.
-                if !self.current || last > self.ledger.applied() {
+                let needs_state_of_epoch = !self.current;
+                let has_missed_updates = last > self.ledger.applied();
+                if needs_state_of_epoch || has_missed_updates {
                     self.request_missing(from, outputs);
                 }
             }

@@ -23,14 +23,14 @@ pub(super) struct Open<C> {
     tickets: Vec<u64>,
     votes: BTreeSet<NodeId>,
     /// The tick at which the vote on the transaction began.
-    begun: u64,
+    began_at: u64,
 }
 
 impl<M: StateMachine> TwoPhaseCommit<M> {
     /// Begins a transaction with all waiting updates, unless one is being voted on.
     pub(super) fn begin(&mut self, outputs: &mut Vec<Output<Self>>) {
         let TwoPhaseRole::Coordinator {
-            begun,
+            last_number,
             open,
             waiting,
         } = &mut self.role
@@ -41,11 +41,11 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
             return;
         }
 
-        *begun += 1;
+        *last_number += 1;
         let (tickets, updates): (Vec<_>, Vec<_>) = std::mem::take(waiting).into_iter().unzip();
         let transaction = TwoPhaseTransaction {
-            number: *begun,
-            updates: with_sessions(updates, self.ledger.applied() + 1),
+            number: *last_number,
+            updates: assign_session_ids(updates, self.ledger.applied() + 1),
         };
 
         // Save the transaction first, so that its number is not reused after a crash: a late vote
@@ -55,10 +55,10 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
             transaction,
             tickets,
             votes: BTreeSet::new(),
-            begun: self.now,
+            began_at: self.now,
         });
 
-        self.ask_again(outputs);
+        self.request_missing_votes(outputs);
         // A coordinator without participants waits for no vote.
         self.commit_if_all_voted(outputs);
     }
@@ -100,11 +100,11 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         else {
             return;
         };
-        let age = self.now - open.begun;
+        let age = self.now - open.began_at;
         if age >= VOTE_TIMEOUT_TICKS {
             self.abort(outputs);
         } else if age.is_multiple_of(RETRY_TICKS) {
-            self.ask_again(outputs);
+            self.request_missing_votes(outputs);
         }
     }
 
@@ -125,7 +125,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         self.tell_all(open.transaction.number, false, outputs);
     }
 
-    fn ask_again(&self, outputs: &mut Vec<Output<Self>>) {
+    fn request_missing_votes(&self, outputs: &mut Vec<Output<Self>>) {
         let TwoPhaseRole::Coordinator {
             open: Some(open), ..
         } = &self.role
@@ -167,7 +167,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
 
 /// The updates with the numbers of the sessions that they open. These count what was committed, so
 /// the numbers of an aborted transaction may be used again: no client was told them.
-fn with_sessions<C>(updates: Vec<Update<C>>, first: u64) -> Vec<Update<C>> {
+fn assign_session_ids<C>(updates: Vec<Update<C>>, first: u64) -> Vec<Update<C>> {
     let numbered = (first..).zip(updates);
     let with_session = |(number, update)| match update {
         Update::Open { .. } => Update::Open { session: number },

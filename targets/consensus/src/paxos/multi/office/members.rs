@@ -39,13 +39,13 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(in crate::paxos::multi) fn step_down_after_member_change(&mut self) {
         let names: Vec<String> = self.state.members.iter().map(NodeId::to_string).collect();
         let says = format!("counts as members {}", names.join(", "));
-        self.tell(Note::Says(says));
-        let Some(office) = self.leadership() else {
+        self.emit_note(Note::Says(says));
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let ballot = office.ballot;
-        let beat = office.beat;
-        let followers: Vec<NodeId> = office.followers.keys().copied().collect();
+        let ballot = leadership.ballot;
+        let beat = leadership.beat;
+        let followers: Vec<NodeId> = leadership.followers.keys().copied().collect();
         for to in followers {
             let accept = Accept {
                 ballot,

@@ -9,12 +9,12 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(in crate::paxos::multi) fn on_query(&mut self, ticket: u64, query: M::Query) {
         let commit = self.commit;
         let leader = self.leader;
-        let Some(office) = self.leadership_mut() else {
+        let Some(leadership) = self.leadership_mut() else {
             return self.reply(ticket, Reply::NotLeader { leader });
         };
-        let position = commit.max(office.began);
-        let beat = office.beat + 1;
-        office.reads.push_back(MultiRead {
+        let position = commit.max(leadership.last_reproposed);
+        let beat = leadership.beat + 1;
+        leadership.reads.push_back(MultiRead {
             ticket,
             query,
             position,
@@ -26,11 +26,13 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// way.
     pub(in crate::paxos::multi) fn answer_reads(&mut self) {
         self.answer_confirmed();
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let needs_beat = |read: &MultiRead<M>| read.beat > office.beat;
-        if office.beat <= office.confirmed && office.reads.back().is_some_and(needs_beat) {
+        let needs_beat = |read: &MultiRead<M>| read.beat > leadership.beat;
+        if leadership.beat <= leadership.confirmed
+            && leadership.reads.back().is_some_and(needs_beat)
+        {
             self.begin_beat();
             self.answer_confirmed();
         }
@@ -39,15 +41,15 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn answer_confirmed(&mut self) {
         let quorum = self.quorum(self.state.members.len());
         let commit = self.commit;
-        while let Some(office) = self.leadership_mut() {
-            let answered = office.followers.values().map(|follower| follower.beat);
-            let mut answered: Vec<u64> = answered.chain([office.beat]).collect();
+        while let Some(leadership) = self.leadership_mut() {
+            let answered = leadership.followers.values().map(|follower| follower.beat);
+            let mut answered: Vec<u64> = answered.chain([leadership.beat]).collect();
             answered.sort_unstable_by(|left, right| right.cmp(left));
             let confirmed = answered.get(quorum - 1).copied().unwrap_or(0);
-            office.confirmed = confirmed;
+            leadership.confirmed = confirmed;
             let is_ready =
                 |read: &mut MultiRead<M>| read.beat <= confirmed && read.position <= commit;
-            let Some(read) = office.reads.pop_front_if(is_ready) else {
+            let Some(read) = leadership.reads.pop_front_if(is_ready) else {
                 return;
             };
             let response = self.state.machine.query(&read.query);

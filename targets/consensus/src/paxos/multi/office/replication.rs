@@ -15,28 +15,28 @@ const RESEND_HEARTBEATS: u64 = 2;
 impl<M: StateMachine> MultiPaxos<M> {
     /// Proposes an action for the next position, and accepts it.
     pub(in crate::paxos::multi) fn propose(&mut self, action: Action<M::Command>) -> Position {
-        let Some(office) = self.leadership_mut() else {
+        let Some(leadership) = self.leadership_mut() else {
             return self.commit;
         };
-        office.last += 1;
-        office.is_closed = action.may_change_members();
-        let position = office.last;
-        let ballot = office.ballot;
-        self.fresh.push((position, action.clone()));
+        leadership.last += 1;
+        leadership.is_changing_members = action.may_change_members();
+        let position = leadership.last;
+        let ballot = leadership.ballot;
+        self.unsaved_proposals.push((position, action.clone()));
         self.slots.insert(position, Slot { ballot, action });
         position
     }
 
     /// Saves this step's proposals in one record, before they are sent.
     pub(in crate::paxos::multi) fn save_proposals(&mut self) {
-        let actions = std::mem::take(&mut self.fresh);
+        let actions = std::mem::take(&mut self.unsaved_proposals);
         if actions.is_empty() {
             return;
         }
         // Save the proposals only if the node still leads. One that stepped down in this step has
         // promised a higher ballot, and accepts nothing lower.
-        if let Some(office) = self.leadership() {
-            let ballot = office.ballot;
+        if let Some(leadership) = self.leadership() {
+            let ballot = leadership.ballot;
             self.save(MultiRecord::Accepted { ballot, actions });
         }
     }
@@ -45,17 +45,17 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(in crate::paxos::multi) fn tick_leader(&mut self) {
         let now = self.now;
         let election_timeout = self.settings.election.end;
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let heard = office.followers.values();
-        let heard = heard.filter(|follower| now < follower.heard + election_timeout);
+        let heard = leadership.followers.values();
+        let heard = heard.filter(|follower| now < follower.last_heard_at + election_timeout);
         let is_alone = heard.count() + 1 < self.quorum(self.state.members.len());
         // The planted bug shows only if a deposed leader goes on until it hears of another.
         if is_alone && !self.bug(Bug::PaxosUncheckedAccept) {
             return self.step_down(None);
         }
-        if now >= office.heartbeat_at {
+        if now >= leadership.heartbeat_at {
             self.begin_beat();
         }
     }
@@ -63,24 +63,23 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Sends a heartbeat to every follower.
     pub(in crate::paxos::multi) fn begin_beat(&mut self) {
         let heartbeat_at = self.now + self.settings.heartbeat;
-        let Some(office) = self.leadership_mut() else {
+        let Some(leadership) = self.leadership_mut() else {
             return;
         };
-        office.heartbeat_at = heartbeat_at;
-        office.beat += 1;
-        let followers: Vec<NodeId> = office.followers.keys().copied().collect();
+        leadership.heartbeat_at = heartbeat_at;
+        leadership.beat += 1;
+        let followers: Vec<NodeId> = leadership.followers.keys().copied().collect();
         followers.into_iter().for_each(|id| self.replicate_to(id));
     }
 
     /// Sends proposals to the followers that lack some and have none under way.
     pub(in crate::paxos::multi) fn replicate(&mut self) {
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let lacking = office
-            .followers
-            .iter()
-            .filter(|(_, follower)| follower.flight.is_none() && follower.next <= office.last);
+        let lacking = leadership.followers.iter().filter(|(_, follower)| {
+            follower.in_flight.is_none() && follower.next <= leadership.last
+        });
         let lacking: Vec<NodeId> = lacking.map(|(id, _)| *id).collect();
         lacking.into_iter().for_each(|id| self.replicate_to(id));
     }
@@ -88,21 +87,24 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Sends a follower its next actions or the snapshot, or a heartbeat if those are in flight.
     fn replicate_to(&mut self, id: NodeId) {
         let now = self.now;
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let Some(follower) = office.followers.get(&id).copied() else {
+        let Some(follower) = leadership.followers.get(&id).copied() else {
             return;
         };
-        let ballot = office.ballot;
-        let beat = office.beat;
-        let is_waiting = follower
-            .flight
+        let ballot = leadership.ballot;
+        let beat = leadership.beat;
+
+        // A follower has only one batch in flight, until it answers or the batch is overdue.
+        let awaits_answer = follower
+            .in_flight
             .is_some_and(|flight| now < flight.sent_at + self.resend_timeout(flight.last));
 
-        // The snapshot stands for the actions that are no longer kept.
-        if !is_waiting && let Some(snapshot) = self.snapshots.in_place_of(follower.next).cloned() {
-            self.record_flight(id, snapshot.position);
+        if !awaits_answer
+            && let Some(snapshot) = self.snapshots.snapshot_if_compacted(follower.next).cloned()
+        {
+            self.record_in_flight(id, snapshot.position);
             let install = MultiBody::Install {
                 ballot,
                 snapshot,
@@ -111,20 +113,14 @@ impl<M: StateMachine> MultiPaxos<M> {
             return self.send(id, install);
         }
 
-        // A batch that ends before `follower.next` is empty, and serves as a heartbeat.
-        let last = if is_waiting || follower.next <= self.snapshots.base() {
-            follower.next - 1
-        } else {
-            office.last.min(follower.next - 1 + BATCH_MAX)
-        };
-        let actions: Vec<_> = self
-            .slots
-            .range(follower.next..)
-            .take_while(|(position, _)| **position <= last)
-            .map(|(_, slot)| slot.action.clone())
-            .collect();
-        if !actions.is_empty() {
-            self.record_flight(id, last);
+        // An `Accept` without actions serves as a heartbeat.
+        let mut actions = Vec::new();
+        if !awaits_answer && follower.next > self.snapshots.base() {
+            let batch_end = leadership.last.min(follower.next + BATCH_MAX - 1);
+            actions = self.actions_between(follower.next, batch_end);
+            if !actions.is_empty() {
+                self.record_in_flight(id, batch_end);
+            }
         }
 
         let accept = Accept {
@@ -137,13 +133,23 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.send(id, MultiBody::Accept(accept));
     }
 
-    fn record_flight(&mut self, id: NodeId, last: Position) {
+    /// The actions at the positions from `first` to `last`, inclusive. There are none if `last` is
+    /// before `first`.
+    fn actions_between(&self, first: Position, last: Position) -> Vec<Action<M::Command>> {
+        self.slots
+            .range(first..)
+            .take_while(|(position, _)| **position <= last)
+            .map(|(_, slot)| slot.action.clone())
+            .collect()
+    }
+
+    fn record_in_flight(&mut self, id: NodeId, last: Position) {
         let now = self.now;
         let follower = self
             .leadership_mut()
-            .and_then(|office| office.followers.get_mut(&id));
+            .and_then(|leadership| leadership.followers.get_mut(&id));
         if let Some(follower) = follower {
-            follower.flight = Some(MultiFlight { last, sent_at: now });
+            follower.in_flight = Some(MultiFlight { last, sent_at: now });
         }
     }
 
@@ -158,15 +164,15 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     pub(in crate::paxos::multi) fn on_accepted(&mut self, from: NodeId, accepted: Accepted) {
         let now = self.now;
-        let Some(office) = self.leadership_mut() else {
+        let Some(leadership) = self.leadership_mut() else {
             return;
         };
-        let last = office.last;
-        if office.ballot != accepted.ballot {
+        let last = leadership.last;
+        if leadership.ballot != accepted.ballot {
             return;
         }
-        if let Some(follower) = office.followers.get_mut(&from) {
-            follower.heard = now;
+        if let Some(follower) = leadership.followers.get_mut(&from) {
+            follower.last_heard_at = now;
             follower.beat = follower.beat.max(accepted.beat);
             follower.accept(accepted.agreed.min(last), accepted.sent);
         }
@@ -174,11 +180,14 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     /// Applies the positions that a majority agrees to, since they are chosen.
     pub(in crate::paxos::multi) fn advance_commit(&mut self) {
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let agreed = office.followers.values().map(|follower| follower.matched);
-        let mut agreed: Vec<Position> = agreed.chain([office.last]).collect();
+        let agreed = leadership
+            .followers
+            .values()
+            .map(|follower| follower.matched);
+        let mut agreed: Vec<Position> = agreed.chain([leadership.last]).collect();
         agreed.sort_unstable_by(|left, right| right.cmp(left));
         let quorum = self.quorum(self.state.members.len());
         let Some(chosen) = agreed.get(quorum - 1).copied() else {

@@ -24,12 +24,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Some(handover) = self.handover.filter(|handover| !handover.told) else {
             return;
         };
-        let Some(office) = self.leadership() else {
+        let Some(leadership) = self.leadership() else {
             return;
         };
-        let ballot = office.ballot;
-        let successor = office.followers.get(&handover.to);
-        if successor.is_none_or(|successor| successor.matched < office.last) {
+        let ballot = leadership.ballot;
+        let successor = leadership.followers.get(&handover.to);
+        if successor.is_none_or(|successor| successor.matched < leadership.last) {
             return;
         }
         self.handover = Some(Handover {
