@@ -50,7 +50,7 @@ pub async fn serve_openraft(
     let Opened { log, identity } = run_blocking(&options, open_log).await?;
 
     let listener = listen(options.peer_listen, "peers")?;
-    let address = listener
+    let peer_address = listener
         .local_addr()
         .map_err(NodeError::system("cannot learn the address of a socket"))?;
 
@@ -59,12 +59,18 @@ pub async fn serve_openraft(
     let deliver: Deliver<Message> =
         Arc::new(move |from, message| drop(inbox.try_send((from, message))));
     let transport = Transport::start(options.id, listener, &options.routes(), decode, deliver);
-    let calls = Arc::new(Calls::new(transport.sender.clone(), log.life()));
+    let peer_rpcs = Arc::new(Calls::new(transport.sender.clone(), log.life()));
 
-    let (raft, machine) = start(&options, config, Storage::new(log), &calls, identity.nodes)
-        .await
-        .map_err(|fatal| stopped(options.id, &fatal))?;
-    tokio::spawn(network::listen(raft.clone(), calls, messages));
+    let (raft, machine) = start(
+        &options,
+        config,
+        Storage::new(log),
+        &peer_rpcs,
+        identity.nodes,
+    )
+    .await
+    .map_err(|fatal| stopped(options.id, &fatal))?;
+    tokio::spawn(network::listen(raft.clone(), peer_rpcs, messages));
 
     // Serve clients until the shutdown, or until openraft ends by itself.
     let member = Member {
@@ -73,13 +79,13 @@ pub async fn serve_openraft(
         counters: transport.counters.clone(),
     };
     let mut metrics = raft.metrics();
-    let over = async {
+    let shutdown_or_failure = async {
         tokio::select! {
             () = shutdown => {}
             _ = metrics.wait_for(|metrics| metrics.running_state.is_err()) => {}
         }
     };
-    serve_service(&options, address, member, over).await?;
+    serve_service(&options, peer_address, member, shutdown_or_failure).await?;
 
     match &raft.metrics().borrow().running_state {
         Ok(()) => Ok(()),

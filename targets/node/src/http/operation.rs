@@ -39,9 +39,9 @@ struct Transfer {
     to: NodeId,
 }
 
-/// Parses an operation into a request. Where there are no `sessions`, an update has the time by its
-/// client's clock in place of a number.
-pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, Malformed> {
+/// Parses the JSON body of a client's request, whose field `f` names the operation, into a query or
+/// an update of the store.
+pub(crate) fn operation(body: &[u8], has_sessions: bool) -> Result<Request<Store>, Malformed> {
     let Operation {
         f,
         key,
@@ -88,7 +88,8 @@ pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, M
         other => return malformed(format!("no operation is called `{other}`")),
     };
 
-    let session = if sessions { session } else { Some(0) };
+    // A protocol without sessions gets session 0, and `sequence` is then the client's clock.
+    let session = if has_sessions { session } else { Some(0) };
     let (Some(session), Some(sequence)) = (session, sequence) else {
         return malformed(
             "an update needs `session` and `sequence`; without sessions only the latter",

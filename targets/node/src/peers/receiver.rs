@@ -88,31 +88,35 @@ impl<M: Send + 'static> Receiver<M> {
         }
     }
 
+    /// Reads an incoming connection until it ends: learns the peer's id from its hello, delivers
+    /// its messages, and answers its pings. A newer connection has a higher `serial`.
     async fn read_frames(&self, stream: TcpStream, serial: u64) -> io::Result<()> {
         stream.set_nodelay(true)?;
         let (reader, mut writer) = stream.into_split();
         let mut reader = FrameReader::new(reader);
         let from = timeout(HELLO_DEADLINE, self.hello(&mut reader)).await??;
 
-        // With its first message, this connection hands `close` over to become the peer's active
-        // one. When a newer connection replaces it, `close` is dropped, which ends the loop.
-        let (close, mut closed) = oneshot::channel();
-        let mut close = Some(close);
+        // With its first message, this connection hands `close_on_drop` over to become the peer's
+        // active one. When a newer connection replaces it, `close_on_drop` is dropped, which ends
+        // the loop.
+        let (close_on_drop, mut replaced) = oneshot::channel();
+        let mut close_on_drop = Some(close_on_drop);
         loop {
+            let is_active = close_on_drop.is_none();
             let frame = tokio::select! {
                 frame = timeout(IDLE_MAX, next_frame(&mut reader, self.decode)) => frame??,
-                _ = &mut closed, if close.is_none() => return Ok(()),
+                _ = &mut replaced, if is_active => return Ok(()),
             };
 
             match frame {
                 None => return Ok(()),
                 Some(Frame::Message(message)) => {
-                    if let Some(close) = close.take() {
+                    if let Some(close_on_drop) = close_on_drop.take() {
                         let connection = ActiveConnection {
                             serial,
-                            _close: close,
+                            _close: close_on_drop,
                         };
-                        self.take_over(from, connection);
+                        self.make_active_connection(from, connection);
                     }
                     self.receive(from, message);
                 }
@@ -147,7 +151,7 @@ impl<M: Send + 'static> Receiver<M> {
 
     /// Makes a connection its peer's active one, unless that is newer. The older of the two is
     /// closed.
-    fn take_over(&self, from: NodeId, connection: ActiveConnection) {
+    fn make_active_connection(&self, from: NodeId, connection: ActiveConnection) {
         let mut active = self.active.lock().unwrap_or_else(PoisonError::into_inner);
         if active
             .get(&from)

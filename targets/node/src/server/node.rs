@@ -79,6 +79,8 @@ impl<R: Servable> Node<R> {
 }
 
 impl Running {
+    /// Starts a node: recovers the protocol's core from the disk, opens the sockets for peers and
+    /// for clients, and runs the core on a thread of its own.
     pub(crate) async fn start(protocol: Protocol, options: NodeOptions) -> Result<Self, NodeError> {
         options.check()?;
         let StartedCore { status, run } = run_blocking(&options, protocol.recover).await?;
@@ -89,23 +91,23 @@ impl Running {
             .map_err(NodeError::system("cannot learn the address of a socket"))?;
 
         // The messages of peers and the requests of clients reach the core through one queue.
-        let (work, inbox) = sync_channel(WORK_MAX);
-        let transport = transport(protocol, &options, listener, work.clone());
-        let (status, watched) = watch::channel(status);
+        let (work_sender, work_receiver) = sync_channel(WORK_MAX);
+        let transport = transport(protocol, &options, listener, work_sender.clone());
+        let (status_sender, status_receiver) = watch::channel(status);
         let handle = Handle {
-            work,
-            status: watched,
+            work: work_sender,
+            status: status_receiver,
             counters: transport.counters.clone(),
             has_sessions: protocol.has_sessions,
         };
         let front = Front::open(&options, Box::new(handle))?;
 
-        // The core runs on a thread of its own, until `Stop` is dropped.
+        // The core runs until `Stop` is dropped.
         let stop = Arc::new(AtomicBool::new(false));
         let wiring = Wiring {
-            work: inbox,
+            work: work_receiver,
             sender: transport.sender.clone(),
-            status,
+            status: status_sender,
             stop: Arc::clone(&stop),
         };
         Ok(Running {

@@ -36,7 +36,7 @@ pub(crate) struct DurableLog<D: Disk> {
     checkpoint_bytes: usize,
     appended_bytes: usize,
     /// The file may grow by this many bytes before a rewrite, however small its checkpoint is.
-    spare: usize,
+    rewrite_threshold: usize,
     /// The state that results from the file and the staged records.
     disk: D,
     /// The records that wait for the next commit.
@@ -56,7 +56,7 @@ where
     D: Disk<Record: Serialize + DeserializeOwned> + Serialize + DeserializeOwned,
 {
     /// Opens the data directory of a node, or makes it. A torn tail is dropped, with a warning. The
-    /// log is written anew when it has grown by `spare` bytes and has doubled.
+    /// log is written anew when it has grown by `rewrite_threshold` bytes and has doubled.
     ///
     /// # Errors
     /// If another process uses the directory, if it is another node's, and if anything but the tail
@@ -64,38 +64,39 @@ where
     pub(crate) fn open(
         path: &Path,
         identity: Identity,
-        spare: usize,
+        rewrite_threshold: usize,
     ) -> Result<Opened<D>, StorageError> {
         let directory = DataDirectory::lock(path)?;
         let id = identity.id;
-        let stored = directory.identity()?;
-        let (generation, disk) = match &stored {
-            Some(stored) => {
-                identity.check(stored, path)?;
+        let stored_identity = directory.identity()?;
+        let (last_generation, disk) = match &stored_identity {
+            Some(stored_identity) => {
+                identity.check(stored_identity, path)?;
                 read_newest(&directory, id)?
             }
             None => initial_state(&directory, id)?,
         };
 
-        // Each start writes a new log file, so that nothing is appended to a torn tail.
-        let life = generation + 1;
-        let (file, checkpoint_bytes) = begin_generation(&directory, id, life, &disk)?;
+        // Each start writes a new log file, with the next generation number, so that nothing is
+        // appended to a torn tail.
+        let generation = last_generation + 1;
+        let (file, checkpoint_bytes) = begin_generation(&directory, id, generation, &disk)?;
 
         // A new directory gets its identity last, so one that has an identity also has a log.
-        let identity = match stored {
-            Some(stored) => stored,
+        let identity = match stored_identity {
+            Some(stored_identity) => stored_identity,
             None => finish_creation(&directory, identity)?,
         };
 
         let log = DurableLog {
             directory,
             id,
-            generation: life,
-            life,
+            generation,
+            life: generation,
             file,
             checkpoint_bytes,
             appended_bytes: 0,
-            spare,
+            rewrite_threshold,
             disk,
             staged: Vec::new(),
             syncs: true,
@@ -146,7 +147,7 @@ where
             StorageError::io("append to", &path)(source)
         })?;
         self.appended_bytes += bytes.len();
-        if self.appended_bytes > self.spare.max(self.checkpoint_bytes) {
+        if self.appended_bytes > self.rewrite_threshold.max(self.checkpoint_bytes) {
             self.compact()?;
         }
         Ok(())
@@ -188,7 +189,8 @@ fn begin_generation<D: Serialize>(
     Ok((open_for_append(&directory.path().join(name))?, length))
 }
 
-/// Reads the newest log file, without a torn tail. Returns its generation and its state.
+/// Replays the newest log file, and ignores a last write that a crash has cut short. Returns the
+/// file's generation number and the recovered state.
 fn read_newest<D>(directory: &DataDirectory, id: NodeId) -> Result<(u64, D), StorageError>
 where
     D: Disk<Record: DeserializeOwned> + DeserializeOwned,
@@ -201,16 +203,19 @@ where
     let path = directory.path().join(log_name(generation));
     let bytes = fs::read(&path).map_err(StorageError::io("read", &path))?;
 
-    let Recovered { base, valid, torn } =
-        recover::<D>(&bytes).map_err(|damage| StorageError::Corrupt {
-            path: path.clone(),
-            offset: damage.offset,
-            reason: damage.reason.to_string(),
-        })?;
-    if (base.id, base.generation) != (id, generation) {
+    let Recovered {
+        base: header,
+        valid: valid_length,
+        torn: torn_tail,
+    } = recover::<D>(&bytes).map_err(|damage| StorageError::Corrupt {
+        path: path.clone(),
+        offset: damage.offset,
+        reason: damage.reason.to_string(),
+    })?;
+    if header.id != id || header.generation != generation {
         let reason = format!(
             "its header names generation {} of {}",
-            base.generation, base.id
+            header.generation, header.id
         );
         return Err(StorageError::Corrupt {
             path,
@@ -220,14 +225,14 @@ where
     }
 
     // A crash can tear the last frame before its commit returns, so this is no error.
-    if let Some(damage) = torn {
-        let cut = bytes.len() - valid;
+    if let Some(damage) = torn_tail {
+        let cut = bytes.len() - valid_length;
         tracing::warn!(
-            path = %path.display(), offset = valid, cut, %damage,
+            path = %path.display(), offset = valid_length, cut, %damage,
             "the last write to the log was interrupted; its bytes are cut off"
         );
     }
-    Ok((generation, base.disk))
+    Ok((generation, header.disk))
 }
 
 /// The generation and the empty state of a directory without an identity. It is new or its creation
