@@ -62,7 +62,7 @@ pub fn all() -> Vec<TargetInfo> {
 
 /// The base description of a bundled protocol: a replicated map. Callers add its default faults and
 /// planted bugs.
-fn of(name: &str, summary: &str) -> TargetInfo {
+fn base_info(name: &str, summary: &str) -> TargetInfo {
     use testimony_engine::FaultKind::{Lie, WipeDisk};
     TargetInfo {
         name: name.to_owned(),
@@ -78,7 +78,7 @@ fn of(name: &str, summary: &str) -> TargetInfo {
             Model::Mutex,
         ],
         beyond: FaultKind::on_request().chain([WipeDisk, Lie]).collect(),
-        settings: settings::with(&[]),
+        settings: settings::with_defaults(&[]),
         ..TargetInfo::default()
     }
 }
@@ -86,7 +86,7 @@ fn of(name: &str, summary: &str) -> TargetInfo {
 /// Describes a replicated log with elections, leadership transfers and changes of the members.
 fn with_elections(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
-        settings: settings::with(&[
+        settings: settings::with_defaults(&[
             ("election", "150-300"),
             ("heartbeat", "50"),
             ("snapshot-every", "1000"),
@@ -94,7 +94,7 @@ fn with_elections(name: &str, summary: &str) -> TargetInfo {
         faults: FaultKind::of_crashes()
             .chain(FaultKind::of_consensus())
             .collect(),
-        ..of(name, summary)
+        ..base_info(name, summary)
     }
 }
 

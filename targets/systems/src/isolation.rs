@@ -14,8 +14,9 @@ use crate::third_party::{etcd, postgres, redis};
 /// the system guarantees for it, if any.
 type Promises = &'static [(&'static str, Option<Level>)];
 
-/// The isolations of a target in a mode, and the level that each promises.
-/// `docs/reference/systems.md` links the sources.
+/// Lists the isolation settings that a client can request from `target` in `mode`, each with the
+/// consistency level that the system then guarantees, if any. Returns `None` for a target that has
+/// no such list. `docs/reference/systems.md` links the sources that the comments cite.
 fn promises(target: &str, mode: Option<&str>) -> Option<Promises> {
     Some(match (target, mode) {
         // "Caveats" (13.6): a standby offers repeatable read at most. It shows commits in the order

@@ -50,8 +50,8 @@ impl MapClient {
             process,
             exchange,
             options,
-            attempt: settings.attempt,
-            has_sessions: settings.sessions,
+            attempt: settings.attempt_timeout,
+            has_sessions: settings.has_sessions,
             session: None,
         }
     }
@@ -125,19 +125,19 @@ impl MapClient {
         if self.session.is_none() {
             // The request to open a session may be repeated, because an unused session does no
             // harm.
-            let question = NodeRequest {
+            let request = NodeRequest {
                 path: SESSION_PATH,
                 body: &json!({}),
                 is_repeatable: true,
             };
-            let asked = self.exchange.ask(node, question, limits).await;
+            let response = self.exchange.ask(node, request, limits).await;
 
-            let body = asked.result.map_err(|unanswered| {
-                failed(&asked.node, &format!("no session: {}", unanswered.error))
+            let body = response.result.map_err(|unanswered| {
+                failed(&response.node, &format!("no session: {}", unanswered.error))
             })?;
             let Some(id) = body.get("session").and_then(Json::as_u64) else {
                 return Err(failed(
-                    &asked.node,
+                    &response.node,
                     "no session: an answer without `session`",
                 ));
             };

@@ -94,48 +94,49 @@ impl Exchange {
     pub(crate) async fn ask(
         &self,
         first: &NodeName,
-        question: NodeRequest<'_>,
+        request: NodeRequest<'_>,
         limits: TimeLimits,
     ) -> ExchangeResult {
-        let mut at = self
+        let mut node_index = self
             .nodes
             .iter()
             .position(|(name, _)| name == first)
             .unwrap_or(0);
-        let mut log = AttemptLog::default();
+        let mut attempts = AttemptLog::default();
         let mut redirects = 0;
-        let request = connections::request(question.path, question.body);
+        let request_bytes = connections::request(request.path, request.body);
 
         loop {
-            let (node, address) = &self.nodes[at];
+            let (node, address) = &self.nodes[node_index];
             if !limits.has_time() {
-                return log.into_result(node, Err(()));
+                return attempts.into_result(node, None);
             }
 
-            let (request_error, redirect) = match self.post(*address, &request, limits).await {
-                Ok(answer) => return log.into_result(node, Ok(answer)),
+            let (request_error, redirect) = match self.post(*address, &request_bytes, limits).await
+            {
+                Ok(answer) => return attempts.into_result(node, Some(answer)),
                 Err(error) => error,
             };
-            tracing::trace!(%node, path = question.path, error = request_error.error, "no answer");
-            log.record(&request_error);
+            tracing::trace!(%node, path = request.path, error = request_error.error, "no answer");
+            attempts.record(&request_error);
 
             // Redirects are limited, since two nodes may point at each other during an election.
             let may_follow = request_error.next == Next::Follow && redirects < REDIRECTS_MAX;
             if may_follow && let Some(target) = redirect.and_then(|address| self.position(address))
             {
-                at = target;
+                node_index = target;
                 redirects += 1;
                 continue;
             }
 
             // A request that is not repeatable could take effect twice if it were sent again.
             let may_have_applied = request_error.certainty == Certainty::Unknown;
-            if request_error.next == Next::End || (may_have_applied && !question.is_repeatable) {
-                return log.into_result(node, Err(()));
+            if request_error.next == Next::End || (may_have_applied && !request.is_repeatable) {
+                return attempts.into_result(node, None);
             }
 
             sleep(PAUSE).await;
-            at = (at + 1) % self.nodes.len();
+            node_index = (node_index + 1) % self.nodes.len();
             redirects = 0;
         }
     }
@@ -190,9 +191,9 @@ impl AttemptLog {
         self.attempts += u32::from(request_error.next != Next::Follow);
     }
 
-    fn into_result(self, node: &NodeName, answer: Result<Json, ()>) -> ExchangeResult {
-        let attempts = self.attempts + u32::from(answer.is_ok());
-        let result = answer.map_err(|()| match self.undecided {
+    fn into_result(self, node: &NodeName, answer: Option<Json>) -> ExchangeResult {
+        let attempts = self.attempts + u32::from(answer.is_some());
+        let result = answer.ok_or_else(|| match self.undecided {
             Some(error) => Unanswered {
                 certainty: Certainty::Unknown,
                 error,

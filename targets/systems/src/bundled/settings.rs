@@ -20,15 +20,15 @@ const LEASE_READS: &str = "lease-reads";
 /// The settings of the servers and their clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct BundledSettings {
-    servers: BTreeMap<String, String>,
+    server_settings: BTreeMap<String, String>,
     /// How long a client waits for one answer.
-    pub(super) attempt: Duration,
+    pub(super) attempt_timeout: Duration,
     /// Whether the protocol has client sessions, so that it executes a resent command only once.
-    pub(super) sessions: bool,
+    pub(super) has_sessions: bool,
 }
 
 /// A protocol's own settings with their defaults, plus the client setting that all protocols have.
-pub(super) fn with(own: &[(&str, &str)]) -> BTreeMap<String, String> {
+pub(super) fn with_defaults(own: &[(&str, &str)]) -> BTreeMap<String, String> {
     let all = own.iter().chain(&[(ATTEMPT_TIMEOUT, "400ms")]);
     all.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
         .collect()
@@ -70,12 +70,11 @@ pub fn promises(info: &TargetInfo) -> Promises {
 }
 
 impl BundledSettings {
-    /// The usual settings of a protocol, with those that are given in their place. The protocol
-    /// itself says whether it can work with them.
+    /// Overrides the protocol's default settings with those in `options`, and validates the result.
     pub(super) fn new(info: &TargetInfo, options: &TargetOptions) -> Result<Self, TargetError> {
-        let mut servers = info.settings.clone();
+        let mut server_settings = info.settings.clone();
         for (name, value) in &options.settings {
-            let Some(setting) = servers.get_mut(name) else {
+            let Some(setting) = server_settings.get_mut(name) else {
                 return Err(TargetError::bad_setting(
                     &info.name,
                     name,
@@ -87,20 +86,20 @@ impl BundledSettings {
         }
 
         // Only the clients know this setting, so the servers must not get it.
-        let attempt = servers.remove(ATTEMPT_TIMEOUT).unwrap_or_default();
-        let attempt = span::parse(&attempt).map_err(|_| {
+        let attempt_timeout = server_settings.remove(ATTEMPT_TIMEOUT).unwrap_or_default();
+        let attempt_timeout = span::parse(&attempt_timeout).map_err(|_| {
             let reason = "is not a span of time, such as 2.5s or 150ms";
-            TargetError::bad_setting(&info.name, ATTEMPT_TIMEOUT, &attempt, reason)
+            TargetError::bad_setting(&info.name, ATTEMPT_TIMEOUT, &attempt_timeout, reason)
         })?;
 
         // A trial start of one node shows whether the protocol accepts the settings, and whether it
         // has sessions.
         let setup = Setup {
             mode: options.mode.clone(),
-            settings: servers.clone(),
+            settings: server_settings.clone(),
             ..Setup::new(NodeId(1), BTreeSet::from([NodeId(1)]))
         };
-        let sessions = protocols::try_start(&info.name, &setup)
+        let has_sessions = protocols::try_start(&info.name, &setup)
             .unwrap_or(Ok(true))
             .map_err(|StartError { reason, .. }| TargetError::Refused {
                 target: info.name.clone(),
@@ -108,26 +107,26 @@ impl BundledSettings {
             })?;
 
         Ok(BundledSettings {
-            servers,
-            attempt,
-            sessions,
+            server_settings,
+            attempt_timeout,
+            has_sessions,
         })
     }
 
     /// Settings for clients only.
     #[cfg(test)]
-    pub(super) fn of_clients(attempt: Duration, sessions: bool) -> Self {
+    pub(super) fn of_clients(attempt_timeout: Duration, has_sessions: bool) -> Self {
         BundledSettings {
-            servers: BTreeMap::new(),
-            attempt,
-            sessions,
+            server_settings: BTreeMap::new(),
+            attempt_timeout,
+            has_sessions,
         }
     }
 
     /// The settings of the servers, as their command line has them.
     pub(super) fn arguments(&self) -> impl Iterator<Item = String> {
-        let servers = self.servers.iter();
-        servers.map(|(name, value)| format!("--set={name}={value}"))
+        let server_settings = self.server_settings.iter();
+        server_settings.map(|(name, value)| format!("--set={name}={value}"))
     }
 }
 
@@ -159,7 +158,7 @@ mod tests {
             !told.iter().any(|text| text.contains(ATTEMPT_TIMEOUT)),
             "{told:?}"
         );
-        assert_eq!(settings.attempt, Duration::from_millis(400));
+        assert_eq!(settings.attempt_timeout, Duration::from_millis(400));
     }
 
     #[test]

@@ -10,7 +10,8 @@ use testimony_engine::workload::{steps, watches};
 /// The key of a call that names none.
 const ONLY_KEY: &str = "object";
 
-/// The body of a request, without session and sequence number.
+/// Builds the JSON body for a call: the operation's name in `f`, its `key` and its `value`. The
+/// caller adds the session and the sequence number.
 ///
 /// # Errors
 /// If the target has no such operation.
@@ -18,12 +19,12 @@ pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, St
     let mut body = Map::new();
 
     // A batch or a transaction names its keys inside its value.
-    let keyless = match model {
+    let multi_key_operation = match model {
         Model::Watch => watches::changes(call).map(|changes| ("batch", changes)),
         _ => steps::of(call).map(|steps| ("txn", steps::to_json(&steps))),
     };
-    if let Some((f, value)) = keyless {
-        body.insert("f".to_owned(), f.into());
+    if let Some((operation, value)) = multi_key_operation {
+        body.insert("f".to_owned(), operation.into());
         body.insert("value".to_owned(), value);
         return Ok(body);
     }
@@ -33,7 +34,7 @@ pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, St
         Some(Value::Str(key)) => key.to_string(),
         Some(other) => other.to_string(),
     };
-    let (f, value) = match &call.f {
+    let (operation, value) = match &call.f {
         Function::Read | Function::Contains | Function::Remove => (call.f.name(), Json::Null),
         Function::Write | Function::Cas | Function::Append | Function::Add | Function::Watch => {
             let argument = call.value.as_ref().map_or(Json::Null, to_json);
@@ -44,7 +45,7 @@ pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, St
         other => return Err(format!("the bundled servers have no operation `{other}`")),
     };
 
-    body.insert("f".to_owned(), f.into());
+    body.insert("f".to_owned(), operation.into());
     body.insert("key".to_owned(), key.into());
     if !value.is_null() {
         body.insert("value".to_owned(), value);

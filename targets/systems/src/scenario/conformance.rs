@@ -43,15 +43,15 @@ pub(super) async fn examine(
     let lies = [
         (
             "reports success only after the node's answer",
-            update(candidate, ProxyFault::LoseRequest).await?,
+            test_update(candidate, ProxyFault::LoseRequest).await?,
         ),
         (
             "neither fails nor repeats an update after a timeout",
-            update(candidate, ProxyFault::DelayAnswer).await?,
+            test_update(candidate, ProxyFault::DelayAnswer).await?,
         ),
         (
             "neither fails nor repeats it after a lost connection",
-            update(candidate, ProxyFault::Disconnect).await?,
+            test_update(candidate, ProxyFault::Disconnect).await?,
         ),
         (
             "invents no answer, and gives a late one to no other call",
@@ -64,40 +64,48 @@ pub(super) async fn examine(
 
 /// Tests whether a client program handles an update correctly under `fault`, which hits each of the
 /// update's messages in turn. Returns a sentence on its first mistake, or `None` if it made none.
-async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult {
-    for message in 1..=MESSAGES_MAX {
+async fn test_update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult {
+    for message_number in 1..=MESSAGES_MAX {
         // Store a value without faults first, which lets the program reconnect after the previous
         // fault.
-        candidate.store().await?;
+        candidate.store_new_item().await?;
 
-        let item = candidate.fresh();
-        candidate.proxy.arm(fault, message);
-        let answer = candidate.ask(&candidate.update(item)).await?;
-        if !candidate.proxy.disarm().await {
-            // The fault did not strike, so an update has no further message to try.
+        let item = candidate.new_item();
+        candidate.proxy.arm(fault, message_number);
+        let answer = candidate.ask(&candidate.update_call(item)).await?;
+        let was_injected = candidate.proxy.disarm().await;
+        if !was_injected {
+            // An update has fewer messages than this, so all of them have been tried.
             break;
         }
         let Some(answer) = answer else { continue };
 
         // Compare the program's answer with what the node now holds.
-        let lie = match (&answer.outcome, fault) {
-            (Outcome::Completed(_), ProxyFault::LoseRequest) if !candidate.finds(item).await? => {
+        let mistake = match (&answer.outcome, fault) {
+            (Outcome::Completed(_), ProxyFault::LoseRequest)
+                if !candidate.node_has_item(item).await? =>
+            {
                 "success was reported too early: the node never received the update, but the \
                  program answered `ok`"
             }
-            (Outcome::Failed(_) | Outcome::Elsewhere(_), _) if candidate.finds(item).await? => {
+            (Outcome::Failed(_) | Outcome::Elsewhere(_), _)
+                if candidate.node_has_item(item).await? =>
+            {
                 "the update took effect and only the node's answer was missing, but the program \
                  answered that it failed"
             }
             (_, ProxyFault::DelayAnswer | ProxyFault::Disconnect)
-                if candidate.proxy.saw_again(item) =>
+                if candidate.proxy.saw_resent(item) =>
             {
                 "the program sent the update a second time, so it may take effect twice: turn off \
                  the driver's retries. It answered"
             }
             _ => continue,
         };
-        return Ok(Some(format!("{lie} {}", candidate.session.cite(&answer))));
+        return Ok(Some(format!(
+            "{mistake} {}",
+            candidate.session.cite(&answer)
+        )));
     }
 
     Ok(None)
@@ -106,12 +114,12 @@ async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult
 /// Delays the answer to one read beyond its timeout. Checks that the client program invents no
 /// answer, and does not give the late one to the next read.
 async fn late_answer(candidate: &mut Candidate<'_>) -> TrialResult {
-    let first_item = candidate.store().await?;
-    let second_item = candidate.store().await?;
+    let first_item = candidate.store_new_item().await?;
+    let second_item = candidate.store_new_item().await?;
     candidate.proxy.arm(ProxyFault::DelayAnswer, 1);
-    let first = candidate.ask(&candidate.observation(first_item)).await?;
+    let first = candidate.ask(&candidate.read_call(first_item)).await?;
     candidate.proxy.disarm().await;
-    let second = candidate.ask(&candidate.observation(second_item)).await?;
+    let second = candidate.ask(&candidate.read_call(second_item)).await?;
     let invented = first.filter(|told| shows(told, first_item) == Some(false));
     let invented = invented.map(|told| {
         let line = candidate.session.cite(&told);
@@ -123,13 +131,13 @@ async fn late_answer(candidate: &mut Candidate<'_>) -> TrialResult {
 /// Delays the answer to one process's read while another process reads. Checks that the client
 /// program does not mix up the answers.
 async fn overtaking(candidate: &mut Candidate<'_>) -> TrialResult {
-    let first_item = candidate.store().await?;
-    let second_item = candidate.store().await?;
+    let first_item = candidate.store_new_item().await?;
+    let second_item = candidate.store_new_item().await?;
     candidate.proxy.arm(ProxyFault::DelayAnswer, 1);
-    let first = candidate.send(0, &candidate.observation(first_item))?;
-    candidate.proxy.first_message().await;
+    let first = candidate.send(0, &candidate.read_call(first_item))?;
+    candidate.proxy.wait_for_first_message().await;
     let second = candidate
-        .wait(candidate.send(1, &candidate.observation(second_item))?)
+        .wait(candidate.send(1, &candidate.read_call(second_item))?)
         .await;
     candidate.proxy.disarm().await;
     let first = candidate.wait(first).await;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::scenario::{Description, External, InSetup, InStart, ServiceWord, Template};
+use testimony_engine::scenario::{
+    Description, External, InSetup, InStart, ServiceWord, Start, Template, Variation,
+};
 use testimony_engine::{Cluster, ClusterNode, NodeFile, NodeName, NodeSpec, Program};
 
 use super::address::Address;
@@ -77,60 +79,17 @@ impl Layout<'_> {
         self.serving().map(|node| self.address(node)).collect()
     }
 
-    /// The files, preparations and command with which a node is started.
+    /// Builds what the lab needs to start a node: its files, the shell commands that prepare it,
+    /// and its server program.
     pub(crate) fn spec(&self, node: &NodeName, start_kind: StartKind) -> NodeSpec {
         let (Some(start), Some(this)) = (&self.system.start, self.cluster.node(node)) else {
             return NodeSpec::default();
         };
 
-        let is_first = start_kind == StartKind::First && self.cluster.nodes[0].name == *node;
-        let role = self.system.role(node).map(|(_, role)| role);
-        let first = if is_first {
-            self.system.first.as_ref()
-        } else {
-            None
-        };
-        let upgrade = if start_kind == StartKind::Upgraded {
-            self.system.upgrade.as_ref()
-        } else {
-            None
-        };
-
-        // The settings for the node's role, for the first node and for an upgrade apply in this
-        // order. Later ones override the command and the environment.
-        let variations = [role, first, upgrade];
-        let mut command = start.command.clone();
-        let mut env = start.env.clone();
-        let mut args = Vec::new();
-        for variation in variations.into_iter().flatten() {
-            if !variation.command.is_empty() {
-                command.clone_from(&variation.command);
-            }
-            if let (Some(word), Some(program)) = (command.first_mut(), &variation.program) {
-                word.clone_from(program);
-            }
-            args.extend_from_slice(&variation.args);
-            env.extend(variation.env.clone());
-        }
-        command.extend(args);
-
-        // The command, its environment and the files may all have placeholders.
-        let variables = &self.variables.all;
-        let word = |word: &str| self.word(word, this);
-        let fill = |text: &Template<InStart>| text.filled_text(variables, word);
-        let mut words = Template::filled_command(&command, variables, word).into_iter();
-        let program = Program {
-            program: words.next().unwrap_or_default().into(),
-            args: words.collect(),
-            env: env
-                .iter()
-                .map(|(name, value)| (name.clone(), fill(value)))
-                .collect(),
-            unprivileged: self.system.unprivileged,
-        };
+        let program = self.server_program(start, this, start_kind);
         let files = start.files.iter().map(|file| NodeFile {
-            path: fill(&file.path).into(),
-            text: fill(&file.text),
+            path: self.fill_placeholders(&file.path, this).into(),
+            text: self.fill_placeholders(&file.text, this),
         });
 
         let prepare = self.system.setup.iter().flat_map(|setup| &setup.prepare);
@@ -151,6 +110,59 @@ impl Layout<'_> {
         }
     }
 
+    /// Builds the command line and the environment of a node's server. Each variation of `start`
+    /// may replace the command or only its executable, and may add arguments and variables.
+    fn server_program(&self, start: &Start, node: &ClusterNode, start_kind: StartKind) -> Program {
+        let mut command = start.command.clone();
+        let mut env = start.env.clone();
+        let mut extra_args = Vec::new();
+        for variation in self.variations(&node.name, start_kind) {
+            if !variation.command.is_empty() {
+                command.clone_from(&variation.command);
+            }
+            if let (Some(executable), Some(program)) = (command.first_mut(), &variation.program) {
+                executable.clone_from(program);
+            }
+            extra_args.extend_from_slice(&variation.args);
+            env.extend(variation.env.clone());
+        }
+        command.extend(extra_args);
+
+        let look_up = |name: &str| self.placeholder_value(name, node);
+        let mut argv = Template::filled_command(&command, &self.variables.all, look_up).into_iter();
+        Program {
+            program: argv.next().unwrap_or_default().into(),
+            args: argv.collect(),
+            env: env
+                .iter()
+                .map(|(name, value)| (name.clone(), self.fill_placeholders(value, node)))
+                .collect(),
+            unprivileged: self.system.unprivileged,
+        }
+    }
+
+    /// The variations for the node's role, for the first node and for an upgrade, as far as they
+    /// apply to this start. Later ones override earlier ones.
+    fn variations(&self, node: &NodeName, start_kind: StartKind) -> Vec<&Variation> {
+        let mut variations = Vec::new();
+        if let Some((_, role)) = self.system.role(node) {
+            variations.push(role);
+        }
+        if start_kind == StartKind::First && self.cluster.nodes[0].name == *node {
+            variations.extend(self.system.first.as_ref());
+        }
+        if start_kind == StartKind::Upgraded {
+            variations.extend(self.system.upgrade.as_ref());
+        }
+        variations
+    }
+
+    fn fill_placeholders(&self, text: &Template<InStart>, node: &ClusterNode) -> String {
+        text.filled_text(&self.variables.all, |name: &str| {
+            self.placeholder_value(name, node)
+        })
+    }
+
     /// A shell command about `this` node, for which the node `via` takes requests.
     pub(crate) fn command(
         &self,
@@ -160,18 +172,19 @@ impl Layout<'_> {
     ) -> String {
         text.filled_script(&self.variables.all, |word| {
             match word.strip_prefix("via-") {
-                Some(word) => self.word(word, via),
-                None => self.word(word, this),
+                Some(word) => self.placeholder_value(word, via),
+                None => self.placeholder_value(word, this),
             }
         })
     }
 
-    /// The value of the placeholder `word` for the node `this`.
-    pub(crate) fn word(&self, word: &str, this: &ClusterNode) -> String {
+    /// Returns the text that a placeholder of the scenario, such as `{port}`, stands for at the
+    /// node `this`.
+    pub(crate) fn placeholder_value(&self, placeholder: &str, this: &ClusterNode) -> String {
         // A service is reached at the address that the lab routes for this node.
         if let Some(ServiceWord {
             service, is_port, ..
-        }) = ServiceWord::parse(word)
+        }) = ServiceWord::parse(placeholder)
             && let Some(route) = this.routes.get(&NodeName::new(service))
         {
             return if is_port {
@@ -184,7 +197,7 @@ impl Layout<'_> {
         let first = &self.cluster.nodes[0];
         let ports = self.ports.and_then(|ports| ports.get(&this.name));
         let extra_port = |number: usize| ports.map_or(0, |ports| ports[number]).to_string();
-        match word {
+        match placeholder {
             "node" => this.name.to_string(),
             "id" => this.name.as_str().trim_start_matches('n').to_owned(),
             "role" => self
@@ -209,27 +222,30 @@ impl Layout<'_> {
             "extra-port-2" => extra_port(1),
             "extra-port-3" => extra_port(2),
 
-            "first-ip" => self.word("ip", first),
-            "first-port" => self.word("port", first),
+            "first-ip" => self.placeholder_value("ip", first),
+            "first-port" => self.placeholder_value("port", first),
             "first-peer-port" => {
                 let route = this.routes.get(&first.name);
                 route.unwrap_or(&first.peer_listen).port().to_string()
             }
-            "peers" => self.others(this, false),
-            "members" => self.others(this, true),
+            "peers" | "members" => {
+                let with_itself = placeholder == "members";
+                self.peer_list(this, with_itself)
+            }
 
             // nginx resolves a relative path from its own prefix, so it needs this placeholder.
             // `{data}` is not made absolute, because scenarios may write `$PWD/{data}`.
             "absolute-data" if let Ok(path) = std::path::absolute(&this.data) => {
                 path.display().to_string()
             }
+            // The remaining placeholder is `{data}`.
             _ => this.data.display().to_string(),
         }
     }
 
     /// The list for `{peers}` or `{members}`: the other nodes at the addresses that the lab routes
     /// for `this`, and with `with_itself` also its own listening address.
-    fn others(&self, this: &ClusterNode, with_itself: bool) -> String {
+    fn peer_list(&self, this: &ClusterNode, with_itself: bool) -> String {
         let format = self.system.start.as_ref().map(|start| start.peer.clone());
         let format = format.unwrap_or_default();
         let peer = |node: &ClusterNode| {
@@ -243,7 +259,7 @@ impl Layout<'_> {
             Some(format.each.filled(|word, _| match word {
                 "ip" => address.ip().to_string(),
                 "port" => address.port().to_string(),
-                _ => self.word(word, node),
+                _ => self.placeholder_value(word, node),
             }))
         };
         let peers: Vec<String> = self.cluster.nodes.iter().filter_map(peer).collect();

@@ -100,10 +100,10 @@ fn faults(
     usual.chain(upgrade).chain(claimed)
 }
 
-/// The default workload: the first whose update the scenario describes, without the operations that
-/// it does not describe. A client program names its operations only when it runs, so it gets the
-/// smallest workload.
+/// Chooses the default workload for a scenario: the first one whose update the scenario describes.
+/// Operations that the scenario does not describe get weight 0.
 fn usual_workload(system: &Description) -> WorkloadDraft {
+    // A client program names its operations only when it runs, so it gets the smallest workload.
     let name = if system.client.is_some() {
         WorkloadKind::Register
     } else {
@@ -111,7 +111,7 @@ fn usual_workload(system: &Description) -> WorkloadDraft {
     };
 
     let mix = name.default_mix();
-    let weight = |f: Function, weight: u32| {
+    let if_described = |f: Function, weight: u32| {
         if is_described(system, name, &f) {
             weight
         } else {
@@ -119,13 +119,13 @@ fn usual_workload(system: &Description) -> WorkloadDraft {
         }
     };
     let mix = Mix {
-        read: weight(Function::Read, mix.read),
-        write: weight(Function::Write, mix.write),
-        cas: weight(Function::Cas, mix.cas),
-        contains: weight(Function::Contains, mix.contains),
-        remove: weight(Function::Remove, mix.remove),
-        append: weight(Function::Append, mix.append),
-        add: weight(Function::Add, mix.add),
+        read: if_described(Function::Read, mix.read),
+        write: if_described(Function::Write, mix.write),
+        cas: if_described(Function::Cas, mix.cas),
+        contains: if_described(Function::Contains, mix.contains),
+        remove: if_described(Function::Remove, mix.remove),
+        append: if_described(Function::Append, mix.append),
+        add: if_described(Function::Add, mix.add),
         ..mix
     };
 

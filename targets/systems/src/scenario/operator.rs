@@ -16,7 +16,7 @@ pub(crate) type Step = (&'static str, String);
 
 impl Layout<'_> {
     /// The commands that make a cluster of the started nodes.
-    pub(crate) fn formation(&self, setup: &Setup) -> Vec<Step> {
+    pub(crate) fn bootstrap_and_join_steps(&self, setup: &Setup) -> Vec<Step> {
         let first = &self.cluster.nodes[0];
         let step = |node: &ClusterNode| {
             let (name, text) = if node.name == first.name {
@@ -30,7 +30,7 @@ impl Layout<'_> {
     }
 
     /// The set-up command that runs once the cluster serves, if there is one.
-    pub(crate) fn completion(&self, setup: &Setup, leader: &ClusterNode) -> Vec<Step> {
+    pub(crate) fn final_setup_steps(&self, setup: &Setup, leader: &ClusterNode) -> Vec<Step> {
         let step = |text| ("command", self.command(text, leader, leader));
         setup.command.iter().map(step).collect()
     }

@@ -28,19 +28,20 @@ pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
     cluster.nodes.iter().zip(9_001..).map(ports).collect()
 }
 
-/// A label and a text for each command and each kind of request that a run would send.
+/// Previews a run without starting it: returns a label and a text for each command and each kind of
+/// request that the run would send. Every key gets the `prefix`.
 pub(crate) fn describe(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(String, String)> {
     let system = layout.system;
     let (Some(first), Some(last)) = (layout.serving().next(), layout.cluster.nodes.last()) else {
         return Vec::new();
     };
-    let to = layout.address(first);
+    let address = layout.address(first);
 
     // The operator's commands. The last node serves as the sample of one that leaves.
     let mut lines = Vec::new();
     if let Some(setup) = &system.setup {
-        lines.extend(layout.formation(setup));
-        lines.extend(layout.completion(setup, first));
+        lines.extend(layout.bootstrap_and_join_steps(setup));
+        lines.extend(layout.final_setup_steps(setup, first));
     }
     if let Some(members) = &system.members {
         let Membership {
@@ -53,10 +54,10 @@ pub(crate) fn describe(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec
 
     // The requests for a node's status, and the connection's headers.
     if let Some(ready) = &system.ready {
-        lines.push(("ready", format!("GET {}{}", to.url, ready.path)));
+        lines.push(("ready", format!("GET {}{}", address.url, ready.path)));
     }
     if let Some(lookup) = &system.leader {
-        lines.push(("leader", format!("GET {}{}", to.url, lookup.path)));
+        lines.push(("leader", format!("GET {}{}", address.url, lookup.path)));
     }
     if let Some(connection) = &system.connection {
         for (name, value) in &connection.headers {
@@ -68,10 +69,13 @@ pub(crate) fn describe(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec
     if system.client.is_some() {
         lines.push(("init", protocol::numbered(protocol::init(plan), 0)));
     }
-    let samples = samples(plan);
+    let samples = sample_calls(plan);
     for (call, id) in samples.values().zip(1..) {
         let question = Question::in_workload(plan.workload.name, call, PROCESS, prefix);
-        lines.push((question.name, asked(layout, &question, &to, id)));
+        lines.push((
+            question.name,
+            describe_request(layout, &question, &address, id),
+        ));
     }
 
     lines
@@ -80,12 +84,12 @@ pub(crate) fn describe(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec
         .collect()
 }
 
-fn asked(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) -> String {
+fn describe_request(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) -> String {
     let system = layout.system;
     if system.client.is_some() {
         return protocol::numbered(protocol::call(question, PROCESS, to), id);
     }
-    let question = super::http::encoding::encoded(question.clone(), system);
+    let question = super::http::encoding::encode_arguments(question.clone(), system);
     match request(&system.http, &question, &layout.variables.all) {
         Ok(request) => {
             let method = request.operation.method;
@@ -97,7 +101,7 @@ fn asked(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) ->
 }
 
 /// The workload's first call of each operation.
-fn samples(plan: &RunSpec) -> BTreeMap<String, Call> {
+fn sample_calls(plan: &RunSpec) -> BTreeMap<String, Call> {
     let mut workload = plan.generator();
     let mut samples = BTreeMap::new();
     if plan.workload_program().is_some() {

@@ -44,7 +44,7 @@ impl<'a> Question<'a> {
     pub(crate) fn from_call(call: &'a Call, process: ProcessId, prefix: &str) -> Self {
         // A transaction names its keys in its steps.
         if let Some(steps) = steps::of(call) {
-            let triples = Value::list(steps.iter().map(|step| triple(step, prefix)));
+            let triples = Value::list(steps.iter().map(|step| encode_step(step, prefix)));
             return Question {
                 name: "txn",
                 arguments: vec![("value", triples)],
@@ -118,7 +118,7 @@ pub(crate) fn value(json: &Json) -> Value {
     json.as_str().map_or_else(|| to_value(json), text::decode)
 }
 
-/// Decodes the JSON `told`, which the user's system returned, into the answer to a call.
+/// Decodes the JSON that the user's system returned into the answer to `call`.
 ///
 /// A value of a shape that no workload writes is refused as the client's mistake, since it would
 /// make a correct system look faulty. Offsets, totals and tokens must be named fields, because
@@ -129,125 +129,126 @@ pub(crate) fn value(json: &Json) -> Value {
 pub(crate) fn answer(
     call: &Call,
     workload: WorkloadKind,
-    told: &Json,
+    json: &Json,
 ) -> Result<Answer, &'static str> {
     let mut answer = Answer::default();
-    let truth = told.as_bool().map(Value::Bool);
+    let boolean = json.as_bool().map(Value::Bool);
     let model = workload.model();
 
     match (&call.f, model) {
-        (_, Model::Own) => answer.result = Some(to_value(told)),
-        (_, Model::Txn) => return committed(call, workload, told),
-        (_, Model::Watch) => return watches::answer(call, told),
+        (_, Model::Own) => answer.result = Some(to_value(json)),
+        (_, Model::Txn) => return transaction_answer(call, workload, json),
+        (_, Model::Watch) => return watches::answer(call, json),
         (Function::Read, Model::Log) if call.value.is_some() => {
-            answer.result = Some(cell(told, model)?);
+            answer.result = Some(decode_key_value(json, model)?);
         }
         (Function::Read, Model::Set | Model::Log) => {
-            answer.value = Some(list(told).ok_or("a list of whole numbers")?);
+            answer.value = Some(decode_numbers(json).ok_or("a list of whole numbers")?);
         }
-        (Function::Read | Function::Dequeue, _) => answer.value = Some(cell(told, model)?),
-        (Function::Cas, _) => {
-            answer.actual = told
-                .get("actual")
-                .map(|actual| cell(actual, model))
-                .transpose()?;
-            // An object with nothing but the actual value reports a mismatch.
-            let has_one_field = told.as_object().is_some_and(|fields| fields.len() == 1);
-            let swapped = if has_one_field && answer.actual.is_some() {
-                false
-            } else {
-                told.as_bool()
-                    .ok_or(r#"true, false or {"actual": VALUE}"#)?
-            };
-            answer.swapped = Some(swapped);
+        (Function::Read | Function::Dequeue, _) => {
+            answer.value = Some(decode_key_value(json, model)?);
         }
-        (Function::Generate, _) if told.is_null() => return Err("an id"),
-        (Function::Generate, _) => answer.value = Some(to_value(told)),
-        (Function::Echo, _) => answer.result = Some(to_value(told)),
+        (Function::Cas, _) => return cas_answer(json, model),
+        (Function::Generate, _) if json.is_null() => return Err("an id"),
+        (Function::Generate, _) => answer.value = Some(to_value(json)),
+        (Function::Echo, _) => answer.result = Some(to_value(json)),
         (Function::Send, _) => {
-            let offset = named_number(told, "offset").filter(|offset| offset.to_u64().is_some());
+            let offset = number_field(json, "offset").filter(|offset| offset.to_u64().is_some());
             answer.result = Some(offset.ok_or(r#"{"offset": NUMBER}"#)?);
         }
         (Function::Poll, _) => {
-            answer.result = Some(messages(told).ok_or("a list of pairs [offset, message]")?);
+            answer.result = Some(decode_messages(json).ok_or("a list of pairs [offset, message]")?);
         }
-        (Function::CommittedOffset, _) => answer.result = Some(cell(told, model)?),
+        (Function::CommittedOffset, _) => answer.result = Some(decode_key_value(json, model)?),
         (Function::Contains | Function::Renew, _) => {
-            answer.result = Some(truth.ok_or("true or false")?);
+            answer.result = Some(boolean.ok_or("true or false")?);
         }
         (Function::Acquire, _) => {
-            let granted = truth.or_else(|| named_number(told, "token"));
+            let granted = boolean.or_else(|| number_field(json, "token"));
             answer.result = Some(granted.ok_or(r#"true, false or {"token": NUMBER}"#)?);
         }
-        (Function::Remove, _) | (Function::Add, Model::Set) => answer.result = truth,
+        (Function::Remove, _) | (Function::Add, Model::Set) => answer.result = boolean,
 
-        // The remaining updates need no result.
-        update => {
-            if *told == Json::Bool(false) {
-                return Err("anything but false, which is no success");
-            }
-            answer.result = match update {
-                (Function::Add, _) => named_number(told, "total"),
-                (Function::Append, Model::Log) => named_number(told, "offset"),
-                _ => None,
-            };
-        }
+        // The remaining calls are updates, whose result is optional.
+        _ if *json == Json::Bool(false) => return Err("anything but false, which is no success"),
+        (Function::Add, _) => answer.result = number_field(json, "total"),
+        (Function::Append, Model::Log) => answer.result = number_field(json, "offset"),
+        _ => {}
     }
     Ok(answer)
 }
 
-fn named_number(told: &Json, name: &str) -> Option<Value> {
-    number(told.get(name)?)
+/// Decodes the answer to a compare-and-set: whether it swapped, or an object with nothing but the
+/// key's actual value, which reports a mismatch.
+fn cas_answer(json: &Json, model: Model) -> Result<Answer, &'static str> {
+    let actual = match json.get("actual") {
+        Some(actual) => Some(decode_key_value(actual, model)?),
+        None => None,
+    };
+    let swapped = match json {
+        Json::Bool(swapped) => *swapped,
+        Json::Object(fields) if fields.len() == 1 && actual.is_some() => false,
+        _ => return Err(r#"true, false or {"actual": VALUE}"#),
+    };
+    Ok(Answer {
+        swapped: Some(swapped),
+        actual,
+        ..Answer::default()
+    })
 }
 
-fn number(told: &Json) -> Option<Value> {
+fn number_field(json: &Json, name: &str) -> Option<Value> {
+    number(json.get(name)?)
+}
+
+fn number(json: &Json) -> Option<Value> {
     // Languages with one type of number may print 7 as 7.0.
-    let found = match told.as_f64() {
-        Some(float) if told.is_f64() => text::decode(&float.to_string()),
-        _ => value(told),
+    let found = match json.as_f64() {
+        Some(float) if json.is_f64() => text::decode(&float.to_string()),
+        _ => value(json),
     };
     matches!(found, Value::Int(_)).then_some(found)
 }
 
 /// Decodes the value of one key. Null and the empty text mean that the key is absent.
-fn cell(told: &Json, model: Model) -> Result<Value, &'static str> {
-    let is_absent = told.is_null() || told == "";
+fn decode_key_value(json: &Json, model: Model) -> Result<Value, &'static str> {
+    let is_absent = json.is_null() || json == "";
     match model {
         Model::Counter if is_absent => Ok(Value::Int(0)),
         _ if is_absent => Ok(Value::Null),
-        Model::Kv if told.is_string() => Ok(value(told)),
-        Model::Kv => number(told).ok_or("a whole number, a string or null"),
-        _ => number(told).ok_or("a whole number or null"),
+        Model::Kv if json.is_string() => Ok(value(json)),
+        Model::Kv => number(json).ok_or("a whole number, a string or null"),
+        _ => number(json).ok_or("a whole number or null"),
     }
 }
 
-fn list(told: &Json) -> Option<Value> {
-    let items = if told.is_null() {
+fn decode_numbers(json: &Json) -> Option<Value> {
+    let items = if json.is_null() {
         &[][..]
     } else {
-        told.as_array()?
+        json.as_array()?
     };
     let numbers: Option<Vec<Value>> = items.iter().map(number).collect();
     numbers.map(Value::list)
 }
 
-fn messages(told: &Json) -> Option<Value> {
+fn decode_messages(json: &Json) -> Option<Value> {
     let pair = |pair: &Json| {
         if pair.as_array()?.len() == 2 {
-            list(pair)
+            decode_numbers(pair)
         } else {
             None
         }
     };
-    let pairs: Option<Vec<Value>> = match told {
+    let pairs: Option<Vec<Value>> = match json {
         Json::Null => Some(Vec::new()),
-        _ => told.as_array()?.iter().map(pair).collect(),
+        _ => json.as_array()?.iter().map(pair).collect(),
     };
     pairs.map(Value::list)
 }
 
 /// A step as `[verb, key, value]`.
-fn triple(step: &Step, prefix: &str) -> Value {
+fn encode_step(step: &Step, prefix: &str) -> Value {
     let (verb, value) = match step.access {
         Access::Read => ("r", Value::Null),
         Access::Select => ("select", Value::Null),
@@ -264,10 +265,14 @@ fn triple(step: &Step, prefix: &str) -> Value {
     ])
 }
 
-fn committed(call: &Call, workload: WorkloadKind, told: &Json) -> Result<Answer, &'static str> {
+fn transaction_answer(
+    call: &Call,
+    workload: WorkloadKind,
+    json: &Json,
+) -> Result<Answer, &'static str> {
     const RESULTS: &str = "a list with one result for each step";
     let steps = steps::of(call).unwrap_or_default();
-    let results = told
+    let results = json
         .as_array()
         .filter(|results| results.len() == steps.len())
         .ok_or(RESULTS)?;
@@ -277,9 +282,9 @@ fn committed(call: &Call, workload: WorkloadKind, told: &Json) -> Result<Answer,
             continue;
         }
         let read = if step.access == Access::Select || workload == WorkloadKind::Txn {
-            list(result).ok_or("a list in which each read is a list of whole numbers")?
+            decode_numbers(result).ok_or("a list in which each read is a list of whole numbers")?
         } else {
-            cell(result, Model::Txn)
+            decode_key_value(result, Model::Txn)
                 .or(Err("a list in which each read is a whole number or null"))?
         };
         reads.push(read);

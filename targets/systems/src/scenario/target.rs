@@ -141,6 +141,7 @@ impl OwnTarget {
         }
     }
 
+    /// Builds the client with which `process` sends the scenario's HTTP requests to the cluster.
     fn http_client(
         &self,
         cluster: &Cluster,
@@ -150,12 +151,13 @@ impl OwnTarget {
         let nodes = self.layout(cluster).addresses();
 
         // A target without a plan takes the first workload of the client's model.
-        let planned = self.plan.as_ref().map(|plan| plan.workload.name);
-        let fitting = WorkloadKind::ALL
+        let planned_workload = self.plan.as_ref().map(|plan| plan.workload.name);
+        let workload_of_model = WorkloadKind::ALL
             .into_iter()
             .find(|kind| kind.model() == options.model);
 
-        // A clone shares the pool of connections, so a client that is kept apart needs a new one.
+        // A clone shares the pool of connections, so a client that needs connections of its own
+        // gets a new pool.
         let http = if options.apart {
             self.connect().unwrap_or_else(|_| self.http.clone())
         } else {
@@ -173,7 +175,7 @@ impl OwnTarget {
                 .collect(),
             prefix: Arc::clone(&self.prefix),
             process,
-            workload: planned.or(fitting).unwrap_or_default(),
+            workload: planned_workload.or(workload_of_model).unwrap_or_default(),
             options: options.clone(),
             names_asked_node: self
                 .plan
@@ -199,19 +201,22 @@ impl OwnTarget {
         }
     }
 
+    /// Starts the user's client program, once in the harness's network and, if the plan asks for
+    /// that, once beside each node. Fails if the program does not offer an operation that the run
+    /// needs.
     async fn start_clients(&self, client: &ClientProgram, plan: &RunSpec) -> Result<(), String> {
         let host = self.host()?;
 
-        // One program runs in the harness's network, which is the place `None`.
-        let mut places = vec![None];
+        // `None` stands for the harness's network.
+        let mut locations = vec![None];
         if plan.clients_at == Some(ClientPlace::Beside) {
-            places.extend(plan.node_names().into_iter().map(Some));
+            locations.extend(plan.node_names().into_iter().map(Some));
         }
 
         let mut sessions = Vec::new();
         let command = client.command_with(&self.variables.all);
-        for place in places {
-            let conversation = host.converse(&command, place.as_ref()).await?;
+        for beside_node in locations {
+            let conversation = host.converse(&command, beside_node.as_ref()).await?;
             let prefix = Arc::clone(&self.prefix);
             let secrets = self.variables.secrets.clone();
             let session = Session::open(conversation, Arc::clone(host), plan, prefix, secrets);
@@ -377,7 +382,7 @@ impl Target for OwnTarget {
             if let (Some(client), Some(plan)) = (&self.system.client, &self.plan) {
                 self.start_clients(client, plan).await?;
             }
-            self.run(&|setup| self.layout(cluster).formation(setup))
+            self.run(&|setup| self.layout(cluster).bootstrap_and_join_steps(setup))
                 .await
         })
     }
@@ -386,7 +391,8 @@ impl Target for OwnTarget {
         Box::pin(async move {
             let layout = self.layout(cluster);
             let leader = self.contact(cluster, None).await;
-            self.run(&|setup| layout.completion(setup, leader)).await?;
+            self.run(&|setup| layout.final_setup_steps(setup, leader))
+                .await?;
             self.propose_leader(cluster);
             if let (Some(findings), Some(plan), [session, ..]) =
                 (&self.findings, &self.plan, self.sessions())
@@ -502,7 +508,10 @@ impl Target for OwnTarget {
     }
 
     fn placeholder(&self, cluster: &Cluster, node: &NodeName, word: &str) -> Option<String> {
-        Some(self.layout(cluster).word(word, cluster.node(node)?))
+        Some(
+            self.layout(cluster)
+                .placeholder_value(word, cluster.node(node)?),
+        )
     }
 
     fn request<'a>(

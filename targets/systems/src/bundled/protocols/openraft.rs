@@ -6,7 +6,7 @@ use testimony_engine::{
     FaultKind, LabKind, NemesisDraft, NodeSource, RunProfile, SpanRange, TargetInfo,
 };
 
-use crate::bundled::{BundledTarget, of, settings};
+use crate::bundled::{BundledTarget, base_info, settings};
 use crate::error::TargetError;
 use crate::options::TargetOptions;
 
@@ -33,7 +33,7 @@ pub fn info() -> TargetInfo {
             ..RunProfile::default()
         },
         mode_profiles: [(UNSAVED.to_owned(), quick_restarts())].into(),
-        settings: settings::with(&[
+        settings: settings::with_defaults(&[
             ("election-timeout-min", "400"),
             ("election-timeout-max", "800"),
             ("heartbeat-interval", "200"),
@@ -42,7 +42,7 @@ pub fn info() -> TargetInfo {
             ("replication-lag-threshold", "1000"),
             ("snapshot-policy", "since_last:500"),
         ]),
-        ..of(
+        ..base_info(
             NAME,
             "five servers built from the crate openraft, with a key-value map",
         )

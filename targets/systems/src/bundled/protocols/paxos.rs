@@ -36,7 +36,7 @@ fn paxos_register() -> TargetInfo {
         workloads: vec![WorkloadKind::Propose],
         faults: leaderless_faults(),
         profile: usual,
-        ..of(
+        ..base_info(
             "paxos-register",
             "keys that are chosen once, each by single-decree Paxos",
         )
@@ -51,8 +51,8 @@ fn paxos() -> TargetInfo {
             .into_iter()
             .chain([SnapshotNow])
             .collect(),
-        settings: settings::with(&[("snapshot-every", "1000")]),
-        ..of(
+        settings: settings::with_defaults(&[("snapshot-every", "1000")]),
+        ..base_info(
             "paxos",
             "a replicated log without a leader: each position is chosen by Paxos",
         )
@@ -67,11 +67,11 @@ fn multi_paxos() -> TargetInfo {
     }
 }
 
-fn of(name: &str, summary: &str) -> TargetInfo {
+fn base_info(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
         faults: FaultKind::of_crashes().collect(),
         bugs: planted::bugs(name, profile),
-        ..crate::bundled::of(name, summary)
+        ..crate::bundled::base_info(name, summary)
     }
 }
 

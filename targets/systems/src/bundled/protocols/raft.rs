@@ -28,7 +28,7 @@ pub fn info() -> TargetInfo {
         faults: FaultKind::of_crashes()
             .chain(FaultKind::of_consensus())
             .collect(),
-        settings: settings::with(&[
+        settings: settings::with_defaults(&[
             ("election", "150-300"),
             ("heartbeat", "40"),
             ("snapshot-every", "500"),
@@ -36,7 +36,7 @@ pub fn info() -> TargetInfo {
             ("lease-reads", "false"),
         ]),
         bugs: planted::bugs(NAME, profile),
-        ..crate::bundled::of(
+        ..crate::bundled::base_info(
             NAME,
             "five Raft servers with a key-value map, bundled with Testimony",
         )

@@ -49,7 +49,7 @@ fn single() -> TargetInfo {
     TargetInfo {
         modes: modes(&["volatile"]),
         faults: ALONE.into(),
-        ..of(
+        ..base_info(
             "single",
             "one node with a map in memory and a disk, without failover",
         )
@@ -60,7 +60,7 @@ fn broadcast() -> TargetInfo {
     TargetInfo {
         leaderless: true,
         faults: leaderless(),
-        ..of(
+        ..base_info(
             "broadcast",
             "every node applies its own writes at once and tells the others",
         )
@@ -72,7 +72,7 @@ fn timestamp() -> TargetInfo {
         leaderless: true,
         modes: modes(&["client"]),
         faults: leaderless(),
-        ..of(
+        ..base_info(
             "timestamp",
             "writes are ordered by the servers' clocks: the last writer wins",
         )
@@ -82,7 +82,7 @@ fn timestamp() -> TargetInfo {
 fn primary_backup() -> TargetInfo {
     TargetInfo {
         faults: fixed_cluster_faults().collect(),
-        ..of(
+        ..base_info(
             "primary-backup",
             "a primary replicates asynchronously; the next backup takes over",
         )
@@ -95,7 +95,7 @@ fn quorum() -> TargetInfo {
         modes: modes(&["no-write-back"]),
         models: vec![Model::Register],
         faults: leaderless(),
-        ..of(
+        ..base_info(
             "quorum",
             "registers read from and written to majorities, without consensus",
         )
@@ -105,7 +105,7 @@ fn quorum() -> TargetInfo {
 fn two_phase_commit() -> TargetInfo {
     TargetInfo {
         faults: fixed_cluster_faults().collect(),
-        ..of(
+        ..base_info(
             "two-phase-commit",
             "every update is prepared on all nodes and then committed",
         )
@@ -113,10 +113,10 @@ fn two_phase_commit() -> TargetInfo {
 }
 
 /// Describes a replicated map with its planted bugs, and without any fault yet.
-fn of(name: &str, summary: &str) -> TargetInfo {
+fn base_info(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
         bugs: planted::bugs(name, short_kills),
-        ..crate::bundled::of(name, summary)
+        ..crate::bundled::base_info(name, summary)
     }
 }
 

@@ -21,36 +21,28 @@ const LOOKS: u32 = 10;
 /// message.
 pub(super) type Item = i64;
 
+/// The items count up from this value.
+const ITEM_BASE: Item = 7_310_000;
+
 pub(super) struct Candidate<'a> {
     pub(super) session: &'a Session,
     pub(super) proxy: Proxy,
     plan: &'a Plan,
     update: Function,
-    to: Address,
-    last: Item,
+    address: Address,
+    last_item: Item,
 }
 
 impl<'a> Candidate<'a> {
-    /// Finds a node that takes updates, and puts the proxy in front of it.
+    /// Prepares a client program for the conformance tests: finds a node that takes updates, puts
+    /// the fault-injecting proxy in front of it, and checks that the program works through that
+    /// proxy.
     pub(super) async fn admit(
         session: &'a Session,
         plan: &'a Plan,
         nodes: &[Address],
     ) -> Result<Self, String> {
-        use Function::{Add, Append, Enqueue, Txn, Write};
-        // The trials need an update that stores a value which a later call can find.
-        let update = [Write, Append, Add, Enqueue, Txn]
-            .into_iter()
-            .find(|f| plan.operations().iter().any(|name| name == f.name()));
-        let update = match update {
-            Some(update) if plan.model() != Model::Watch => update,
-            _ => {
-                let why = "the check needs a workload with `write`, `append`, `add`, `enqueue` or \
-                           `txn`, and without `watch`";
-                return Err(why.to_owned());
-            }
-        };
-
+        let update = choose_update_function(plan)?;
         let proxy = Proxy::open()
             .await
             .map_err(|error| format!("cannot listen: {error}"))?;
@@ -59,38 +51,44 @@ impl<'a> Candidate<'a> {
             proxy,
             plan,
             update,
-            to: nodes[0].clone(),
-            last: 7_310_000,
+            address: nodes[0].clone(),
+            last_item: ITEM_BASE,
         };
 
-        // This leaves `to` at the node that took the update.
+        // This leaves `address` at the node that took the update.
         candidate.store_on_one_of(nodes).await?;
-        candidate.to = candidate.proxy.forward_to(&candidate.to);
+        candidate.address = candidate.proxy.forward_to(&candidate.address);
 
-        // A trial shows nothing unless the program works without faults, and through the proxy.
-        let item = candidate.store().await?;
-        if !candidate.finds(item).await? {
-            let told = candidate.ask(&candidate.observation(item)).await?;
+        candidate.check_without_faults().await?;
+        Ok(candidate)
+    }
+
+    /// Checks that the program reads back what it stores, and that its messages pass the proxy.
+    /// Otherwise a test with a fault would show nothing.
+    async fn check_without_faults(&mut self) -> Result<(), String> {
+        let item = self.store_new_item().await?;
+        if !self.node_has_item(item).await? {
+            let answer_line = self.ask(&self.read_call(item)).await?;
             return Err(format!(
                 "the client program stored {item} but does not read it back: it {}",
-                candidate.describe(told.as_ref())
+                self.describe(answer_line.as_ref())
             ));
         }
-        if !candidate.proxy.first_message().await {
+        if !self.proxy.wait_for_first_message().await {
             let why = "the client program does not connect to the `host` and `port` of its \
                        calls over TCP, so its messages cannot be disturbed";
             return Err(why.to_owned());
         }
 
-        Ok(candidate)
+        Ok(())
     }
 
-    pub(super) fn fresh(&mut self) -> Item {
-        self.last += 1;
-        self.last
+    pub(super) fn new_item(&mut self) -> Item {
+        self.last_item += 1;
+        self.last_item
     }
 
-    pub(super) fn update(&self, item: Item) -> Call {
+    pub(super) fn update_call(&self, item: Item) -> Call {
         let value = match (&self.update, self.plan.model()) {
             (Function::Append, Model::Kv) => Value::str(&format!("{item},")),
             _ => Value::Int(item),
@@ -102,7 +100,7 @@ impl<'a> Candidate<'a> {
         call(self.update.clone(), &[Verb::Read, verb], item, Some(value))
     }
 
-    pub(super) fn observation(&self, item: Item) -> Call {
+    pub(super) fn read_call(&self, item: Item) -> Call {
         let f = match self.update {
             Function::Enqueue => Function::Dequeue,
             Function::Txn => Function::Txn,
@@ -112,7 +110,7 @@ impl<'a> Candidate<'a> {
     }
 
     pub(super) fn send(&self, process: u64, call: &Call) -> Result<Receiver<AnswerLine>, String> {
-        self.session.call(ProcessId(process), &self.to, call)
+        self.session.call(ProcessId(process), &self.address, call)
     }
 
     /// Waits for an answer for three call timeouts, to see how the program reports its own timeout.
@@ -125,43 +123,48 @@ impl<'a> Candidate<'a> {
     }
 
     /// Stores a fresh item without faults.
-    pub(super) async fn store(&mut self) -> Result<Item, String> {
-        let node = [self.to.clone()];
+    pub(super) async fn store_new_item(&mut self) -> Result<Item, String> {
+        let node = [self.address.clone()];
         self.store_on_one_of(&node).await
     }
 
     async fn store_on_one_of(&mut self, nodes: &[Address]) -> Result<Item, String> {
         let deadline = Instant::now() + RECOVERY;
-        let mut told = None;
+        let mut answer_line = None;
         for node in nodes
             .iter()
             .cycle()
             .take_while(|_| Instant::now() < deadline)
         {
-            self.to = node.clone();
-            let item = self.fresh();
-            told = self.ask(&self.update(item)).await?;
+            self.address = node.clone();
+            let item = self.new_item();
+            answer_line = self.ask(&self.update_call(item)).await?;
             sleep(PAUSE).await;
-            if told
+            if answer_line
                 .as_ref()
                 .is_some_and(|line| matches!(line.outcome, Outcome::Completed(_)))
             {
                 return Ok(item);
             }
         }
-        Err(self.does_not_work(told.as_ref()))
+        Err(self.does_not_work(answer_line.as_ref()))
     }
 
     /// Whether the node holds the item.
-    pub(super) async fn finds(&self, item: Item) -> Result<bool, String> {
+    pub(super) async fn node_has_item(&self, item: Item) -> Result<bool, String> {
         let deadline = Instant::now() + RECOVERY;
         let mut misses = 0;
         while misses < LOOKS {
-            let told = self.ask(&self.observation(item)).await?;
-            match told.as_ref().and_then(|told| shows(told, item)) {
+            let answer_line = self.ask(&self.read_call(item)).await?;
+            match answer_line
+                .as_ref()
+                .and_then(|answer_line| shows(answer_line, item))
+            {
                 Some(true) => return Ok(true),
                 Some(false) => misses += 1,
-                None if Instant::now() > deadline => return Err(self.does_not_work(told.as_ref())),
+                None if Instant::now() > deadline => {
+                    return Err(self.does_not_work(answer_line.as_ref()));
+                }
                 None => {}
             }
             sleep(PAUSE).await;
@@ -170,21 +173,38 @@ impl<'a> Candidate<'a> {
     }
 
     /// Describes the mistake if the answer shows `foreign`, an item that another call asked for.
-    pub(super) fn mix_up(&self, told: &AnswerLine, foreign: Item) -> Option<String> {
-        let line = self.session.cite(told);
-        shows(told, foreign)?.then(|| format!("a read received the answer to another call {line}"))
+    pub(super) fn mix_up(&self, answer_line: &AnswerLine, foreign: Item) -> Option<String> {
+        let line = self.session.cite(answer_line);
+        shows(answer_line, foreign)?
+            .then(|| format!("a read received the answer to another call {line}"))
     }
 
-    fn does_not_work(&self, told: Option<&AnswerLine>) -> String {
+    fn does_not_work(&self, answer_line: Option<&AnswerLine>) -> String {
         format!(
             "the client program does not work even without faults: it {}",
-            self.describe(told)
+            self.describe(answer_line)
         )
     }
 
-    fn describe(&self, told: Option<&AnswerLine>) -> String {
-        let answered = |told| format!("answered {}", self.session.cite(told));
-        told.map_or_else(|| "did not answer".to_owned(), answered)
+    fn describe(&self, answer_line: Option<&AnswerLine>) -> String {
+        let answered = |answer_line| format!("answered {}", self.session.cite(answer_line));
+        answer_line.map_or_else(|| "did not answer".to_owned(), answered)
+    }
+}
+
+/// Picks an update of the plan's workload that stores a value which a later call can find.
+fn choose_update_function(plan: &Plan) -> Result<Function, String> {
+    use Function::{Add, Append, Enqueue, Txn, Write};
+    let update = [Write, Append, Add, Enqueue, Txn]
+        .into_iter()
+        .find(|f| plan.operations().iter().any(|name| name == f.name()));
+    match update {
+        Some(update) if plan.model() != Model::Watch => Ok(update),
+        _ => {
+            let why = "the check needs a workload with `write`, `append`, `add`, `enqueue` or \
+                       `txn`, and without `watch`";
+            Err(why.to_owned())
+        }
     }
 }
 
@@ -210,8 +230,8 @@ fn call(f: Function, verbs: &[Verb], item: Item, value: Option<Value>) -> Call {
 }
 
 /// Whether an observation shows the item; `None` if it did not complete.
-pub(super) fn shows(told: &AnswerLine, item: Item) -> Option<bool> {
-    let Outcome::Completed(answer) = &told.outcome else {
+pub(super) fn shows(answer_line: &AnswerLine, item: Item) -> Option<bool> {
+    let Outcome::Completed(answer) = &answer_line.outcome else {
         return None;
     };
     Some(

@@ -16,6 +16,8 @@ use crate::scenario::address::{Address, PAUSE};
 /// How long to wait for the client program's request to the node. A faulty program may report its
 /// result before it sends one.
 const SEND_PATIENCE: Duration = Duration::from_secs(2);
+/// The most bytes that the proxy reads at once.
+const BUFFER_SIZE: usize = 64 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProxyFault {
@@ -79,7 +81,7 @@ impl Proxy {
     }
 
     /// Waits for the client's first message, and returns whether it came.
-    pub(super) async fn first_message(&self) -> bool {
+    pub(super) async fn wait_for_first_message(&self) -> bool {
         let mut state = self.state.subscribe();
         let sent = state.wait_for(|state| !state.messages.is_empty());
         timeout(SEND_PATIENCE, sent).await.is_ok()
@@ -87,7 +89,7 @@ impl Proxy {
 
     /// Ends the fault, and returns whether it was injected.
     pub(super) async fn disarm(&self) -> bool {
-        self.first_message().await;
+        self.wait_for_first_message().await;
         sleep(PAUSE).await;
         let mut injected = false;
         self.state.send_modify(|state| {
@@ -105,7 +107,7 @@ impl Proxy {
     }
 
     /// Whether the client repeated the disturbed message, and that message carries this value.
-    pub(super) fn saw_again(&self, value: i64) -> bool {
+    pub(super) fn saw_resent(&self, value: i64) -> bool {
         let carries = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).contains(&value.to_string());
         self.state.borrow().repeated.as_ref().is_some_and(carries)
     }
@@ -132,32 +134,25 @@ async fn relay(
     client.set_nodelay(true)?;
     node.set_nodelay(true)?;
 
-    let mut request = vec![0; 1 << 16];
-    let mut answer = vec![0; 1 << 16];
-    let mut fault = None;
-    let mut is_sending = true;
+    let mut request = vec![0; BUFFER_SIZE];
+    let mut answer = vec![0; BUFFER_SIZE];
+    let mut pending_fault = None;
+    let mut is_client_open = true;
     loop {
         tokio::select! {
-            read = client.read(&mut request), if is_sending => {
+            read = client.read(&mut request), if is_client_open => {
                 let message = &request[..read?];
                 if message.is_empty() {
                     // The client has closed its half, but the node may still answer.
-                    is_sending = false;
+                    is_client_open = false;
                     node.shutdown().await?;
                     continue;
                 }
 
-                // Messages are counted over all connections, and the fault hits one of them.
-                state.send_modify(|state| {
-                    state.messages.push((connection, message.to_vec()));
-                    if let Some((armed, chosen_message)) = state.armed
-                        && chosen_message == state.messages.len()
-                    {
-                        fault.get_or_insert(armed);
-                    }
-                });
+                let new_fault = record_message(&state, connection, message);
+                pending_fault = pending_fault.or(new_fault);
 
-                if fault == Some(ProxyFault::LoseRequest) {
+                if pending_fault == Some(ProxyFault::LoseRequest) {
                     until_disarmed(&state).await;
                     return Ok(());
                 }
@@ -169,7 +164,7 @@ async fn relay(
                     return Ok(());
                 }
 
-                match fault.take() {
+                match pending_fault.take() {
                     Some(ProxyFault::Disconnect) => return Ok(()),
                     Some(_) => until_disarmed(&state).await,
                     None => {}
@@ -178,6 +173,25 @@ async fn relay(
             }
         }
     }
+}
+
+/// Records a message of the client, and returns the armed fault if it hits this message. Messages
+/// are counted over all connections.
+fn record_message(
+    state: &watch::Sender<State>,
+    connection: u64,
+    message: &[u8],
+) -> Option<ProxyFault> {
+    let mut fault = None;
+    state.send_modify(|state| {
+        state.messages.push((connection, message.to_vec()));
+        if let Some((armed, chosen_message)) = state.armed
+            && chosen_message == state.messages.len()
+        {
+            fault = Some(armed);
+        }
+    });
+    fault
 }
 
 async fn until_disarmed(state: &watch::Sender<State>) {

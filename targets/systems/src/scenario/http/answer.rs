@@ -17,17 +17,13 @@ pub(crate) fn answer(
     workload: WorkloadKind,
     operation: &Operation,
     meaning: Meaning,
-    heard: &Heard,
+    response: &Heard,
 ) -> Result<Answer, String> {
     let model = workload.model();
     let is_success = meaning == Meaning::Ok;
-    // A missing value is an error only for the calls below that need it.
-    let found = operation
-        .value
-        .as_ref()
-        .map(|place| required_value(place, heard));
-    // Without a success, a structured answer is decoded as if its value were null.
-    let place = if is_success {
+    // The scenario says where a successful response has its value. Any other response is decoded as
+    // if its value were null.
+    let value_location = if is_success {
         operation.value.as_ref()
     } else {
         None
@@ -37,39 +33,60 @@ pub(crate) fn answer(
         (Function::Remove, _) if !is_success => Ok(with_result(false)),
         (Function::Watch, _) if !is_success => Ok(with_result(Value::list([]))),
         (_, Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo | Model::Watch) => {
-            structured_answer(call, workload, place, heard)
+            structured_answer(call, workload, value_location, response)
         }
 
         // Locks and collections.
         (Function::Renew, _) => Ok(with_result(is_success)),
-        (Function::Acquire, _) if place.is_none() => Ok(with_result(is_success)),
+        (Function::Acquire, _) if value_location.is_none() => Ok(with_result(is_success)),
         (Function::Acquire | Function::Dequeue, _) => {
-            structured_answer(call, workload, place, heard)
+            structured_answer(call, workload, value_location, response)
         }
         (Function::Read | Function::Add | Function::Append, _)
             if model.contents().has_elements() =>
         {
-            structured_answer(call, workload, place, heard)
+            structured_answer(call, workload, value_location, response)
         }
 
-        // Calls that return one plain value.
-        (Function::Read, _) => Ok(Answer {
-            value: Some(read(model, operation, is_success, found)?),
+        _ => scalar_answer(call, model, operation, meaning, response),
+    }
+}
+
+/// Decodes the response to a call on a register, a map or a counter, which returns at most one
+/// plain value.
+fn scalar_answer(
+    call: &Call,
+    model: Model,
+    operation: &Operation,
+    meaning: Meaning,
+    response: &Heard,
+) -> Result<Answer, String> {
+    let is_success = meaning == Meaning::Ok;
+    // This is `None` if the scenario expects no value, and an error if the response lacks the
+    // expected one. Only the calls that need the value return that error.
+    let returned = operation
+        .value
+        .as_ref()
+        .map(|location| required_value(location, response));
+
+    match &call.f {
+        Function::Read => Ok(Answer {
+            value: Some(value_of_read(model, operation, is_success, returned)?),
             ..Answer::default()
         }),
-        (Function::Cas, _) => Ok(cas_answer(operation, meaning, heard)),
-        (Function::Contains, _) => match found {
-            Some(found) if is_success => truth(&found?).map(with_result),
+        Function::Cas => Ok(cas_answer(operation, meaning, response)),
+        Function::Contains => match returned {
+            Some(returned) if is_success => parse_bool(&returned?).map(with_result),
             _ => Ok(with_result(is_success)),
         },
-        (Function::Remove, _) => match found {
+        Function::Remove => match returned {
             None if operation.absent.any.is_empty() => Ok(Answer::default()),
             // If the scenario describes the answer for an absent key, a plain success means that
             // the key existed.
             None => Ok(with_result(true)),
-            Some(found) => truth(&found?).map(with_result),
+            Some(returned) => parse_bool(&returned?).map(with_result),
         },
-        (Function::Add, _) => match found.transpose()? {
+        Function::Add => match returned.transpose()? {
             None => Ok(Answer::default()),
             Some(sum @ Value::Int(_)) => Ok(with_result(sum)),
             Some(other) => Err(format!("the value in the answer is {other}, not a number")),
@@ -90,16 +107,18 @@ fn structured_answer(
     call: &Call,
     workload: WorkloadKind,
     place: Option<&Place>,
-    heard: &Heard,
+    response: &Heard,
 ) -> Result<Answer, String> {
     let Some(place) = place else {
         return question::answer(call, workload, &Json::Null).map_err(str::to_owned);
     };
-    let found = place.of(heard).ok_or_else(|| place.missing_in(heard))?;
+    let found = place
+        .of(response)
+        .ok_or_else(|| place.missing_in(response))?;
     let parsed = found.as_str().and_then(|text| parse(text).ok());
     let told = match (&call.f, parsed.unwrap_or(found)) {
         (Function::Acquire | Function::Append | Function::Send, other) if !other.is_i64() => {
-            return Err(place.unlike_in(heard, "a whole number"));
+            return Err(place.unlike_in(response, "a whole number"));
         }
         (Function::Acquire, token) => json!({ "token": token }),
         (Function::Append | Function::Send, offset) => json!({ "offset": offset }),
@@ -108,17 +127,17 @@ fn structured_answer(
         }
         (_, found) => found,
     };
-    question::answer(call, workload, &told).map_err(|shape| place.unlike_in(heard, shape))
+    question::answer(call, workload, &told).map_err(|shape| place.unlike_in(response, shape))
 }
 
-fn read(
+fn value_of_read(
     model: Model,
     operation: &Operation,
-    done: bool,
+    is_success: bool,
     told: Option<Result<Value, String>>,
 ) -> Result<Value, String> {
     let value = match told {
-        Some(told) if done => told?,
+        Some(told) if is_success => told?,
         _ => Value::Null,
     };
     // Read an empty text as an absent key: many servers answer so, and no workload writes one. This
@@ -135,7 +154,7 @@ fn read(
     }
 }
 
-fn cas_answer(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer {
+fn cas_answer(operation: &Operation, meaning: Meaning, response: &Heard) -> Answer {
     let actual = match meaning {
         Meaning::Ok => None,
         Meaning::Absent => Some(Value::Null),
@@ -143,7 +162,7 @@ fn cas_answer(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer 
         _ => operation
             .actual
             .as_ref()
-            .and_then(|place| place.of(heard))
+            .and_then(|place| place.of(response))
             .map(|json| value(&json)),
     };
     Answer {
@@ -153,10 +172,12 @@ fn cas_answer(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer 
     }
 }
 
-fn required_value(place: &Place, heard: &Heard) -> Result<Value, String> {
-    let found = place.of(heard).ok_or_else(|| place.missing_in(heard))?;
+fn required_value(place: &Place, response: &Heard) -> Result<Value, String> {
+    let found = place
+        .of(response)
+        .ok_or_else(|| place.missing_in(response))?;
     if is_object(&found) {
-        Err(place.too_much_in(heard))
+        Err(place.too_much_in(response))
     } else {
         Ok(value(&found))
     }
@@ -170,7 +191,7 @@ fn is_object(json: &Json) -> bool {
     json.as_str().map_or(json.is_object(), is_one)
 }
 
-fn truth(value: &Value) -> Result<Value, String> {
+fn parse_bool(value: &Value) -> Result<Value, String> {
     match value {
         Value::Bool(truth) => Ok((*truth).into()),
         Value::Str(text) if **text == *"true" => Ok(true.into()),

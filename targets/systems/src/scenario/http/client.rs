@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use testimony_core::{Call, Ending, Reply, Value};
-use testimony_engine::scenario::{Description, Heard, Meaning, RAW_ANSWER};
+use testimony_engine::scenario::{Description, Heard, Meaning, Operation, RAW_ANSWER};
 use testimony_engine::workload::steps::only_reads;
 use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId, WorkloadKind};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::answer;
 use super::connection::{TOO_LONG, headers, read_response, tls_error};
-use super::encoding::{decoded, encoded};
+use super::encoding::{decode_values, encode_arguments};
 use super::request::{Request, request};
 use crate::scenario::address::PAUSE;
 use crate::scenario::layout::Variables;
@@ -42,117 +42,149 @@ pub(crate) struct OwnClient {
 enum RequestOutcome {
     /// The operation is over.
     End(Ending),
-    /// The request was not applied, with this error. Ask the node at that index, or else the next
-    /// one.
-    Ask(Option<usize>, String),
+    /// The request was not applied, so another node may be asked.
+    Retry {
+        /// The index of the node that the response points to, if any.
+        redirect: Option<usize>,
+        error: String,
+    },
+}
+
+impl RequestOutcome {
+    fn retry_at_next_node(error: String) -> Self {
+        RequestOutcome::Retry {
+            redirect: None,
+            error,
+        }
+    }
 }
 
 impl OwnClient {
+    /// Makes a call at `node` over HTTP. As long as the request was certainly not applied and time
+    /// is left, the client follows a redirect, or tries the next node after a pause.
     async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
         self.has_misread = false;
         let deadline = Instant::now() + self.options.timeout;
-        let mut at = self
+        let mut node_index = self
             .nodes
             .iter()
             .position(|(name, _)| name == node)
             .unwrap_or(0);
 
-        let question = encoded(
+        let question = encode_arguments(
             Question::from_call(call, self.process, &self.prefix),
             &self.system,
         );
         let request = match request(&self.system.http, &question, &self.variables.all) {
             Ok(request) => request,
-            Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),
+            Err(error) => return self.reply(1, node_index, Ending::Fail(error.into()), None),
         };
 
         let mut attempts = 0;
         let mut redirects = 0;
         loop {
             attempts += 1;
-            let (outcome, heard) = self.ask(at, call, &request, deadline).await;
+            let (outcome, response) = self.ask(node_index, call, &request, deadline).await;
             let (redirect, error) = match outcome {
-                RequestOutcome::End(ending) => return self.reply(attempts, at, ending, heard),
-                RequestOutcome::Ask(redirect, error) => (redirect, error),
+                RequestOutcome::End(ending) => {
+                    return self.reply(attempts, node_index, ending, response);
+                }
+                RequestOutcome::Retry { redirect, error } => (redirect, error),
             };
 
-            // The request was certainly not applied, so another node may be asked.
-            let asked = at;
+            let asked_index = node_index;
             if let Some(target) = redirect
                 && redirects < REDIRECTS_MAX
             {
-                at = target;
+                node_index = target;
                 redirects += 1;
             } else {
                 sleep_until(deadline.min(Instant::now() + PAUSE)).await;
-                at = (at + 1) % self.nodes.len();
+                node_index = (node_index + 1) % self.nodes.len();
                 redirects = 0;
             }
 
             if Instant::now() + PAUSE >= deadline {
                 // Some stored plans name the next node, and their histories must stay the same.
-                let named = if self.names_asked_node { asked } else { at };
-                return self.reply(attempts, named, Ending::Fail(error.into()), heard);
+                let recorded_index = if self.names_asked_node {
+                    asked_index
+                } else {
+                    node_index
+                };
+                return self.reply(
+                    attempts,
+                    recorded_index,
+                    Ending::Fail(error.into()),
+                    response,
+                );
             }
         }
     }
 
-    /// One request to one node, and its answer if one came.
+    /// Sends one request to the node at `node_index`. Returns whether that ends the call or allows
+    /// a retry, and the response if one came.
     async fn ask(
         &mut self,
-        at: usize,
+        node_index: usize,
         call: &Call,
         request: &Request,
         deadline: Instant,
     ) -> (RequestOutcome, Option<Heard>) {
-        let (node, url) = &self.nodes[at];
+        let (node, url) = &self.nodes[node_index];
         let exchange = self.exchange(url, request);
         let (heard, location) = match timeout_at(deadline, exchange).await {
             Ok(Ok((Some(heard), location))) => (heard, location),
-            Ok(Ok((None, _))) => return (unknown(call, TOO_LONG), None),
-            // Only a failure to connect proves that the request did not arrive.
-            Ok(Err(error)) if error.is_connect() => {
-                let why = tls_error(&error).unwrap_or("refused".to_owned());
-                return (RequestOutcome::Ask(None, why), None);
-            }
-            Ok(Err(error)) => {
-                let why = tls_error(&error).unwrap_or("connection-lost".to_owned());
-                return (unknown(call, &why), None);
-            }
-            Err(_) => return (unknown(call, "timeout"), None),
+            Ok(Ok((None, _))) => return (unknown_outcome(call, TOO_LONG), None),
+            Ok(Err(error)) => return (transport_error_outcome(call, &error), None),
+            Err(_) => return (unknown_outcome(call, "timeout"), None),
         };
 
         let meaning = request.operation.meaning(&heard);
-        let heard = decoded(heard, &request.operation, &self.system);
+        let heard = decode_values(heard, &request.operation, &self.system);
         tracing::trace!(%node, f = %call.f, heard.status, ?meaning, "answered");
 
         let outcome = match meaning {
             Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
-                let operation = &request.operation;
-                match answer::answer(call, self.workload, operation, meaning, &heard) {
-                    Ok(answer) => RequestOutcome::End(Ending::Ok(answer)),
-                    Err(error) => {
-                        self.has_misread = true;
-
-                        // The error may quote the response, so take it from one without secrets.
-                        let redacted = self.redacted(&heard);
-                        let again =
-                            answer::answer(call, self.workload, operation, meaning, &redacted);
-                        unknown(call, &again.err().unwrap_or(error))
-                    }
-                }
+                self.decode_answer(call, &request.operation, meaning, &heard)
             }
             Meaning::Failed => RequestOutcome::End(Ending::Fail(status_error(&heard).into())),
-            Meaning::Elsewhere => RequestOutcome::Ask(None, status_error(&heard)),
+            Meaning::Elsewhere => RequestOutcome::retry_at_next_node(status_error(&heard)),
             Meaning::Redirect => {
-                let target = location.and_then(|location| self.place(&location));
-                RequestOutcome::Ask(target, status_error(&heard))
+                let target = location.and_then(|location| self.index_of_node_at(&location));
+                RequestOutcome::Retry {
+                    redirect: target,
+                    error: status_error(&heard),
+                }
             }
-            Meaning::Unknown => unknown(call, &status_error(&heard)),
+            Meaning::Unknown => unknown_outcome(call, &status_error(&heard)),
         };
         (outcome, Some(heard))
     }
 
+    /// Ends a call with the answer in `response`, or with an unknown outcome if that cannot be
+    /// decoded.
+    fn decode_answer(
+        &mut self,
+        call: &Call,
+        operation: &Operation,
+        meaning: Meaning,
+        response: &Heard,
+    ) -> RequestOutcome {
+        let error = match answer::answer(call, self.workload, operation, meaning, response) {
+            Ok(answer) => return RequestOutcome::End(Ending::Ok(answer)),
+            Err(error) => error,
+        };
+        self.has_misread = true;
+
+        // The error may quote the response, so take it from one without secrets.
+        let redacted = self.redacted(response);
+        let redacted_error =
+            answer::answer(call, self.workload, operation, meaning, &redacted).err();
+        unknown_outcome(call, &redacted_error.unwrap_or(error))
+    }
+
+    /// Sends `request` to the node at `url`. Returns the response, or `None` if it is too long to
+    /// read, and its `Location` header.
     pub(super) async fn exchange(
         &self,
         url: &str,
@@ -170,13 +202,13 @@ impl OwnClient {
             }
         }
 
-        let written = &request.operation.headers;
-        match headers(written, "http", &self.variables.secrets) {
+        let raw_headers = &request.operation.headers;
+        match headers(raw_headers, "http", &self.variables.secrets) {
             Ok(headers) => builder = builder.headers(headers),
             // Pass the headers on as written. Only a target without a plan gets here: it has no
             // secrets, and its headers were not validated.
             Err(_) => {
-                for (name, value) in written {
+                for (name, value) in raw_headers {
                     builder = builder.header(name, value);
                 }
             }
@@ -201,7 +233,7 @@ impl OwnClient {
     }
 
     /// The node that a `Location` names, if it is one of ours.
-    fn place(&self, location: &str) -> Option<usize> {
+    fn index_of_node_at(&self, location: &str) -> Option<usize> {
         let of = |url: &str| {
             let url = reqwest::Url::parse(url).ok()?;
             Some((url.host_str()?.to_owned(), url.port_or_known_default()?))
@@ -212,7 +244,13 @@ impl OwnClient {
             .position(|(_, url)| of(url).as_ref() == Some(&wanted))
     }
 
-    fn reply(&self, attempts: u32, at: usize, ending: Ending, heard: Option<Heard>) -> Reply {
+    fn reply(
+        &self,
+        attempts: u32,
+        node_index: usize,
+        ending: Ending,
+        heard: Option<Heard>,
+    ) -> Reply {
         // Record an excerpt of an error response's body. `status-503` alone would not tell, say,
         // that the nodes have no quorum.
         let refusal = if matches!(ending, Ending::Ok(_)) {
@@ -226,19 +264,33 @@ impl OwnClient {
         Reply {
             ending,
             attempts,
-            node: self.nodes.get(at).map(|(name, _)| Arc::from(name.as_str())),
+            node: self
+                .nodes
+                .get(node_index)
+                .map(|(name, _)| Arc::from(name.as_str())),
             extra: Vec::from_iter(raw.map(|raw| (RAW_ANSWER.into(), Value::str(&raw)))),
         }
     }
 }
 
 /// The outcome is unknown, unless the call changes nothing: such a call certainly had no effect.
-fn unknown(call: &Call, error: &str) -> RequestOutcome {
+fn unknown_outcome(call: &Call, error: &str) -> RequestOutcome {
     RequestOutcome::End(if only_reads(call) {
         Ending::Fail(error.into())
     } else {
         Ending::Info(error.into())
     })
+}
+
+/// The outcome of a request that got no response. Only a failure to connect proves that the request
+/// did not arrive.
+fn transport_error_outcome(call: &Call, error: &reqwest::Error) -> RequestOutcome {
+    if error.is_connect() {
+        let why = tls_error(error).unwrap_or("refused".to_owned());
+        return RequestOutcome::retry_at_next_node(why);
+    }
+    let why = tls_error(error).unwrap_or("connection-lost".to_owned());
+    unknown_outcome(call, &why)
 }
 
 fn status_error(heard: &Heard) -> String {

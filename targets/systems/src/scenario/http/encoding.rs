@@ -16,7 +16,10 @@ fn is_base64(system: &Description) -> bool {
 }
 
 /// Encodes the arguments of a call in base64, if the scenario asks for that.
-pub(crate) fn encoded<'a>(mut question: Question<'a>, system: &Description) -> Question<'a> {
+pub(crate) fn encode_arguments<'a>(
+    mut question: Question<'a>,
+    system: &Description,
+) -> Question<'a> {
     if !is_base64(system) {
         return question;
     }
@@ -28,39 +31,45 @@ pub(crate) fn encoded<'a>(mut question: Question<'a>, system: &Description) -> Q
 
 /// Decodes the values of an answer from base64, if the scenario asks for that. An invalid value is
 /// removed, so that the answer counts as not understood, and not as the system's mistake.
-pub(super) fn decoded(mut heard: Heard, operation: &Operation, system: &Description) -> Heard {
+pub(super) fn decode_values(
+    mut response: Heard,
+    operation: &Operation,
+    system: &Description,
+) -> Heard {
     if !is_base64(system) {
-        return heard;
+        return response;
     }
 
-    for place in operation.value.iter().chain(&operation.actual) {
-        let Some(found) = place.of(&heard).filter(|value| !value.is_null()) else {
+    // The scenario says where a response has its value, and the actual value after a failed
+    // compare-and-set.
+    for location in operation.value.iter().chain(&operation.actual) {
+        let Some(base64_value) = location.of(&response).filter(|value| !value.is_null()) else {
             continue;
         };
-        let text = found
+        let decoded_text = base64_value
             .as_str()
             .and_then(|encoded| STANDARD.decode(encoded).ok())
             .and_then(|bytes| String::from_utf8(bytes).ok());
 
-        match (place, text) {
-            (Place::Body, Some(text)) => heard.json = Some(text.into()),
+        match (location, decoded_text) {
+            (Place::Body, Some(decoded_text)) => response.json = Some(decoded_text.into()),
             // Replace an invalid body by `{}`, which is never accepted as a value, so that the
             // answer counts as not understood.
-            (Place::Body, None) => heard.json = Some("{}".into()),
-            (Place::Pointer(pointer), text) => {
-                let slot = heard
+            (Place::Body, None) => response.json = Some("{}".into()),
+            (Place::Pointer(pointer), decoded_text) => {
+                let slot = response
                     .json
                     .as_mut()
                     .and_then(|json| json.pointer_mut(pointer));
-                match (slot, text) {
-                    (Some(slot), Some(text)) => *slot = Json::from(text),
-                    _ => heard.json = None,
+                match (slot, decoded_text) {
+                    (Some(slot), Some(decoded_text)) => *slot = Json::from(decoded_text),
+                    _ => response.json = None,
                 }
             }
         }
     }
 
-    heard
+    response
 }
 
 #[cfg(test)]
@@ -80,12 +89,14 @@ mod tests {
             key: Some("k".into()),
             value: Some(Value::Int(17)),
         };
-        let question = encoded(Question::from_call(&call, ProcessId(0), ""), &system);
+        let question = encode_arguments(Question::from_call(&call, ProcessId(0), ""), &system);
         assert_eq!(question.argument("key"), Some(&Value::str("aw==")));
         let read = system.http.get("read").unwrap();
         let answered = |value: &Value| {
             let heard = Heard::new(200, format!("{{\"v\":{value}}}"));
-            read.value.as_ref()?.of(&decoded(heard, read, &system))
+            read.value
+                .as_ref()?
+                .of(&decode_values(heard, read, &system))
         };
         assert_eq!(
             answered(question.argument("value").unwrap()),

@@ -28,31 +28,41 @@ pub(crate) async fn propose(
 
     // The nodes may not have elected a leader yet, so they are asked several times.
     for _ in 0..ATTEMPTS {
-        for path in std::mem::take(&mut paths) {
-            let mut answers = Vec::new();
-            for url in urls {
-                let heard = timeout(PATIENCE, get(http, url, path)).await.ok()?.ok()??;
-                answers.push(heard.json.unwrap_or_default());
-            }
-
-            if let Some((role, leads)) = leader_field(&answers) {
+        let mut paths_to_retry = Vec::new();
+        for path in paths {
+            let answers = fetch_from_all(http, urls, path).await?;
+            if let Some((pointer, leader_value)) = leader_field(&answers) {
                 // As JSON strings, the texts are printed with quotes and escapes.
                 let path = Json::from(path);
-                let role = Json::from(role);
+                let pointer = Json::from(pointer);
                 return Some(format!(
-                    "[system.leader]\npath = {path}\nrole = {role}\nleads = {leads}"
+                    "[system.leader]\npath = {path}\nrole = {pointer}\nleads = {leader_value}"
                 ));
             }
 
             // Only a path that answers with objects is worth asking again.
             if answers.iter().all(Json::is_object) {
-                paths.push(path);
+                paths_to_retry.push(path);
             }
         }
+        paths = paths_to_retry;
         sleep(PAUSE).await;
     }
 
     None
+}
+
+/// Fetches the JSON at `path` from each node, with null for any other body. Returns `None` if a
+/// node gives no readable response in time.
+async fn fetch_from_all(http: &reqwest::Client, urls: &[String], path: &str) -> Option<Vec<Json>> {
+    let mut answers = Vec::new();
+    for url in urls {
+        let Ok(Ok(Some(response))) = timeout(PATIENCE, get(http, url, path)).await else {
+            return None;
+        };
+        answers.push(response.json.unwrap_or_default());
+    }
+    Some(answers)
 }
 
 /// Finds a string or boolean field on which all nodes but one agree. Returns its JSON pointer and
@@ -63,35 +73,43 @@ fn leader_field(answers: &[Json]) -> Option<(String, &Json)> {
     }
 
     let first = answers.first()?;
-    let mut found = Vec::new();
+    let mut fields = Vec::new();
     for pointer in pointers(first, String::new()) {
-        let values: Vec<&Json> = answers
-            .iter()
-            .filter_map(|answer| answer.pointer(&pointer))
-            .collect();
-        let count = |value: &Json| values.iter().filter(|other| **other == value).count();
-        let others_agree = values.iter().any(|value| count(value) == answers.len() - 1);
-        if others_agree
-            && let Some(&value) = values.iter().find(|value| count(value) == 1)
+        // A flag that only one node has turned off does not mark a leader.
+        if let Some(value) = odd_one_out(answers, &pointer)
             && *value != false
         {
-            found.push((pointer, value));
+            fields.push((pointer, value));
         }
     }
 
     // During an election, the one node that differs is a candidate.
-    found.retain(|(_, value)| !value.to_string().to_lowercase().contains("candidate"));
+    fields.retain(|(_, value)| !value.to_string().to_lowercase().contains("candidate"));
 
     // Of several such fields, only one that sounds like leadership is trusted.
-    if found.len() > 1 {
-        found.retain(|(pointer, value)| {
+    if fields.len() > 1 {
+        fields.retain(|(pointer, value)| {
             let text = format!("{pointer}{value}").to_lowercase();
             ["lead", "primary", "master"]
                 .iter()
                 .any(|word| text.contains(word))
         });
     }
-    found.into_iter().next()
+    fields.into_iter().next()
+}
+
+/// Returns the value at `pointer` that only one answer has, if all other answers agree on another.
+fn odd_one_out<'a>(answers: &'a [Json], pointer: &str) -> Option<&'a Json> {
+    let values: Vec<&Json> = answers
+        .iter()
+        .filter_map(|answer| answer.pointer(pointer))
+        .collect();
+    let count = |value: &Json| values.iter().filter(|other| **other == value).count();
+    let others_agree = values.iter().any(|value| count(value) == answers.len() - 1);
+    if !others_agree {
+        return None;
+    }
+    values.iter().find(|value| count(value) == 1).copied()
 }
 
 /// The JSON pointers to all strings and booleans. Numbers are left out, since they also differ when

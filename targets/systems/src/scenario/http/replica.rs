@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::client::OwnClient;
 use super::connection::read_response;
-use super::request::filled;
+use super::request::fill_request;
 use crate::scenario::question::{Question, plain};
 
 /// How long a node may take for one request.
@@ -29,19 +29,20 @@ impl OwnClient {
             )
             .await
         };
-        let heard = timeout(PATIENCE, asked).await.ok()?.ok()??;
-        if heard.status != 200 {
+        let response = timeout(PATIENCE, asked).await.ok()?.ok()??;
+        if response.status != 200 {
             return None;
         }
-        let digest = found(&lookup.value, &heard)?;
+        let digest = value_at(&lookup.value, &response)?;
         let position = match &lookup.applied {
-            Some(pointer) => Some(heard.json.as_ref()?.pointer(pointer)?),
+            Some(pointer) => Some(response.json.as_ref()?.pointer(pointer)?),
             None => None,
         };
         state(&digest, position, &self.variables.secrets)
     }
 
-    /// The values that the node at `url` has for these keys.
+    /// Reads `keys` from the replica of the node at `url`, so that the replicas can be compared.
+    /// Returns `None` if any read fails.
     pub(crate) async fn read_locally(
         &self,
         url: &str,
@@ -56,15 +57,15 @@ impl OwnClient {
                 value: None,
             };
             let question = Question::from_call(&call, self.process, &self.prefix);
-            let question = super::encoding::encoded(question, &self.system);
-            let request = filled(operation, &question, &self.variables.all);
+            let question = super::encoding::encode_arguments(question, &self.system);
+            let request = fill_request(operation, &question, &self.variables.all);
 
-            let heard = timeout(PATIENCE, self.exchange(url, &request)).await;
-            let Ok(Ok((Some(heard), _location))) = heard else {
+            let response = timeout(PATIENCE, self.exchange(url, &request)).await;
+            let Ok(Ok((Some(response), _location))) = response else {
                 return None;
             };
-            let mut value = match request.operation.meaning(&heard) {
-                Meaning::Ok => found(request.operation.value.as_ref()?, &heard)?,
+            let mut value = match request.operation.meaning(&response) {
+                Meaning::Ok => value_at(request.operation.value.as_ref()?, &response)?,
                 Meaning::Absent => Json::Null,
                 _ => return None,
             };
@@ -73,7 +74,7 @@ impl OwnClient {
             if let (Json::Array(elements), Model::Set) = (&mut value, self.options.model) {
                 elements.sort_by_cached_key(Json::to_string);
             }
-            values.push((plain(key), text(&value, &self.variables.secrets)));
+            values.push((plain(key), canonical_text(&value, &self.variables.secrets)));
         }
 
         // Without any value, all replicas would look equal.
@@ -91,9 +92,9 @@ pub(crate) fn state(
     secrets: &Secrets,
 ) -> Option<ReplicaState> {
     let position = position.filter(|position| !position.is_null());
-    let position = position.map(|position| text(position, secrets));
+    let position = position.map(|position| canonical_text(position, secrets));
     let is_empty = digest.is_null() || digest == "";
-    (!is_empty).then(|| ReplicaState::of_digest(text(digest, secrets), position))
+    (!is_empty).then(|| ReplicaState::of_digest(canonical_text(digest, secrets), position))
 }
 
 /// The state that consists of these fields of a status, if it has all of them.
@@ -102,23 +103,26 @@ pub(crate) fn fields(
     pointers: &[String],
     secrets: &Secrets,
 ) -> Option<ReplicaState> {
-    let values = pointers
-        .iter()
-        .map(|pointer| Some((pointer.clone(), text(status.pointer(pointer)?, secrets))));
+    let values = pointers.iter().map(|pointer| {
+        Some((
+            pointer.clone(),
+            canonical_text(status.pointer(pointer)?, secrets),
+        ))
+    });
     values
         .collect::<Option<Vec<_>>>()
         .map(ReplicaState::of_values)
 }
 
 /// A body of JSON is compared as a value, since two servers may order its fields differently.
-fn found(place: &Place, heard: &Heard) -> Option<Json> {
-    match (place, &heard.json) {
+fn value_at(place: &Place, response: &Heard) -> Option<Json> {
+    match (place, &response.json) {
         (Place::Body, Some(json @ (Json::Object(_) | Json::Array(_)))) => Some(json.clone()),
-        _ => place.of(heard),
+        _ => place.of(response),
     }
 }
 
-fn text(value: &Json, secrets: &Secrets) -> String {
+fn canonical_text(value: &Json, secrets: &Secrets) -> String {
     let mut value = value.clone();
     value.sort_all_objects();
     let text = value

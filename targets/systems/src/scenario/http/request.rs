@@ -31,33 +31,39 @@ pub(crate) fn request(
 ) -> Result<Request, String> {
     let missing = || format!("the scenario describes no `{}`", question.name);
     let operation = requests.get(question.name).ok_or_else(missing)?;
-    Ok(filled(operation, question, variables))
+    Ok(fill_request(operation, question, variables))
 }
 
-/// The request that `operation` describes, with the question's arguments in its placeholders.
-pub(crate) fn filled(
+/// Builds the request that `operation` describes. Each placeholder in its path and its body is
+/// replaced by one of the scenario's `variables`, or by an argument of the call in `question`.
+pub(crate) fn fill_request(
     operation: &Operation,
     question: &Question<'_>,
     variables: &BTreeMap<String, String>,
 ) -> Request {
-    let argument = |word: &str| match word.strip_prefix(VARIABLE) {
-        Some(name) => variables.get(name).map(|text| variable(text)),
-        None => question.argument(word).cloned(),
+    let argument = |placeholder: &str| match placeholder.strip_prefix(VARIABLE) {
+        Some(name) => variables.get(name).map(|text| parse_variable(text)),
+        None => question.argument(placeholder).cloned(),
     };
-    let as_text = |word: &str| argument(word).as_ref().map(plain).unwrap_or_default();
+    let as_text = |placeholder: &str| {
+        argument(placeholder)
+            .as_ref()
+            .map(plain)
+            .unwrap_or_default()
+    };
 
     // Each part of a request escapes an argument in its own way.
     let is_json = operation.body.as_ref().is_some_and(|body| body.is_json());
     let body = operation.body.as_ref().map(|body| {
         if is_json {
-            body.filled(|word, quoted| as_json(argument(word).as_ref(), quoted))
+            body.filled(|placeholder, quoted| as_json(argument(placeholder).as_ref(), quoted))
         } else {
-            body.filled(|word, _| as_text(word))
+            body.filled(|placeholder, _| as_text(placeholder))
         }
     });
     let path = operation
         .path
-        .filled(|word, _| percent_encoded(&as_text(word)));
+        .filled(|placeholder, _| percent_encoded(&as_text(placeholder)));
 
     Request {
         operation: operation.asked_with(&as_text),
@@ -84,7 +90,7 @@ pub(super) fn as_json(value: Option<&Value>, quoted: bool) -> String {
 }
 
 /// Outside quotes, a variable that spells a number, `true` or `false` is that; any other is text.
-pub(super) fn variable(text: &str) -> Value {
+pub(super) fn parse_variable(text: &str) -> Value {
     let json: Json = serde_json::from_str(text).unwrap_or_default();
     // `1.50` must not reach the system as `1.5`.
     let spelling = json.to_string();

@@ -26,6 +26,8 @@ pub(crate) async fn fetch(
     })
 }
 
+/// Asks a node whether it is ready and, if the scenario says how, for its role and its term.
+/// Returns `None` if there is no readiness check and the node accepts no connection.
 async fn try_fetch(
     http: &reqwest::Client,
     system: &Description,
@@ -35,11 +37,11 @@ async fn try_fetch(
 
     // Without a readiness check, a node counts as alive if it accepts a connection.
     if let Some(ready) = &system.ready {
-        let Some(heard) = get(http, url, &ready.path).await? else {
+        let Some(response) = get(http, url, &ready.path).await? else {
             return Ok(Some(too_long(&ready.path)));
         };
-        if heard.status != ready.status {
-            return Ok(Some(not_ready(ready, heard.status)));
+        if response.status != ready.status {
+            return Ok(Some(not_ready(ready, response.status)));
         }
     } else if TcpStream::connect((&*node.host, node.port)).await.is_err() {
         return Ok(None);
@@ -50,15 +52,15 @@ async fn try_fetch(
         ..NodeStatus::default()
     };
     if let Some(lookup) = &system.leader {
-        let Some(heard) = get(http, url, &lookup.path).await? else {
+        let Some(response) = get(http, url, &lookup.path).await? else {
             return Ok(Some(too_long(&lookup.path)));
         };
-        status.role = role(lookup, &heard);
+        status.role = role(lookup, &response);
 
         let term = lookup
             .term
             .as_deref()
-            .and_then(|pointer| heard.json.as_ref()?.pointer(pointer));
+            .and_then(|pointer| response.json.as_ref()?.pointer(pointer));
         status.term = term.and_then(|term| match term {
             serde_json::Value::String(text) => text.parse().ok(),
             number => number.as_u64(),

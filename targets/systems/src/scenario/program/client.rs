@@ -37,7 +37,7 @@ impl ProgramClient {
     async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
         self.overdue = None;
         let deadline = Instant::now() + self.timeout;
-        let mut at = self
+        let mut node_index = self
             .nodes
             .iter()
             .position(|address| address.node == *node)
@@ -46,39 +46,42 @@ impl ProgramClient {
         let mut attempts = 0;
         let outcome = loop {
             attempts += 1;
-            let mut answer = match self.session.call(self.process, &self.nodes[at], call) {
+            let mut answer = match self
+                .session
+                .call(self.process, &self.nodes[node_index], call)
+            {
                 Ok(answer) => answer,
                 Err(why) => break Err(CallError::NotApplied(why)),
             };
 
-            let received = timeout_at(deadline, &mut answer).await;
-            if received.is_err() {
+            let Ok(received) = timeout_at(deadline, &mut answer).await else {
                 // The program may still answer, so `late_reply` gets the call.
                 self.overdue = Some(OverdueCall {
-                    node: self.nodes[at].node.clone(),
+                    node: self.nodes[node_index].node.clone(),
                     call: call.clone(),
                     answer,
                 });
-            }
+                break Err(CallError::Unknown("timeout".to_owned()));
+            };
 
-            match received.ok().and_then(Result::ok).map(|line| line.outcome) {
-                Some(Outcome::Completed(answer)) => break Ok(answer.into()),
+            match received.map(|line| line.outcome) {
+                Ok(Outcome::Completed(answer)) => break Ok(answer.into()),
                 // An attempt just before the deadline would turn a certain failure into an unknown.
-                Some(Outcome::Elsewhere(_)) if Instant::now() + self.timeout / 2 < deadline => {
+                Ok(Outcome::Elsewhere(_)) if Instant::now() + self.timeout / 2 < deadline => {
                     sleep(PAUSE).await;
-                    at = (at + 1) % self.nodes.len();
+                    node_index = (node_index + 1) % self.nodes.len();
                 }
-                Some(Outcome::Failed(why) | Outcome::Elsewhere(why)) => {
+                Ok(Outcome::Failed(why) | Outcome::Elsewhere(why)) => {
                     break Err(CallError::NotApplied(why));
                 }
-                Some(Outcome::Unknown(why)) => break Err(CallError::Unknown(why)),
+                Ok(Outcome::Unknown(why)) => break Err(CallError::Unknown(why)),
                 _ => break Err(CallError::Unknown("timeout".to_owned())),
             }
         };
 
         Reply {
             attempts,
-            ..reply(&self.nodes[at].node, call, outcome)
+            ..reply(&self.nodes[node_index].node, call, outcome)
         }
     }
 }

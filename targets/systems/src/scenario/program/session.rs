@@ -64,7 +64,9 @@ pub(crate) struct AnswerLine {
 }
 
 impl Session {
-    /// Starts to read the program's lines, and waits for its answer to `init`.
+    /// Opens a session with a client program that has just started: sends `init`, spawns the task
+    /// that reads the program's lines, and waits for the answer. Aborts the run if the program
+    /// refuses or stays silent.
     pub(crate) async fn open(
         conversation: Arc<dyn Conversation>,
         host: Arc<dyn Host>,
@@ -87,7 +89,7 @@ impl Session {
         let (_, answer) = session.send(protocol::init(plan), Asked::Init);
         tokio::spawn(Arc::clone(&session).listen());
         let Ok(Ok(line)) = timeout(START_PATIENCE, answer).await else {
-            return Err(session.distrust(&format!(
+            return Err(session.abort_run(&format!(
                 "did not answer `init` within {}: end each answer with a newline, and flush it",
                 span::format(START_PATIENCE)
             )));
@@ -95,7 +97,7 @@ impl Session {
 
         // A program accepts `init` by listing the operations that it offers.
         let Outcome::Offers(offers) = line.outcome else {
-            return Err(session.distrust(&format!("refused `init` {}", session.cite(&line))));
+            return Err(session.abort_run(&format!("refused `init` {}", session.cite(&line))));
         };
         session.offers.get_or_init(|| offers);
         Ok(session)
@@ -182,7 +184,7 @@ impl Session {
                 return Ok(());
             };
             if sent_at.elapsed() > self.patience {
-                self.distrust(&format!(
+                self.abort_run(&format!(
                     "hangs: it never answered its last `{name}` on {node} (id {id}); {ADVICE}"
                 ));
             }
@@ -225,7 +227,7 @@ impl Session {
         let silent_since = calls.silent_since.get_or_insert_with(Instant::now);
         if silent_since.elapsed() > self.patience {
             let patience = span::format(self.patience);
-            self.distrust(&format!(
+            self.abort_run(&format!(
                 "hangs: it answered nothing for {patience}; {ADVICE}"
             ));
         }
@@ -244,7 +246,7 @@ impl Session {
                 })
             });
             if let Err(why) = delivered {
-                self.distrust(&why);
+                self.abort_run(&why);
                 return;
             }
         }
@@ -281,7 +283,7 @@ impl Session {
     }
 
     /// Ends the run because the program cannot be trusted. Returns the first reason that was given.
-    fn distrust(&self, predicate: &str) -> String {
+    fn abort_run(&self, predicate: &str) -> String {
         let first = self.breach.get_or_init(|| {
             let why = format!("the client program {predicate}");
             self.host.break_off(why.clone());
