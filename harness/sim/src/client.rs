@@ -13,7 +13,7 @@ use testimony_engine::map_lock::{self, LockStep};
 use testimony_engine::{Nanos, NodeName, ProcessId};
 
 use super::translation::own::OwnCalls;
-use super::translation::{Asked, Reply, Request, ResponseError, answer, asked};
+use super::translation::{Asked, Reply, Request, ResponseError, answer, to_map_request};
 
 /// The most redirects that a client follows in a row. During an election, two nodes may redirect to
 /// each other.
@@ -40,7 +40,7 @@ impl Rules {
     fn asked(&self, call: &Call) -> Result<Asked, String> {
         match self.own_calls {
             Some(own_calls) => (own_calls.asked)(call),
-            None => asked(call, self.model),
+            None => to_map_request(call, self.model),
         }
     }
 
@@ -60,7 +60,7 @@ pub(super) struct Client {
     /// How far the client's clock is ahead of the true time.
     ahead: Duration,
     session: Option<Session>,
-    open: Option<Open>,
+    pending: Option<PendingCall>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -72,20 +72,20 @@ struct Session {
 
 /// The call that is under way.
 #[derive(Debug)]
-struct Open {
+struct PendingCall {
     call: Call,
     /// The map's operation that is asked for: the call itself, or a step of a call on a lock.
     step: Call,
     asked: Asked,
     /// The index of the node to which the request goes.
-    at: usize,
+    node_index: usize,
     deadline: Nanos,
     redirects: u32,
     attempts: u32,
     /// Whether the call waits for a session.
-    opening: bool,
+    awaits_session: bool,
     /// The error after which the call may have taken effect, if there was one.
-    unknown: Option<String>,
+    uncertain_error: Option<String>,
     last_error: String,
 }
 
@@ -138,7 +138,7 @@ impl Client {
             process,
             ahead,
             session: None,
-            open: None,
+            pending: None,
         }
     }
 
@@ -152,20 +152,20 @@ impl Client {
                 return Move::End { call, reply };
             }
         };
-        let opening = self.advance_sequence(rules, &asked);
-        self.open = Some(Open {
+        let awaits_session = self.advance_sequence(rules, &asked);
+        self.pending = Some(PendingCall {
             call,
             step,
             asked,
-            at: node,
+            node_index: node,
             deadline: now + rules.timeout,
             redirects: 0,
             attempts: 0,
-            opening,
-            unknown: None,
+            awaits_session,
+            uncertain_error: None,
             last_error: "no-time".to_owned(),
         });
-        self.ask(rules, now)
+        self.send_request(rules, now)
     }
 
     /// Gives an update the next sequence number. Returns whether a session must be opened first.
@@ -182,13 +182,13 @@ impl Client {
     /// Handles the answer to the present step. That ends the call, unless it is a call on a lock
     /// that needs a further step.
     fn step_answered(&mut self, rules: &Rules, now: Nanos, answer: Answer) -> Move {
-        let Some(open) = &self.open else {
+        let Some(pending) = &self.pending else {
             return Move::Wait(rules.timeout);
         };
-        if rules.first_lock_step(&open.call).is_none() {
+        if rules.first_lock_step(&pending.call).is_none() {
             return self.end(rules, Some(Ending::Ok(answer)));
         }
-        match map_lock::next_step(&open.call, self.process, &open.step, &answer) {
+        match map_lock::next_step(&pending.call, self.process, &pending.step, &answer) {
             LockStep::Done(answer) => self.end(rules, Some(Ending::Ok(answer))),
             LockStep::Not(why) => self.end(rules, Some(Ending::Fail(why.into()))),
             LockStep::Ask(step) => self.begin_next_step(rules, now, step),
@@ -202,35 +202,36 @@ impl Client {
             Ok(asked) => asked,
             Err(why) => return self.end(rules, Some(Ending::Fail(why.into()))),
         };
-        let opening = self.advance_sequence(rules, &asked);
-        if let Some(open) = &mut self.open {
-            open.step = step;
-            open.asked = asked;
-            open.opening = opening;
-            open.unknown = None;
+        let awaits_session = self.advance_sequence(rules, &asked);
+        if let Some(pending) = &mut self.pending {
+            pending.step = step;
+            pending.asked = asked;
+            pending.awaits_session = awaits_session;
+            pending.uncertain_error = None;
         }
-        self.ask(rules, now)
+        self.send_request(rules, now)
     }
 
     /// Retries the call after a pause.
     pub(super) fn waited(&mut self, rules: &Rules, now: Nanos) -> Move {
-        self.ask(rules, now)
+        self.send_request(rules, now)
     }
 
-    /// Handles the result of the request under way.
+    /// Handles the result of the client's pending request, and returns what the client does next:
+    /// send a request, wait, or end the call.
     pub(super) fn heard(&mut self, rules: &Rules, now: Nanos, heard: Heard) -> Move {
-        let Some(open) = &mut self.open else {
+        let Some(pending) = &mut self.pending else {
             return Move::Wait(rules.timeout);
         };
 
         let call_error = match heard {
-            Heard::Reply(Reply::Session(id)) if open.opening => {
-                open.opening = false;
+            Heard::Reply(Reply::Session(id)) if pending.awaits_session => {
+                pending.awaits_session = false;
                 self.session = Some(Session { id, sequence: 1 });
-                return self.ask(rules, now);
+                return self.send_request(rules, now);
             }
             Heard::Reply(Reply::Applied(response) | Reply::Answer(response)) => {
-                match answer(&open.step, rules.model, &response) {
+                match answer(&pending.step, rules.model, &response) {
                     Ok(answer) => return self.step_answered(rules, now, answer),
                     Err(ResponseError::Refused(why)) => CallError::Fatal(why),
                     Err(ResponseError::Mismatched) => {
@@ -238,7 +239,9 @@ impl Client {
                     }
                 }
             }
-            Heard::Elsewhere(place) if open.redirects < REDIRECTS_MAX => CallError::Redirect(place),
+            Heard::Elsewhere(leader) if pending.redirects < REDIRECTS_MAX => {
+                CallError::Redirect(leader)
+            }
             Heard::Elsewhere(_) => CallError::Retryable("not-leader".to_owned()),
             Heard::Reply(Reply::NotLeader { .. }) => CallError::Retryable("no-leader".to_owned()),
             Heard::Reply(Reply::SessionExpired) => {
@@ -260,57 +263,58 @@ impl Client {
 
     /// Follows a redirect, ends the call, or has it try the next node after a pause.
     fn handle_error(&mut self, rules: &Rules, now: Nanos, call_error: CallError) -> Move {
-        let Some(open) = &mut self.open else {
+        let Some(pending) = &mut self.pending else {
             return Move::Wait(rules.timeout);
         };
 
         match call_error {
             CallError::Redirect(node) => {
-                "not-leader".clone_into(&mut open.last_error);
-                open.at = node;
-                open.redirects += 1;
-                // Following a redirect is no new attempt, but `ask` counts one.
-                open.attempts -= 1;
-                return self.ask(rules, now);
+                "not-leader".clone_into(&mut pending.last_error);
+                pending.node_index = node;
+                pending.redirects += 1;
+                // Following a redirect is no new attempt, but `send_request` counts one.
+                pending.attempts -= 1;
+                return self.send_request(rules, now);
             }
             CallError::Fatal(why) => {
-                open.last_error = why;
-                return self.end(rules, None);
+                pending.last_error = why;
+                return self.give_up(rules);
             }
-            CallError::Retryable(why) => open.last_error = why,
+            CallError::Retryable(why) => pending.last_error = why,
             CallError::Unknown(why) => {
-                why.clone_into(&mut open.last_error);
+                why.clone_into(&mut pending.last_error);
                 // If only the request to open a session was uncertain, the call itself has had no
                 // effect.
-                if !open.opening {
-                    open.unknown = Some(why.to_owned());
+                if !pending.awaits_session {
+                    pending.uncertain_error = Some(why.to_owned());
                 }
 
                 // Without a session, a repeated update could take effect twice.
-                if !rules.sessions && !open.asked.is_pure() {
-                    return self.end(rules, None);
+                let is_update = !pending.asked.is_pure();
+                if is_update && !rules.sessions {
+                    return self.give_up(rules);
                 }
             }
         }
 
-        open.at = (open.at + 1) % rules.nodes.len();
-        open.redirects = 0;
+        pending.node_index = (pending.node_index + 1) % rules.nodes.len();
+        pending.redirects = 0;
         Move::Wait(PAUSE)
     }
 
     /// Sends the request, if enough time is left for an answer. Otherwise it ends the call, since a
     /// request that times out would turn a certain failure into an unknown outcome.
-    fn ask(&mut self, rules: &Rules, now: Nanos) -> Move {
-        let Some(open) = &mut self.open else {
+    fn send_request(&mut self, rules: &Rules, now: Nanos) -> Move {
+        let Some(pending) = &mut self.pending else {
             return Move::Wait(rules.timeout);
         };
         let least = rules.attempt.min(rules.timeout) / 4;
-        if now + least > open.deadline {
-            return self.end(rules, None);
+        if now + least > pending.deadline {
+            return self.give_up(rules);
         }
-        open.attempts += 1;
+        pending.attempts += 1;
         // Without a session, the client's clock takes the place of the sequence number.
-        let request = if open.opening {
+        let request = if pending.awaits_session {
             Request::OpenSession
         } else {
             Request::Call {
@@ -318,32 +322,39 @@ impl Client {
                 sequence: self
                     .session
                     .map_or((now + self.ahead).0, |session| session.sequence),
-                asked: open.asked.clone(),
+                asked: pending.asked.clone(),
             }
         };
         Move::Ask {
-            node: open.at,
+            node: pending.node_index,
             request,
-            patience: rules.attempt.min(open.deadline.since(now)),
+            patience: rules.attempt.min(pending.deadline.since(now)),
         }
+    }
+
+    /// Ends the call without an answer.
+    fn give_up(&mut self, rules: &Rules) -> Move {
+        self.end(rules, None)
     }
 
     /// Ends the call with `ending`. Without one, the errors so far decide between failed and
     /// unknown.
     fn end(&mut self, rules: &Rules, ending: Option<Ending>) -> Move {
-        let Some(open) = self.open.take() else {
+        let Some(pending) = self.pending.take() else {
             return Move::Wait(rules.timeout);
         };
-        let node = &rules.nodes[open.at];
-        let ending = ending.unwrap_or_else(|| match open.unknown {
-            Some(why) if !open.asked.is_pure() => Ending::Info(why.into()),
+        let node = &rules.nodes[pending.node_index];
+        let ending = ending.unwrap_or_else(|| match pending.uncertain_error {
+            Some(why) if !pending.asked.is_pure() => Ending::Info(why.into()),
             Some(why) => Ending::Fail(why.into()),
-            None if open.opening => Ending::Fail(format!("no session: {}", open.last_error).into()),
-            None => Ending::Fail(open.last_error.into()),
+            None if pending.awaits_session => {
+                Ending::Fail(format!("no session: {}", pending.last_error).into())
+            }
+            None => Ending::Fail(pending.last_error.into()),
         });
-        let reply = recorded_reply(ending, open.attempts.max(1), node);
+        let reply = recorded_reply(ending, pending.attempts.max(1), node);
         Move::End {
-            call: open.call,
+            call: pending.call,
             reply,
         }
     }

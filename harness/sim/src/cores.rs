@@ -123,7 +123,7 @@ pub(super) trait Message<'a> {
     fn contents(&self) -> &dyn fmt::Debug;
     fn copy(&self) -> Letter<'a>;
     /// Tells the audit that the message leaves the node at `place`.
-    fn leave(&self, place: usize, to: NodeId);
+    fn show_to_audit(&self, place: usize, to: NodeId);
     fn deliver(self: Box<Self>, from: NodeId, steps: &mut Steps<'a>);
 }
 

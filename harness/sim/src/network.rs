@@ -37,7 +37,7 @@ struct Link {
     /// When a throttled link will have transmitted all that was sent so far.
     free_at: Nanos,
     /// How often the link was reset. Messages from before the last reset are lost.
-    breaks: u32,
+    resets: u32,
     /// How much longer than usual every message takes, since the ends are far apart.
     distance: Duration,
     /// When the last message was sent.
@@ -49,7 +49,7 @@ struct Link {
     sent: u32,
     delivered: u32,
     /// When the last message of an ordered link is due.
-    due: Nanos,
+    last_arrival: Nanos,
 }
 
 /// Identifies a message in flight, so that the network can decide on arrival whether it is lost.
@@ -57,7 +57,7 @@ struct Link {
 #[doc(hidden)]
 pub struct Passage {
     link: u32,
-    breaks: u32,
+    resets: u32,
     number: u32,
 }
 
@@ -109,7 +109,9 @@ impl SimNetwork {
         LATENCY.draw(&mut self.calls.at(caller, now))
     }
 
-    /// Sends a message, and says when its copies arrive: none, one, or two.
+    /// Sends a message of `bytes` bytes, and returns the arrival times of its copies: none if it is
+    /// lost, and two if it is duplicated. The `Passage` identifies the message, so that the network
+    /// can still drop it on arrival if its link was cut or reset meanwhile.
     pub fn send(
         &mut self,
         now: Nanos,
@@ -122,18 +124,11 @@ impl SimNetwork {
         link.sent = link.sent.wrapping_add(1);
         let passage = Passage {
             link: u32::try_from(index).expect("few links"),
-            breaks: link.breaks,
+            resets: link.resets,
             number: link.sent,
         };
 
-        // Each message gets its own random stream, also among those of one link and time.
-        if link.last_sent_at == now {
-            link.sent_at_same_time += 1;
-        } else {
-            link.last_sent_at = now;
-            link.sent_at_same_time = 0;
-        }
-        let stream = (link.sent_at_same_time << 32) + ((from as u64) << 16) + to as u64;
+        let stream = link.next_random_stream(now, from, to);
         let chance = &mut self.messages.at(stream, now);
 
         if link.shape.cut || chance.percent(link.flaws.lost) {
@@ -141,14 +136,14 @@ impl SimNetwork {
         }
 
         // On an ordered link, a message overtakes no other and is never doubled.
-        let first = link.arrival(now, bytes, chance);
+        let first = link.draw_arrival(now, bytes, chance);
         if self.is_ordered {
-            link.due = link.due.max(first);
-            return ([Some(link.due), None], passage);
+            link.last_arrival = link.last_arrival.max(first);
+            return ([Some(link.last_arrival), None], passage);
         }
 
         let second = if chance.percent(link.flaws.doubled) {
-            Some(link.arrival(now, bytes, chance))
+            Some(link.draw_arrival(now, bytes, chance))
         } else {
             None
         };
@@ -158,7 +153,7 @@ impl SimNetwork {
     /// Whether a message that was under way arrives.
     pub fn arrives(&self, passage: Passage) -> bool {
         let link = &self.links[passage.link as usize];
-        !link.shape.cut && link.breaks == passage.breaks
+        !link.shape.cut && link.resets == passage.resets
     }
 
     /// From now on no link doubles a message, or lets one overtake another.
@@ -211,7 +206,7 @@ impl SimNetwork {
         link.flaws = flaws;
         // Forget the queue, so that new messages on a healed link do not wait behind delayed ones.
         // Those are lost if overtaken.
-        link.due = Nanos::ZERO;
+        link.last_arrival = Nanos::ZERO;
     }
 
     /// When the last message that a throttled link has queued can arrive.
@@ -226,7 +221,7 @@ impl SimNetwork {
 
     /// Resets a link, which loses all messages in flight on it.
     pub fn reset(&mut self, from: usize, to: usize) {
-        self.links[from * self.nodes + to].breaks += 1;
+        self.links[from * self.nodes + to].resets += 1;
     }
 }
 
@@ -245,17 +240,17 @@ impl Link {
             shape: Shape::default(),
             flaws: Flaws::default(),
             free_at: Nanos::ZERO,
-            breaks: 0,
+            resets: 0,
             distance: Duration::ZERO,
             last_sent_at: Nanos::ZERO,
             sent_at_same_time: 0,
             sent: 0,
             delivered: 0,
-            due: Nanos::ZERO,
+            last_arrival: Nanos::ZERO,
         }
     }
 
-    fn arrival(&mut self, now: Nanos, bytes: usize, chance: &mut Chance<impl Rng>) -> Nanos {
+    fn draw_arrival(&mut self, now: Nanos, bytes: usize, chance: &mut Chance<impl Rng>) -> Nanos {
         let shape = self.shape;
         let flaws = self.flaws;
         let usual = self.latency.draw(chance);
@@ -272,6 +267,21 @@ impl Link {
         } else {
             arrives
         }
+    }
+
+    /// Returns the id of the random stream for a message that is sent `now`. Each message gets its
+    /// own stream, also among those of one link and time.
+    fn next_random_stream(&mut self, now: Nanos, from: usize, to: usize) -> u64 {
+        const NODE_BITS: u32 = 16;
+
+        if self.last_sent_at == now {
+            self.sent_at_same_time += 1;
+        } else {
+            self.last_sent_at = now;
+            self.sent_at_same_time = 0;
+        }
+        let link_id = ((from as u64) << NODE_BITS) + to as u64;
+        (self.sent_at_same_time << (2 * NODE_BITS)) + link_id
     }
 }
 

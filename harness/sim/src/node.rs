@@ -28,9 +28,9 @@ pub(super) struct Node<'a> {
     pub(super) paused: bool,
     pub(super) inbox: VecDeque<Input<'a>>,
     /// The core's outputs that wait until the preceding saves are on disk.
-    pub(super) held: Vec<Output<'a>>,
+    pub(super) held_outputs: Vec<Output<'a>>,
     /// How many records the disk is writing.
-    pub(super) writing: usize,
+    pub(super) records_being_written: usize,
     /// The approximate size of the records being written. It is computed only if triggers need it.
     pub(super) writing_bytes: usize,
     /// Records that the disk has not begun to write: those of a node that goes on while its disk
@@ -39,14 +39,14 @@ pub(super) struct Node<'a> {
     /// Whether any of the `unsynced` records has to be synced.
     pub(super) needs_sync: bool,
     /// Records that were written without a sync. They come before all others that are not durable.
-    pub(super) cached: usize,
+    pub(super) records_in_cache: usize,
     /// Whether the node is about to turn to its inbox; see `sim.busy`.
     pub(super) is_waking: bool,
     pub(super) unsynced_bytes: usize,
     /// How many more outputs the node releases before a pending kill takes effect.
     pub(super) outputs_until_kill: Option<usize>,
     /// The tickets of the requests that the node has not answered yet.
-    pub(super) owed: BTreeSet<u64>,
+    pub(super) unanswered_tickets: BTreeSet<u64>,
     pub(super) clock: NodeClock,
     /// The clock of an async node. It drifts like `clock`, but never jumps.
     pub(super) monotonic_clock: NodeClock,
@@ -84,16 +84,16 @@ impl Node<'_> {
             term_since: Nanos::ZERO,
             paused: false,
             inbox: VecDeque::new(),
-            held: Vec::new(),
-            writing: 0,
+            held_outputs: Vec::new(),
+            records_being_written: 0,
             writing_bytes: 0,
             unsynced: 0,
             needs_sync: false,
-            cached: 0,
+            records_in_cache: 0,
             is_waking: false,
             unsynced_bytes: 0,
             outputs_until_kill: None,
-            owed: BTreeSet::new(),
+            unanswered_tickets: BTreeSet::new(),
             clock: NodeClock::default(),
             monotonic_clock: NodeClock::default(),
             disk_delay: Duration::ZERO,
@@ -118,7 +118,7 @@ impl Node<'_> {
     /// unsaved.
     pub(super) fn die(&mut self) -> usize {
         self.inbox.clear();
-        self.held.clear();
+        self.held_outputs.clear();
         self.unsynced_bytes = 0;
         self.is_up = false;
         self.is_waking = false;
@@ -154,8 +154,10 @@ impl Node<'_> {
 
     /// Returns how many records are not yet durable, and resets that count.
     pub(super) fn take_unsaved(&mut self) -> usize {
-        let cached = std::mem::take(&mut self.cached);
-        cached + std::mem::take(&mut self.writing) + std::mem::take(&mut self.unsynced)
+        let cached = std::mem::take(&mut self.records_in_cache);
+        cached
+            + std::mem::take(&mut self.records_being_written)
+            + std::mem::take(&mut self.unsynced)
     }
 
     /// Draws how many of the records that are not durable survive a crash, oldest first. A
@@ -164,11 +166,12 @@ impl Node<'_> {
     /// start.
     pub(super) fn survivors(&self, chance: &mut Chance<impl Rng>) -> usize {
         let interrupted = self.disk_trouble.unwrap_or(Interrupted::ByLoss);
-        let loses_power = self.cached == 0 || chance.percent(POWER_LOSS_PERCENT);
+        let loses_power = self.records_in_cache == 0 || chance.percent(POWER_LOSS_PERCENT);
         if loses_power || self.disk_trouble.is_some() {
-            return interrupted.readable(self.cached + self.writing, chance);
+            return interrupted
+                .readable(self.records_in_cache + self.records_being_written, chance);
         }
-        self.cached + interrupted.readable(self.writing, chance)
+        self.records_in_cache + interrupted.readable(self.records_being_written, chance)
     }
 
     /// Makes the node's clock jump by `jump` nanoseconds, and drift by `drift` parts per million

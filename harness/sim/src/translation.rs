@@ -27,11 +27,11 @@ pub(super) enum Asked {
     Own { call: Box<Call>, is_query: bool },
 }
 
-/// The call as a request to a map.
+/// Translates a workload's call into a query or a command of the replicated key-value map.
 ///
 /// # Errors
 /// If a map has no such operation.
-pub(super) fn asked(call: &Call, model: Model) -> Result<Asked, String> {
+pub(super) fn to_map_request(call: &Call, model: Model) -> Result<Asked, String> {
     if model == Model::Watch
         && let Some(serde_json::Value::Object(changes)) = watches::changes(call)
     {
@@ -205,7 +205,7 @@ mod tests {
         let mut store = Store::default();
         let mut said = |f: &str, value: Value| {
             let call = call(f, value);
-            let response = match asked(&call, Model::Kv).unwrap() {
+            let response = match to_map_request(&call, Model::Kv).unwrap() {
                 Asked::Command(command) => store.apply(&command),
                 Asked::Query(query) => store.query(&query),
                 Asked::Own { .. } => unreachable!("the model is a map"),
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn what_a_map_lacks_is_refused() {
-        assert!(asked(&call("dequeue", Value::Null), Model::Kv).is_err());
-        assert!(asked(&call("append", 3.into()), Model::Kv).is_err());
+        assert!(to_map_request(&call("dequeue", Value::Null), Model::Kv).is_err());
+        assert!(to_map_request(&call("append", 3.into()), Model::Kv).is_err());
     }
 }

@@ -96,7 +96,7 @@ pub(super) struct World<'a> {
     faults_began: Option<Nanos>,
     /// Whether the protocol is a user's. Only then does a run stop at a storm of messages and
     /// report late ones, because the bundled protocols' output for each seed must not change.
-    is_own: bool,
+    is_user_protocol: bool,
     recent_messages: RecentMessages,
     served: Served,
     log: BTreeSet<String>,
@@ -162,6 +162,8 @@ pub(super) enum Asker {
 }
 
 impl<'a> World<'a> {
+    /// Builds the simulated cluster for `plan` at time zero, and starts its nodes. `cores` holds
+    /// their protocol instances, and `bug` is a bug to plant in them.
     pub(super) fn new(
         plan: &RunSpec,
         cores: &'a dyn Cores,
@@ -171,7 +173,7 @@ impl<'a> World<'a> {
         let names = plan.node_names();
         let recording = SimRecording::begin(plan, options.story)
             .map_err(|error| SimError::Recording(error.to_string()))?;
-        let nodes = nodes(plan, bug);
+        let nodes = build_nodes(plan, bug);
 
         // All nodes have the same mode and settings, and so the same guarantees.
         let guarantees = cores.guarantees(&nodes[0].setup);
@@ -186,11 +188,11 @@ impl<'a> World<'a> {
             conductor: Conductor::of(plan),
             signals: VecDeque::new(),
             nodes,
-            network: network(plan),
+            network: build_network(plan),
             traffic: TrafficCounts::default(),
             faults: Faults::new(plan),
             clients: BTreeMap::new(),
-            rules: rules(plan, cores),
+            rules: client_rules(plan, cores),
             names,
             askers: Vec::new(),
             recording,
@@ -202,7 +204,7 @@ impl<'a> World<'a> {
             lies: Chance::new(plan.seed, "lies"),
             called_at: BTreeMap::new(),
             latencies: BTreeMap::new(),
-            homes: homes(plan),
+            homes: home_nodes(plan),
             client_clocks: Moments::new(plan.seed, "client clocks"),
             acks_before_sync: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
             seed: plan.seed,
@@ -212,7 +214,7 @@ impl<'a> World<'a> {
             last_arrival: Nanos::ZERO,
             has_compared: false,
             faults_began: None,
-            is_own: plan.target == OWN_TARGET,
+            is_user_protocol: plan.target == OWN_TARGET,
             recent_messages: RecentMessages::default(),
             served: Served::default(),
             log: BTreeSet::new(),
@@ -269,7 +271,7 @@ impl<'a> World<'a> {
             }
 
             self.handle(event);
-            self.settle();
+            self.run_conductor();
 
             if !self.started && self.now > START_WITHIN {
                 // If a node panicked or broke an invariant, report that instead of the missing
@@ -317,7 +319,7 @@ impl<'a> World<'a> {
     }
 
     /// Tells the conductor what happened, and does what it wants, until nothing is left.
-    fn settle(&mut self) {
+    fn run_conductor(&mut self) {
         while let Some(signal) = self.signals.pop_front() {
             self.recording.set_time(self.now);
             if let Signal::Replied {
@@ -479,7 +481,7 @@ impl<'a> World<'a> {
 
     /// Reports the invariant that the audit has seen violated as a finding, if it is the run's
     /// first. Later ones mostly follow from it.
-    pub(super) fn follow_audit(&mut self) {
+    pub(super) fn report_audit_breach(&mut self) {
         let Some(breach) = self.cores.take_breach() else {
             return;
         };
@@ -563,7 +565,7 @@ impl<'a> World<'a> {
     }
 
     /// Tells the triggers what a supervisor of a real server would see of a node.
-    pub(super) fn report(&mut self, node: usize, event: impl FnOnce() -> NodeEvent) {
+    pub(super) fn notify_triggers(&mut self, node: usize, event: impl FnOnce() -> NodeEvent) {
         if self.conductor.wants_events() {
             let event = event();
             self.signals.push_back(Signal::Observed { node, event });
@@ -598,7 +600,7 @@ pub(super) fn first_setup(plan: &RunSpec) -> Setup {
     }
 }
 
-fn nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
+fn build_nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
     let first = first_setup(plan);
     let mut nodes = Vec::new();
     for (name, &id) in plan.node_names().into_iter().zip(&first.nodes) {
@@ -612,7 +614,7 @@ fn nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
     nodes
 }
 
-fn network(plan: &RunSpec) -> SimNetwork {
+fn build_network(plan: &RunSpec) -> SimNetwork {
     let mut network = SimNetwork::new(plan.seed, plan.node_names().len());
     if let Some(delays) = &plan.site_delays {
         network.spread(delays);
@@ -624,7 +626,7 @@ fn network(plan: &RunSpec) -> SimNetwork {
 }
 
 /// The index of each client's home node, in the order of the clients.
-fn homes(plan: &Plan) -> Vec<usize> {
+fn home_nodes(plan: &Plan) -> Vec<usize> {
     let names = plan.node_names();
     let home = |slot| {
         let home = plan.home(ProcessId(slot));
@@ -633,7 +635,7 @@ fn homes(plan: &Plan) -> Vec<usize> {
     (0..u64::from(plan.clients)).map(home).collect()
 }
 
-fn rules(plan: &Plan, cores: &dyn Cores) -> Rules {
+fn client_rules(plan: &Plan, cores: &dyn Cores) -> Rules {
     let attempt = plan.settings.get("attempt-timeout");
     let attempt = attempt.and_then(|text| testimony_engine::span::parse(text).ok());
     Rules {

@@ -78,7 +78,7 @@ impl<R: Replica> TypedCores<R> {
         }
     }
 
-    fn announce(&self, node: NodeId, kind: Activity, words: fmt::Arguments<'_>) {
+    fn notify_observer(&self, node: NodeId, kind: Activity, words: fmt::Arguments<'_>) {
         if let Some(observer) = &self.observer {
             observer(&NodeActivity {
                 node,
@@ -90,10 +90,11 @@ impl<R: Replica> TypedCores<R> {
     }
 
     fn announce_input(&self, node: NodeId, input: &TypedInput<R>) {
-        let announce = |words: fmt::Arguments<'_>| self.announce(node, Activity::Input, words);
+        let announce =
+            |words: fmt::Arguments<'_>| self.notify_observer(node, Activity::Input, words);
         match input {
             TypedInput::Step(replica::Input::Tick) => {
-                self.announce(node, Activity::Routine, format_args!("gets a tick"));
+                self.notify_observer(node, Activity::Routine, format_args!("gets a tick"));
             }
             TypedInput::Step(replica::Input::Message { from, message }) => {
                 announce(format_args!("gets from {from}: {message:?}"));
@@ -135,11 +136,13 @@ impl<R: Replica> TypedCores<R> {
         self.finish_step(inside, stepped, steps);
     }
 
-    /// Shows the outputs of a step to the audit, and adds them, or the step's panic, to `steps`.
+    /// Shows the outputs of a node's step to the audit, and collects them: records are queued for
+    /// the disk, and all other outputs are added to `steps`. If the step panicked, `steps` gets the
+    /// panic's message instead.
     fn finish_step<'a>(
         &'a self,
         inside: &mut Inside<R>,
-        stepped: Result<(), String>,
+        step_result: Result<(), String>,
         steps: &mut Steps<'a>,
     ) {
         let Inside {
@@ -148,8 +151,8 @@ impl<R: Replica> TypedCores<R> {
             auditor,
             outputs,
         } = inside;
-        if let Err(cause) = stepped {
-            self.announce(steps.id, Activity::Panic, format_args!("panics: {cause}"));
+        if let Err(cause) = step_result {
+            self.notify_observer(steps.id, Activity::Panic, format_args!("panics: {cause}"));
             steps.panic = Some(cause);
             return outputs.clear();
         }
@@ -158,13 +161,13 @@ impl<R: Replica> TypedCores<R> {
         auditor.stepped(outputs, place, members);
 
         for output in outputs.drain(..) {
-            self.announce(steps.id, Activity::Output, format_args!("-> {output:?}"));
-            steps.outputs.push(match output {
+            self.notify_observer(steps.id, Activity::Output, format_args!("-> {output:?}"));
+            let untyped_output = match output {
                 replica::Output::Save(record) => {
                     // A simulated disk holds no bytes, so a record's text stands for its size.
-                    steps.bytes = steps
-                        .bytes
-                        .map(|bytes| bytes + Description::size_of(&record));
+                    if let Some(bytes) = &mut steps.bytes {
+                        *bytes += Description::size_of(&record);
+                    }
                     steps.needs_sync |= R::needs_sync(&record);
                     unsaved[place].push(record);
                     steps.records += 1;
@@ -172,14 +175,15 @@ impl<R: Replica> TypedCores<R> {
                 }
                 replica::Output::Send { to, message } => Output::Send {
                     to,
-                    message: self.seal(message),
+                    message: self.erase_type(message),
                 },
                 replica::Output::Reply { ticket, reply } => Output::Reply {
                     ticket,
                     reply: self.vocabulary.reply(reply),
                 },
                 replica::Output::Note(note) => Output::Note(note),
-            });
+            };
+            steps.outputs.push(untyped_output);
         }
     }
 
@@ -188,7 +192,7 @@ impl<R: Replica> TypedCores<R> {
         inside.auditor.observe(event, place, &inside.members);
     }
 
-    fn seal(&self, message: R::Message) -> Letter<'_> {
+    fn erase_type(&self, message: R::Message) -> Letter<'_> {
         Box::new(Envelope {
             cluster: self,
             message,
@@ -197,7 +201,7 @@ impl<R: Replica> TypedCores<R> {
 
     fn shown_state<'a>(&self, member: &'a Member<R>) -> Option<ShownState<'a, R::Machine>> {
         let core = member.node.as_ref()?;
-        self.announce(
+        self.notify_observer(
             member.id,
             Activity::Routine,
             format_args!("is asked for its state"),
@@ -250,7 +254,7 @@ impl<R: Replica> Cores for TypedCores<R> {
     }
 
     fn start(&self, place: usize, setup: &Setup) -> Result<(), StartError> {
-        self.announce(setup.id, Activity::Input, format_args!("starts"));
+        self.notify_observer(setup.id, Activity::Input, format_args!("starts"));
         let inside = &mut *self.inside.borrow_mut();
         let member = &mut inside.members[place];
         member.id = setup.id;
@@ -278,7 +282,7 @@ impl<R: Replica> Cores for TypedCores<R> {
 
     fn idle<'a>(&'a self, steps: &mut Steps<'a>) {
         let words = format_args!("has no further input");
-        self.announce(steps.id, Activity::Routine, words);
+        self.notify_observer(steps.id, Activity::Routine, words);
 
         let inside = &mut *self.inside.borrow_mut();
         let Some(core) = &mut inside.members[steps.place].node else {
@@ -297,7 +301,7 @@ impl<R: Replica> Cores for TypedCores<R> {
         let inside = &mut *self.inside.borrow_mut();
         for record in inside.unsaved[place].drain(..records) {
             let member = &mut inside.members[place];
-            self.announce(member.id, Activity::Input, format_args!("saves {record:?}"));
+            self.notify_observer(member.id, Activity::Input, format_args!("saves {record:?}"));
             member.disk.save(&record);
             inside
                 .auditor
@@ -312,7 +316,7 @@ impl<R: Replica> Cores for TypedCores<R> {
     fn kill(&self, place: usize) {
         let mut inside = self.inside.borrow_mut();
         let id = inside.members[place].id;
-        self.announce(id, Activity::Input, format_args!("stops"));
+        self.notify_observer(id, Activity::Input, format_args!("stops"));
         inside.unsaved[place].clear();
         inside.members[place].node = None;
         drop(inside);
@@ -342,7 +346,7 @@ impl<R: Replica> Cores for TypedCores<R> {
     fn view(&self, place: usize) -> Option<View> {
         let member = &self.inside.borrow().members[place];
         let core = member.node.as_ref()?;
-        self.announce(
+        self.notify_observer(
             member.id,
             Activity::Routine,
             format_args!("is asked for its view"),
@@ -400,10 +404,10 @@ impl<'a, R: Replica> Message<'a> for Envelope<'a, R> {
     }
 
     fn copy(&self) -> Letter<'a> {
-        self.cluster.seal(self.message.clone())
+        self.cluster.erase_type(self.message.clone())
     }
 
-    fn leave(&self, place: usize, to: NodeId) {
+    fn show_to_audit(&self, place: usize, to: NodeId) {
         let message = &self.message;
         self.cluster
             .observe(place, &AuditEvent::Sent { to, message });

@@ -23,7 +23,7 @@ pub(crate) type VoterSets = Vec<Vec<Option<usize>>>;
 pub(crate) struct Majority {
     pub(crate) nodes: Vec<usize>,
     /// What a protocol has to survive for this majority to serve.
-    pub(crate) needs: Cuts,
+    pub(crate) required_tolerance: Cuts,
 }
 
 impl Situation {
@@ -36,7 +36,7 @@ impl Situation {
     }
 
     /// Whether every node runs, and no link is cut.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub(crate) fn is_fault_free(&self) -> bool {
         self.cuts.is_empty() && self.views.iter().all(Option::is_some)
     }
 
@@ -70,17 +70,29 @@ impl Situation {
             }
 
             nodes.sort_unstable();
-            let needs = self.needs(&nodes);
-            if best.as_ref().is_none_or(|best| needs < best.needs) {
-                best = Some(Majority { nodes, needs });
+            let required_tolerance = self.required_tolerance(&nodes);
+            if best
+                .as_ref()
+                .is_none_or(|best| required_tolerance < best.required_tolerance)
+            {
+                best = Some(Majority {
+                    nodes,
+                    required_tolerance,
+                });
             }
         }
         best
     }
 
+    /// Whether the majority has to serve now. A change of the members that is still spreading
+    /// excuses it, unless the cluster has no fault at all.
+    pub(crate) fn must_serve(&self, majority: &Majority) -> bool {
+        majority.required_tolerance == Cuts::None || self.agrees_on_voters(majority)
+    }
+
     /// Whether the majority's nodes count the same voters. While a change spreads, a node that the
     /// others need for an election may not know that it is a voter.
-    pub(crate) fn agrees_on_voters(&self, majority: &Majority) -> bool {
+    fn agrees_on_voters(&self, majority: &Majority) -> bool {
         let present = self.present_voters();
         let mut counted = majority
             .nodes
@@ -89,8 +101,8 @@ impl Situation {
         counted.all(|voters| voters == present)
     }
 
-    fn needs(&self, majority: &[usize]) -> Cuts {
-        if self.is_whole() && majority.len() == self.views.len() {
+    fn required_tolerance(&self, majority: &[usize]) -> Cuts {
+        if self.is_fault_free() && majority.len() == self.views.len() {
             return Cuts::None;
         }
 
@@ -142,8 +154,10 @@ mod tests {
         }
     }
 
-    fn needs(situation: &Situation) -> Option<Cuts> {
-        situation.majority().map(|majority| majority.needs)
+    fn required_tolerance(situation: &Situation) -> Option<Cuts> {
+        situation
+            .majority()
+            .map(|majority| majority.required_tolerance)
     }
 
     #[test]
@@ -158,15 +172,19 @@ mod tests {
             (&deaf, Some(Cuts::All)),
             (&[(0, 1), (1, 2), (2, 0)], None),
         ] {
-            assert_eq!(needs(&situation(&[0, 1, 2], cuts)), expected, "{cuts:?}");
+            assert_eq!(
+                required_tolerance(&situation(&[0, 1, 2], cuts)),
+                expected,
+                "{cuts:?}"
+            );
         }
     }
 
     #[test]
     fn only_voters_make_a_majority_and_a_removed_node_may_disturb_it() {
         let mut removed = situation(&[0, 1], &[]);
-        assert_eq!(needs(&removed), Some(Cuts::TwoWay));
+        assert_eq!(required_tolerance(&removed), Some(Cuts::TwoWay));
         removed.views[1] = None;
-        assert_eq!(needs(&removed), None);
+        assert_eq!(required_tolerance(&removed), None);
     }
 }

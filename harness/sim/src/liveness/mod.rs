@@ -23,26 +23,26 @@ const RECENT: Duration = Duration::from_secs(1);
 /// Watches the cluster from one change of its faults to the next.
 pub(crate) struct Liveness {
     patience: Duration,
-    survives: Cuts,
+    promised_tolerance: Cuts,
     /// `None` if the protocol does not say whether its replicas catch up.
     catches_up: Option<bool>,
     names: Vec<NodeName>,
     /// When a node or a link last went down or came back.
     disturbed_at: Nanos,
-    looked_at: Nanos,
+    last_checked_at: Nanos,
     /// The nodes that have to serve now.
-    obliged: Vec<usize>,
+    nodes_that_must_serve: Vec<usize>,
     updates: Service,
     reads: Service,
     lags: Vec<Lag>,
     /// The position that every replica has to reach before the faults may end.
     goal: Option<u64>,
-    is_awaited: bool,
+    should_prolong_faults: bool,
     has_demanded_under_fault: bool,
     /// For how long the leader has been asked in vain to add a node, and to remove one.
-    additions: Duration,
-    removals: Duration,
-    has_removed: bool,
+    addition_wait: Duration,
+    removal_wait: Duration,
+    has_removed_member: bool,
 }
 
 /// How one kind of request has fared.
@@ -50,7 +50,7 @@ pub(crate) struct Liveness {
 struct Service {
     served_at: Option<Nanos>,
     /// Since when the majority has been obliged, and has served no such request.
-    owed_since: Nanos,
+    waiting_since: Nanos,
     attempts: u32,
     asked_at: Nanos,
 }
@@ -65,9 +65,9 @@ struct Lag {
 /// What the simulator knows besides the situation.
 pub(crate) struct Demands {
     /// Whether no fault but a cut, a kill or a pause is at work, nor its late messages.
-    pub(crate) is_exact: bool,
+    pub(crate) can_judge_stalls: bool,
     /// Whether the time of faults goes on. After it, the conductor demands service.
-    pub(crate) is_under_test: bool,
+    pub(crate) is_fault_phase: bool,
     pub(crate) compares_replicas: bool,
     /// The node that the leader is asked to add, if any.
     pub(crate) adding: Option<usize>,
@@ -79,27 +79,27 @@ impl Liveness {
     pub(crate) fn new(patience: Duration, guarantees: &Guarantees, names: &[NodeName]) -> Self {
         Liveness {
             patience,
-            survives: guarantees.cuts(),
+            promised_tolerance: guarantees.cuts(),
             catches_up: guarantees.catching_up(),
             names: names.to_vec(),
             disturbed_at: Nanos::ZERO,
-            looked_at: Nanos::ZERO,
-            obliged: Vec::new(),
+            last_checked_at: Nanos::ZERO,
+            nodes_that_must_serve: Vec::new(),
             updates: Service::default(),
             reads: Service::default(),
             lags: vec![Lag::default(); names.len()],
             goal: None,
-            is_awaited: false,
+            should_prolong_faults: false,
             has_demanded_under_fault: false,
-            additions: Duration::ZERO,
-            removals: Duration::ZERO,
-            has_removed: false,
+            addition_wait: Duration::ZERO,
+            removal_wait: Duration::ZERO,
+            has_removed_member: false,
         }
     }
 
     /// Whether the present faults should stay, because the majority has yet to show that it works.
-    pub(crate) fn is_awaited(&self) -> bool {
-        self.is_awaited
+    pub(crate) fn should_prolong_faults(&self) -> bool {
+        self.should_prolong_faults
     }
 
     /// Whether a majority ever had to serve while other nodes were down or cut off.
@@ -110,18 +110,18 @@ impl Liveness {
     /// A node or a link has gone down or has come back, so every wait begins anew.
     pub(crate) fn disturb(&mut self, now: Nanos) {
         self.disturbed_at = now;
-        self.obliged.clear();
-        self.updates.restart(now);
-        self.reads.restart(now);
+        self.nodes_that_must_serve.clear();
+        self.updates.restart_wait(now);
+        self.reads.restart_wait(now);
         self.lags.fill(Lag::default());
         self.goal = None;
-        self.is_awaited = true;
-        self.additions = Duration::ZERO;
-        self.removals = Duration::ZERO;
+        self.should_prolong_faults = true;
+        self.addition_wait = Duration::ZERO;
+        self.removal_wait = Duration::ZERO;
     }
 
     pub(crate) fn asked(&mut self, now: Nanos, place: usize, request: &Request) {
-        if !self.obliged.contains(&place) {
+        if !self.nodes_that_must_serve.contains(&place) {
             return;
         }
         let service = match request {
@@ -139,65 +139,76 @@ impl Liveness {
             _ => return,
         };
         service.served_at = Some(now);
-        service.restart(now);
+        service.restart_wait(now);
     }
 
-    pub(crate) fn added(&mut self) {
-        self.additions = Duration::ZERO;
+    pub(crate) fn member_added(&mut self) {
+        self.addition_wait = Duration::ZERO;
     }
 
-    pub(crate) fn removed(&mut self) {
-        self.removals = Duration::ZERO;
-        self.has_removed = true;
+    pub(crate) fn member_removed(&mut self) {
+        self.removal_wait = Duration::ZERO;
+        self.has_removed_member = true;
     }
 
-    /// Looks at the cluster, and returns the stall that it shows.
+    /// Checks that the cluster makes progress under the present faults, and returns the first stall
+    /// that it finds. A connected majority must serve requests, its followers must catch up, and a
+    /// cluster without faults must complete changes of its members.
     pub(crate) fn judge(
         &mut self,
         now: Nanos,
         situation: &Situation,
         demands: &Demands,
     ) -> Option<Finding> {
-        let passed = now.since(std::mem::replace(&mut self.looked_at, now));
+        let elapsed = now.since(self.last_checked_at);
+        self.last_checked_at = now;
+
+        // A majority counts only if the protocol promises to tolerate the faults around it.
         let majority = situation
             .majority()
-            .filter(|majority| majority.needs <= self.survives);
+            .filter(|majority| majority.required_tolerance <= self.promised_tolerance);
 
-        // A cluster without any fault has to serve even while a change of its members spreads.
-        let serving = majority.as_ref().filter(|majority| {
-            majority.needs == Cuts::None || situation.agrees_on_voters(majority)
-        });
+        let serving_majority = majority
+            .as_ref()
+            .filter(|majority| situation.must_serve(majority));
         let followers = match &majority {
-            Some(_) if demands.compares_replicas => self.obliged_followers(situation),
+            Some(_) if demands.compares_replicas => self.followers_that_must_catch_up(situation),
             _ => Vec::new(),
         };
-        self.is_awaited = serving.is_some() && !self.has_worked(now, situation, &followers);
 
-        let is_judged = demands.is_exact && demands.is_under_test;
-        let judged = if is_judged { serving } else { None };
-        self.has_demanded_under_fault |= judged.is_some_and(|majority| majority.needs > Cuts::None);
-        if let Some(stall) = self.judge_service(now, judged) {
+        // The faults stay until the majority has shown that it works under them.
+        self.should_prolong_faults =
+            serving_majority.is_some() && !self.has_shown_progress(now, situation, &followers);
+
+        let majority_to_check = if demands.can_judge_stalls && demands.is_fault_phase {
+            serving_majority
+        } else {
+            None
+        };
+        if let Some(majority) = majority_to_check
+            && majority.required_tolerance > Cuts::None
+        {
+            self.has_demanded_under_fault = true;
+        }
+        if let Some(stall) = self.check_requests_served(now, majority_to_check) {
             return Some(stall);
         }
 
-        let has_updates = self
-            .updates
-            .served_at
-            .is_some_and(|at| now.since(at) < RECENT);
-        if !demands.is_exact || !has_updates {
+        // The other two checks apply only while updates complete.
+        if !demands.can_judge_stalls || !self.updates.was_served_recently(now) {
             return None;
         }
-        if let Some(stall) = self.judge_lags(now, passed, situation, &followers) {
+        if let Some(stall) = self.check_followers_catch_up(now, elapsed, situation, &followers) {
             return Some(stall);
         }
-        if !situation.is_whole() {
+        if !situation.is_fault_free() {
             return None;
         }
-        self.judge_members(now, passed, demands)
+        self.check_member_change(now, elapsed, demands)
     }
 
     /// The voters that reach the leader, and so have to catch up with it.
-    fn obliged_followers(&self, situation: &Situation) -> Vec<usize> {
+    fn followers_that_must_catch_up(&self, situation: &Situation) -> Vec<usize> {
         let (Some(leader), Some(sets)) = (situation.leader(), situation.present_voters()) else {
             return Vec::new();
         };
@@ -217,7 +228,12 @@ impl Liveness {
 
     /// Whether the majority has served and caught up since the faults last changed, or has had all
     /// the time for it that a finding needs.
-    fn has_worked(&mut self, now: Nanos, situation: &Situation, followers: &[usize]) -> bool {
+    fn has_shown_progress(
+        &mut self,
+        now: Nanos,
+        situation: &Situation,
+        followers: &[usize],
+    ) -> bool {
         if now.since(self.disturbed_at) >= self.patience.saturating_mul(2) {
             return true;
         }
@@ -236,12 +252,19 @@ impl Liveness {
         positions.all(|applied| applied >= goal)
     }
 
-    fn judge_service(&mut self, now: Nanos, majority: Option<&Majority>) -> Option<Finding> {
-        let nodes = majority.map_or(&[][..], |majority| &majority.nodes);
-        if nodes.is_empty() || nodes != self.obliged {
-            self.obliged = nodes.to_vec();
-            self.updates.restart(now);
-            self.reads.restart(now);
+    /// Reports a stall if the same `majority` has served no update, or no read, for the time limit
+    /// `self.patience`. `majority` is `None` while no nodes have to serve.
+    fn check_requests_served(
+        &mut self,
+        now: Nanos,
+        majority: Option<&Majority>,
+    ) -> Option<Finding> {
+        let Some(majority) = majority else {
+            self.start_waiting_for(&[], now);
+            return None;
+        };
+        if majority.nodes != self.nodes_that_must_serve {
+            self.start_waiting_for(&majority.nodes, now);
             return None;
         }
 
@@ -252,55 +275,66 @@ impl Liveness {
         } else {
             return None;
         };
-        let promise = match majority?.needs {
+        let promise = match majority.required_tolerance {
             Cuts::None => "No fault was in effect.".to_owned(),
             _ => format!(
                 "The protocol promises to survive `Cuts::{:?}`.",
-                self.survives
+                self.promised_tolerance
             ),
         };
-        let nodes: Vec<NodeName> = nodes
+        let nodes: Vec<NodeName> = majority
+            .nodes
             .iter()
-            .map(|place| self.names[*place].clone())
+            .map(|index| self.names[*index].clone())
             .collect();
         let text = format!(
             "{} ran and reached each other from {} on, but {what} within {}, in {} attempts. \
              {promise}",
             listed(&nodes),
-            service.owed_since,
+            service.waiting_since,
             span::format(self.patience),
             service.attempts
         );
         Some(Finding::new(FindingKind::Stall, now, nodes, text).showing(Symptom::NoProgress))
     }
 
-    fn judge_lags(
+    /// Expects `nodes` to serve from `now` on, and forgets the requests that were not served so
+    /// far.
+    fn start_waiting_for(&mut self, nodes: &[usize], now: Nanos) {
+        self.nodes_that_must_serve = nodes.to_vec();
+        self.updates.restart_wait(now);
+        self.reads.restart_wait(now);
+    }
+
+    /// Reports a stall if one of the `followers` is behind the leader, and has applied nothing for
+    /// the time limit `self.patience`. `elapsed` is the time since the last check.
+    fn check_followers_catch_up(
         &mut self,
         now: Nanos,
-        passed: Duration,
+        elapsed: Duration,
         situation: &Situation,
         followers: &[usize],
     ) -> Option<Finding> {
         let leader = situation.leader()?;
-        let ahead = situation.view(leader).applied;
+        let leader_applied = situation.view(leader).applied;
 
-        for &place in followers {
-            let applied = situation.view(place).applied;
-            let lag = &mut self.lags[place];
-            if applied != lag.applied || applied >= ahead {
+        for &follower in followers {
+            let applied = situation.view(follower).applied;
+            let lag = &mut self.lags[follower];
+            if applied != lag.applied || applied >= leader_applied {
                 lag.applied = applied;
                 lag.stuck_for = Duration::ZERO;
                 continue;
             }
-            lag.stuck_for += passed;
+            lag.stuck_for += elapsed;
             if lag.stuck_for < self.patience {
                 continue;
             }
 
-            let node = self.names[place].clone();
+            let node = self.names[follower].clone();
             let text = format!(
                 "{node} stayed at entry {applied} for {}, although it reached the leader {}, which \
-                 went on to entry {ahead}.",
+                 went on to entry {leader_applied}.",
                 span::format(self.patience),
                 self.names[leader]
             );
@@ -310,33 +344,38 @@ impl Liveness {
         None
     }
 
-    /// A change needs no election, so it gets only half of the patience. A protocol may refuse
-    /// every change, so one is demanded only after a removal has worked.
-    fn judge_members(
+    /// Reports a stall if the leader takes too long over a request to add or to remove a node.
+    /// `elapsed` is the time since the last check.
+    fn check_member_change(
         &mut self,
         now: Nanos,
-        passed: Duration,
+        elapsed: Duration,
         demands: &Demands,
     ) -> Option<Finding> {
-        if !self.has_removed {
+        // A protocol may refuse every change, so one is demanded only after a removal has worked.
+        if !self.has_removed_member {
             return None;
         }
 
-        let limit = self.patience / 2;
-        let (place, waited, what) = match (demands.adding, demands.removing) {
-            (Some(place), _) => (place, &mut self.additions, "add"),
-            (None, Some(place)) => (place, &mut self.removals, "remove"),
-            _ => return None,
+        let (index, waited, verb) = if let Some(index) = demands.adding {
+            self.addition_wait += elapsed;
+            (index, self.addition_wait, "add")
+        } else {
+            let index = demands.removing?;
+            self.removal_wait += elapsed;
+            (index, self.removal_wait, "remove")
         };
-        *waited += passed;
-        if *waited < limit {
+
+        // A change needs no election, so it gets only half of the usual time.
+        let limit = self.patience / 2;
+        if waited < limit {
             return None;
         }
 
-        let node = self.names[place].clone();
+        let node = self.names[index].clone();
         let text = format!(
             "All nodes ran and reached each other, and updates completed, but the leader did not \
-             {what} {node} within {}.",
+             {verb} {node} within {}.",
             span::format(limit)
         );
         let finding = Finding::new(FindingKind::Stall, now, vec![node], text);
@@ -345,13 +384,17 @@ impl Liveness {
 }
 
 impl Service {
-    fn restart(&mut self, now: Nanos) {
-        self.owed_since = now;
+    fn restart_wait(&mut self, now: Nanos) {
+        self.waiting_since = now;
         self.attempts = 0;
     }
 
     /// Whether requests have still come, in vain, when the patience was over.
     fn is_overdue(&self, patience: Duration) -> bool {
-        self.attempts >= ATTEMPTS_MIN && self.asked_at >= self.owed_since + patience
+        self.attempts >= ATTEMPTS_MIN && self.asked_at >= self.waiting_since + patience
+    }
+
+    fn was_served_recently(&self, now: Nanos) -> bool {
+        self.served_at.is_some_and(|at| now.since(at) < RECENT)
     }
 }

@@ -18,15 +18,15 @@ use crate::translation::{Reply, Request};
 /// How long an operator waits before trying again.
 const ADMIN_PAUSE: Duration = Duration::from_millis(50);
 /// How long an operator waits for an answer.
-const ADMIN_PATIENCE: Duration = Duration::from_millis(500);
+const ADMIN_TIMEOUT: Duration = Duration::from_millis(500);
 /// For how long an operator follows redirects, and asks for a swap in place of two changes, in a
 /// run that demands such changes.
 const FIRST_TRIES: Duration = Duration::from_secs(1);
 /// The first id of the admin tasks that confirm each node's membership at the end of a run. No
 /// injection has an id this high.
-const CONFIRMATIONS: u64 = 1 << 63;
+const FIRST_CONFIRMATION_ID: u64 = 1 << 63;
 /// The first id of the admin tasks that make a removed node a learner until its fault is healed.
-const LEARNERS: u64 = 1 << 62;
+const FIRST_LEARNER_TASK_ID: u64 = 1 << 62;
 /// The percentages of nodes that are learners before they are added, before they are removed, and
 /// while they are removed, if the protocol takes learners.
 const LEARNS_FIRST_PERCENT: u32 = 60;
@@ -40,17 +40,36 @@ pub(crate) struct AdminTask {
     action: Action,
     pub(super) request: AdminRequest,
     /// Whether the request's node is still to be made a learner first.
-    learns_first: bool,
+    make_learner_first: bool,
     /// The task that adds the node for which this one has last asked to swap its own.
-    swaps_with: Option<u64>,
-    /// Whether the task undoes the injection.
-    heals: bool,
+    swap_partner: Option<u64>,
+    purpose: AdminPurpose,
     began: Nanos,
     /// The node that is asked next.
-    pub(super) at: usize,
+    pub(super) node_to_ask: usize,
     /// The leader that was last asked to change the members, and the change.
     last_asked: Option<(usize, Option<MemberChange>)>,
     last_error: String,
+}
+
+impl AdminTask {
+    /// The change that makes the task's node a learner, if that is the task's next request.
+    fn learner_change(&self) -> Option<MemberChange> {
+        if self.make_learner_first || matches!(self.request, AdminRequest::MakeLearner(_)) {
+            self.request.member().map(MemberChange::MakeLearner)
+        } else {
+            None
+        }
+    }
+}
+
+/// Why an admin task runs, which decides where its result is reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AdminPurpose {
+    Inject,
+    Heal,
+    /// Confirms at the end of a run that a node is a member.
+    ConfirmMember,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -82,35 +101,40 @@ impl AdminRequest {
 }
 
 impl World<'_> {
-    /// Starts to send an admin request, which injects a fault or `heals` it.
+    /// Starts a task that sends an operator's `request` until the cluster confirms it, and
+    /// schedules its first attempt. The task is stored under `injection`, the id of its fault.
     pub(crate) fn start_admin_task(
         &mut self,
         injection: u64,
         action: &Action,
         request: AdminRequest,
-        heals: bool,
+        purpose: AdminPurpose,
     ) {
-        let at = match request {
+        let node_to_ask = match request {
             AdminRequest::Snapshot { at } => at,
-            _ => self.leader_place().unwrap_or(0),
+            _ => self.leader_index().unwrap_or(0),
         };
-        let learns_first = match request {
-            AdminRequest::Add(id) => {
-                injection < CONFIRMATIONS && self.draws_learner(id, LEARNS_FIRST_PERCENT)
+
+        // At random, a node becomes a learner (a member without a vote) before it joins or leaves.
+        let make_learner_first = match request {
+            AdminRequest::Add(id) if purpose != AdminPurpose::ConfirmMember => {
+                self.draw_use_of_learner(id, LEARNS_FIRST_PERCENT)
             }
-            AdminRequest::Remove(id) => self.draws_learner(id, DEMOTED_FIRST_PERCENT),
+            AdminRequest::Remove(id) => self.draw_use_of_learner(id, DEMOTED_FIRST_PERCENT),
             _ => false,
         };
-        self.faults.has_changed_members |= request.member().is_some();
+        if request.member().is_some() {
+            self.faults.has_changed_members = true;
+        }
 
         let task = AdminTask {
             action: action.clone(),
             request,
-            learns_first,
-            swaps_with: None,
-            heals,
+            make_learner_first,
+            swap_partner: None,
+            purpose,
             began: self.now,
-            at,
+            node_to_ask,
             last_asked: None,
             last_error: "nobody was asked".to_owned(),
         };
@@ -118,13 +142,13 @@ impl World<'_> {
         self.agenda.put(self.now, Event::Admin { injection });
     }
 
-    fn draws_learner(&self, id: NodeId, percent: u32) -> bool {
+    fn draw_use_of_learner(&self, id: NodeId, percent: u32) -> bool {
         self.guarantees.has_learners() && self.faults.operator.at(id.0, self.now).percent(percent)
     }
 
     pub(super) fn cancel_admin_tasks(&mut self, injection: u64) {
         self.faults.admin_tasks.remove(&injection);
-        self.faults.admin_tasks.remove(&(LEARNERS | injection));
+        self.faults.admin_tasks.remove(&learner_task_id(injection));
     }
 
     /// Asks the cluster to add the nodes that the monitor wants confirmed at the end of the run.
@@ -132,8 +156,9 @@ impl World<'_> {
         for node in self.conductor.monitor().take_member_requests(self.now) {
             let place = self.place(&node);
             let request = AdminRequest::Add(self.nodes[place].setup.id);
-            let task = CONFIRMATIONS + place as u64;
-            self.start_admin_task(task, &Action::Remove { node }, request, true);
+            let task = FIRST_CONFIRMATION_ID + place as u64;
+            let action = Action::Remove { node };
+            self.start_admin_task(task, &action, request, AdminPurpose::ConfirmMember);
         }
     }
 
@@ -150,40 +175,52 @@ impl World<'_> {
             return;
         };
         if self.now >= task.began + self.faults.verify_timeout {
-            return self.admin_task_ended(injection, Err(task.last_error));
+            return self.finish_admin_task(injection, Err(task.last_error));
         }
 
-        // One request serves both tasks of a swap, and the one that removes makes it.
-        let swap = self.pending_swap();
-        let mut swaps_with = None;
-        let change = match (swap, task.request) {
-            (Some(swap), _) if swap.adding == injection => {
-                let again = self.now + ADMIN_PAUSE;
-                return self.agenda.put(again, Event::Admin { injection });
+        // An addition and a removal may be merged into one swap. The removing task then sends the
+        // request for both, and the adding task waits.
+        let mut change = task.learner_change();
+        let mut swap_partner = None;
+        if let Some(swap) = self.pending_swap() {
+            if swap.adding_task == injection {
+                return self.schedule_admin_retry(injection);
             }
-            (Some(swap), _) if swap.removing == injection => {
-                swaps_with = Some(swap.adding);
-                Some(swap.change)
+            if swap.removing_task == injection {
+                change = Some(swap.change);
+                swap_partner = Some(swap.adding_task);
             }
-            (_, AdminRequest::MakeLearner(id)) => Some(MemberChange::MakeLearner(id)),
-            (_, request) if task.learns_first => request.member().map(MemberChange::MakeLearner),
-            _ => None,
-        };
+        }
         if let Some(task) = self.faults.admin_tasks.get_mut(&injection) {
-            task.swaps_with = swaps_with;
+            task.swap_partner = swap_partner;
         }
 
+        self.send_admin_request(injection, &task, change);
+    }
+
+    /// Asks a node for `change`, or else for the task's own request, and schedules the timeout.
+    fn send_admin_request(
+        &mut self,
+        injection: u64,
+        task: &AdminTask,
+        change: Option<MemberChange>,
+    ) {
         let ticket = self.ticket(Asker::Injection(injection));
-        let node = &mut self.nodes[task.at];
+        let node = &mut self.nodes[task.node_to_ask];
         if !node.is_up() {
-            return self.send_result(task.at, ticket, Heard::Refused);
+            return self.send_result(task.node_to_ask, ticket, Heard::Refused);
         }
-        node.owed.insert(ticket);
+        node.unanswered_tickets.insert(ticket);
         self.report_member_change(injection, change);
-        self.push_input(task.at, input(ticket, task.request, change));
+        self.push_input(task.node_to_ask, admin_input(ticket, task.request, change));
         let heard = Heard::Silence;
         self.agenda
-            .put(self.now + ADMIN_PATIENCE, Event::Heard { ticket, heard });
+            .put(self.now + ADMIN_TIMEOUT, Event::Heard { ticket, heard });
+    }
+
+    fn schedule_admin_retry(&mut self, injection: u64) {
+        self.agenda
+            .put(self.now + ADMIN_PAUSE, Event::Admin { injection });
     }
 
     /// An addition and a fresh removal that are both under way, if the protocol takes swaps.
@@ -192,7 +229,7 @@ impl World<'_> {
             return None;
         }
         let tasks = &self.faults.admin_tasks;
-        let (adding, add) = tasks
+        let (adding_task, add) = tasks
             .iter()
             .find_map(|(injection, task)| match task.request {
                 AdminRequest::Add(id) => Some((*injection, id)),
@@ -205,8 +242,8 @@ impl World<'_> {
                     if remove != add && self.now < task.began + FIRST_TRIES =>
                 {
                     Some(Swap {
-                        adding,
-                        removing: *injection,
+                        adding_task,
+                        removing_task: *injection,
                         change: MemberChange::Swap { add, remove },
                     })
                 }
@@ -214,25 +251,29 @@ impl World<'_> {
             })
     }
 
-    /// Tells the triggers and the story when a request for other members first reaches a leader.
+    /// Reports that a leader is asked to change the members, so that faults can be triggered by it.
+    /// A `change` other than a plain addition or removal is also added to the run's story. A retry
+    /// of the same change at the same leader is not reported.
     fn report_member_change(&mut self, injection: u64, change: Option<MemberChange>) {
         let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
             return;
         };
-        let at = task.at;
+        let asked_node = task.node_to_ask;
         let Some(member) = task.request.member() else {
             return;
         };
-        let leads = self
+        let is_leader = self
             .cores
-            .view(at)
+            .view(asked_node)
             .is_some_and(|view| view.role == Role::Leader);
-        if !leads || task.last_asked.replace((at, change)) == Some((at, change)) {
+        let is_retry = task.last_asked == Some((asked_node, change));
+        if !is_leader || is_retry {
             return;
         }
+        task.last_asked = Some((asked_node, change));
 
-        if let Some(of) = self.place_of(member) {
-            self.report(at, || NodeEvent::MemberChange { of });
+        if let Some(member_index) = self.place_of(member) {
+            self.notify_triggers(asked_node, || NodeEvent::MemberChange { of: member_index });
         }
         let says = match change {
             Some(MemberChange::MakeLearner(id)) => format!("is asked to make {id} a learner"),
@@ -241,104 +282,132 @@ impl World<'_> {
             }
             _ => return,
         };
-        let node = self.names[at].to_string();
+        let node = self.names[asked_node].to_string();
         self.recording
             .add_to_story(self.now, || Happening::Says { node, says });
     }
 
     /// Handles the result of an admin request: ends its task, or schedules a retry.
     pub(crate) fn admin_heard(&mut self, injection: u64, heard: Heard) {
-        let count = self.nodes.len();
-        let leader = self.leader_place();
+        let node_count = self.nodes.len();
+        let leader = self.leader_index();
+        let redirect_time_limit = self.redirect_time_limit();
         let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
             return;
         };
+
+        // The run keeps track of which kinds of change it has tested.
         if matches!(heard, Heard::Reply(Reply::Done)) {
-            if task.swaps_with.is_some() {
+            if task.swap_partner.is_some() {
                 self.faults.has_swapped = true;
-            } else if task.learns_first || matches!(task.request, AdminRequest::MakeLearner(_)) {
+            } else if task.learner_change().is_some() {
                 self.faults.has_made_learner = true;
             }
         }
 
+        let was_learner_step = task.make_learner_first && task.swap_partner.is_none();
         match heard {
-            // The step as a learner may be left out, so a refusal ends it too.
-            Heard::Reply(Reply::Done | Reply::Refused(_))
-                if task.learns_first && task.swaps_with.is_none() =>
-            {
-                task.learns_first = false;
+            // Making the node a learner first is optional, so the task goes on to its real request
+            // even after a refusal.
+            Heard::Reply(Reply::Done | Reply::Refused(_)) if was_learner_step => {
+                task.make_learner_first = false;
             }
             Heard::Reply(Reply::Done) => {
-                if let Some(adding) = task.swaps_with {
-                    self.admin_task_ended(adding, Ok(None));
+                if let Some(adding_task) = task.swap_partner {
+                    self.finish_admin_task(adding_task, Ok(None));
                 }
-                return self.admin_task_ended(injection, Ok(None));
+                return self.finish_admin_task(injection, Ok(None));
             }
-            Heard::Elsewhere(place) => {
-                task.at = place;
+            Heard::Elsewhere(named_leader) => {
+                task.node_to_ask = named_leader;
                 "it does not lead".clone_into(&mut task.last_error);
             }
             Heard::Reply(Reply::Refused(why)) => task.last_error = why,
             other => {
                 task.last_error = format!("{other:?}");
                 if task.request.needs_the_leader() {
-                    task.at = (task.at + 1) % count;
+                    task.node_to_ask = (task.node_to_ask + 1) % node_count;
                 }
             }
         }
 
         // After a while, ask the real leader directly. Removed nodes keep naming a former leader,
         // and can redirect in a circle.
-        let follows_redirects_for = match self.keys.patience {
-            Some(_) => FIRST_TRIES,
-            None => self.faults.verify_timeout - self.faults.verify_timeout / 2,
-        };
         if let Some(leader) = leader
-            && self.now > task.began + follows_redirects_for
+            && self.now > task.began + redirect_time_limit
             && task.request.needs_the_leader()
         {
-            task.at = leader;
+            task.node_to_ask = leader;
         }
-        self.agenda
-            .put(self.now + ADMIN_PAUSE, Event::Admin { injection });
+        self.schedule_admin_retry(injection);
     }
 
-    fn admin_task_ended(&mut self, injection: u64, seen: Seen) {
+    /// For how long an admin task follows redirects before it asks the real leader.
+    fn redirect_time_limit(&self) -> Duration {
+        match self.keys.patience {
+            Some(_) => FIRST_TRIES,
+            None => self.faults.verify_timeout - self.faults.verify_timeout / 2,
+        }
+    }
+
+    /// Removes an admin task that has succeeded or timed out, and reports its result.
+    fn finish_admin_task(&mut self, injection: u64, result: Seen) {
         let Some(task) = self.faults.admin_tasks.remove(&injection) else {
             return;
         };
-        match (task.request, &mut self.liveness, &seen) {
-            (AdminRequest::MakeLearner(_), ..) => return,
-            (AdminRequest::Add(_), Some(liveness), Ok(_)) => liveness.added(),
-            (AdminRequest::Remove(_), Some(liveness), Ok(_)) => liveness.removed(),
-            _ => {}
-        }
-        if let (CONFIRMATIONS.., Action::Remove { node }) = (injection, &task.action) {
-            let monitor = self.conductor.monitor();
-            return monitor.member_answered(self.now, node, seen.is_ok());
-        }
-        if task.heals {
-            if seen.is_ok() {
-                self.faults.active.remove(&injection);
-            }
-            return self.healed(injection, Some(&task.action), seen);
+        // Nothing waits for a removed node to become a learner.
+        if matches!(task.request, AdminRequest::MakeLearner(_)) {
+            return;
         }
 
-        match (&task.action, task.request, &seen) {
-            (Action::Replace { node }, _, Ok(_)) => self.replace(self.place(node)),
-            (action, AdminRequest::Remove(id), Ok(_))
-                if self.draws_learner(id, STAYS_AS_LEARNER_PERCENT) =>
-            {
-                let request = AdminRequest::MakeLearner(id);
-                self.start_admin_task(LEARNERS | injection, action, request, false);
+        if result.is_ok()
+            && let Some(liveness) = &mut self.liveness
+        {
+            match task.request {
+                AdminRequest::Add(_) => liveness.member_added(),
+                AdminRequest::Remove(_) => liveness.member_removed(),
+                _ => {}
             }
-            _ => {}
         }
-        self.injected(injection, &task.action, seen);
+
+        match task.purpose {
+            AdminPurpose::Inject => {
+                if result.is_ok() {
+                    self.replace_or_keep_removed_node(injection, &task);
+                }
+                self.report_injection_result(injection, &task.action, result);
+            }
+            AdminPurpose::Heal => {
+                if result.is_ok() {
+                    self.faults.active.remove(&injection);
+                }
+                self.report_heal_result(injection, Some(&task.action), result);
+            }
+            AdminPurpose::ConfirmMember => {
+                if let Action::Remove { node } = &task.action {
+                    let monitor = self.conductor.monitor();
+                    monitor.member_answered(self.now, node, result.is_ok());
+                }
+            }
+        }
+    }
+
+    /// Deals with the node that `task` has removed, if any. The node is replaced if the fault asks
+    /// for that. Otherwise it may stay as a learner until the fault is healed.
+    fn replace_or_keep_removed_node(&mut self, injection: u64, task: &AdminTask) {
+        if let Action::Replace { node } = &task.action {
+            self.replace(self.place(node));
+        } else if let AdminRequest::Remove(id) = task.request
+            && self.draw_use_of_learner(id, STAYS_AS_LEARNER_PERCENT)
+        {
+            let task_id = learner_task_id(injection);
+            let request = AdminRequest::MakeLearner(id);
+            self.start_admin_task(task_id, &task.action, request, AdminPurpose::Inject);
+        }
     }
 
     /// The index of the node that claims to lead in the highest term.
-    fn leader_place(&self) -> Option<usize> {
+    fn leader_index(&self) -> Option<usize> {
         let views = self.views();
         let leaders = views.enumerate().filter_map(|(place, view)| {
             let view = view.filter(|view| view.role == Role::Leader)?;
@@ -351,13 +420,18 @@ impl World<'_> {
 /// Two admin tasks that one request carries out.
 #[derive(Clone, Copy)]
 struct Swap {
-    adding: u64,
-    removing: u64,
+    adding_task: u64,
+    removing_task: u64,
     change: MemberChange,
 }
 
+/// The id of the task that makes a learner of the node which `injection` has removed.
+fn learner_task_id(injection: u64) -> u64 {
+    FIRST_LEARNER_TASK_ID | injection
+}
+
 /// The input that asks for the `change`, or else for the task's own request.
-fn input<'a>(ticket: u64, request: AdminRequest, change: Option<MemberChange>) -> Input<'a> {
+fn admin_input<'a>(ticket: u64, request: AdminRequest, change: Option<MemberChange>) -> Input<'a> {
     let request = match (change, request) {
         (Some(change), _) => return Input::ChangeMembers { ticket, change },
         (None, AdminRequest::Add(id)) => Request::AddNode(id),
@@ -374,7 +448,7 @@ fn input<'a>(ticket: u64, request: AdminRequest, change: Option<MemberChange>) -
 
 /// Whether an input would remove or demote the only voter that the node at `place` knows. A
 /// protocol need not guard against that, so such a request is lost.
-pub(super) fn takes_the_last_voter(cores: &dyn Cores, place: usize, input: &Input<'_>) -> bool {
+pub(super) fn removes_last_voter(cores: &dyn Cores, place: usize, input: &Input<'_>) -> bool {
     let (Input::Request {
         request: Request::RemoveNode(taken),
         ..

@@ -57,7 +57,7 @@ impl World<'_> {
         if let Some(action) = self.faults.active.remove(&injection) {
             let limit = PATIENCE.as_secs();
             let seen = Err(format!("it did not happen within {limit} s"));
-            self.injected(injection, &action, seen);
+            self.report_injection_result(injection, &action, seen);
         }
     }
 }

@@ -12,8 +12,8 @@ const SHOWN_MAX: usize = 160;
 impl World<'_> {
     /// Records when a node's term changes. It queries the node even in runs without a story, so
     /// that an observer counts the same activities in every run of a plan.
-    pub(super) fn follow_term(&mut self, place: usize) {
-        if self.is_own
+    pub(super) fn record_term_change(&mut self, place: usize) {
+        if self.is_user_protocol
             && let Some(view) = self.cores.view(place)
             && view.term != self.nodes[place].term
         {
@@ -22,6 +22,8 @@ impl World<'_> {
         }
     }
 
+    /// Adds an arriving message to the run's story if it is late, which means that its sender or
+    /// its receiver has restarted or changed its term since the time `sent`.
     pub(super) fn add_late_message_to_story(
         &mut self,
         from: usize,
@@ -29,15 +31,14 @@ impl World<'_> {
         sent: Nanos,
         message: &Letter<'_>,
     ) {
-        if !self.is_own || !self.recording.has_story() {
+        if !self.is_user_protocol || !self.recording.has_story() {
             return;
         }
 
-        // A message is late if either end has restarted or changed its term since it was sent.
-        let ends = [&self.nodes[from], &self.nodes[to]];
-        let restarted = ends.iter().find(|node| node.started_at > sent);
-        let in_later_term = ends.iter().find(|node| node.term_since > sent);
-        let (changed, term) = match (restarted, in_later_term) {
+        let endpoints = [&self.nodes[from], &self.nodes[to]];
+        let restarted = endpoints.iter().find(|node| node.started_at > sent);
+        let in_later_term = endpoints.iter().find(|node| node.term_since > sent);
+        let (changed_node, term) = match (restarted, in_later_term) {
             (Some(node), _) => (node, None),
             (None, Some(node)) => (node, Some(node.term)),
             (None, None) => return,
@@ -52,7 +53,7 @@ impl World<'_> {
             from: self.names[from].to_string(),
             to: self.names[to].to_string(),
             sent,
-            node: changed.name.to_string(),
+            node: changed_node.name.to_string(),
             term,
             kind: message.describe().kind.to_owned(),
             contents,

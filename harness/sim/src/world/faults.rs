@@ -13,7 +13,7 @@ use testimony_engine::fault::links::{Effect, LinkFault, LinkFaults};
 use testimony_engine::journal::{Seen, UNSUPPORTED};
 use testimony_engine::{Action, Happening, Link, Moments, NodeName, Plan, Signal};
 
-use super::admin::{AdminRequest, AdminTask};
+use super::admin::{AdminPurpose, AdminRequest, AdminTask};
 use super::ambush::Ambush;
 use super::{Event, World};
 use crate::interrupted::Interrupted;
@@ -112,26 +112,27 @@ impl World<'_> {
             // These are in effect only when the cluster has confirmed an operator's request.
             Action::Remove { node } | Action::Replace { node } => {
                 let request = AdminRequest::Remove(self.id(node));
-                self.start_admin_task(injection, action, request, false);
+                self.start_admin_task(injection, action, request, AdminPurpose::Inject);
                 Heal::Readmit(node.clone())
             }
             Action::Transfer { to } => {
                 let request = AdminRequest::Transfer(self.id(to));
-                self.start_admin_task(injection, action, request, false);
+                self.start_admin_task(injection, action, request, AdminPurpose::Inject);
                 Heal::Nothing
             }
             Action::Snapshot { node } => {
                 let at = self.place(node);
-                self.start_admin_task(injection, action, AdminRequest::Snapshot { at }, false);
+                let request = AdminRequest::Snapshot { at };
+                self.start_admin_task(injection, action, request, AdminPurpose::Inject);
                 Heal::Nothing
             }
 
             _ => {
                 let Some(heal) = self.apply(action) else {
-                    self.injected(injection, action, Err(UNSUPPORTED.to_owned()));
+                    self.report_injection_result(injection, action, Err(UNSUPPORTED.to_owned()));
                     return Heal::Nothing;
                 };
-                self.injected(injection, action, Ok(None));
+                self.report_injection_result(injection, action, Ok(None));
                 heal
             }
         }
@@ -146,7 +147,7 @@ impl World<'_> {
             | Action::Throttle { .. }
             | Action::Lossy { .. } => {
                 let fault = LinkFault::of(action);
-                self.reshape(self.faults.links.add(&fault));
+                self.update_links(self.faults.links.add(&fault));
                 Heal::Links(fault)
             }
             Action::Reset { links } => {
@@ -212,36 +213,36 @@ impl World<'_> {
         let action = self.faults.active.get(&injection).cloned();
         let heal = self.faults.heals.get(&injection).cloned();
         let (Some(action), Some(heal)) = (action, heal) else {
-            return self.healed(injection, None, Ok(None));
+            return self.report_heal_result(injection, None, Ok(None));
         };
 
-        let mut seen = Ok(None);
+        let mut result = Ok(None);
         match heal {
             Heal::Nothing => {}
-            Heal::Links(fault) => self.reshape(self.faults.links.remove(&fault)),
+            Heal::Links(fault) => self.update_links(self.faults.links.remove(&fault)),
             Heal::Each(places, heal_node) => {
                 for place in places {
                     heal_node(self, place);
                 }
             }
-            Heal::Restart(nodes) => seen = self.restart(&nodes),
+            Heal::Restart(nodes) => result = self.restart(&nodes),
             Heal::Readmit(node) => {
-                seen = self.restart(&[node.clone()].into());
-                if seen.is_ok() {
+                result = self.restart(&[node.clone()].into());
+                if result.is_ok() {
                     // The task reports the heal when the cluster has added the node.
                     let request = AdminRequest::Add(self.id(&node));
-                    return self.start_admin_task(injection, &action, request, true);
+                    return self.start_admin_task(injection, &action, request, AdminPurpose::Heal);
                 }
             }
         }
 
-        if seen.is_ok() {
+        if result.is_ok() {
             self.faults.active.remove(&injection);
         }
-        self.healed(injection, Some(&action), seen);
+        self.report_heal_result(injection, Some(&action), result);
     }
 
-    fn reshape(&mut self, effects: Vec<(Link, Effect)>) {
+    fn update_links(&mut self, effects: Vec<(Link, Effect)>) {
         self.disturb();
         for (link, effect) in effects {
             let from = self.place(&link.from);
@@ -373,7 +374,7 @@ impl World<'_> {
         for injection in over {
             self.faults.dying.remove(&injection);
             if let Some(action) = self.faults.active.get(&injection).cloned() {
-                self.injected(injection, &action, Ok(None));
+                self.report_injection_result(injection, &action, Ok(None));
             }
         }
     }
@@ -416,30 +417,40 @@ impl World<'_> {
         self.work(place);
     }
 
-    pub(crate) fn injected(&mut self, injection: u64, action: &Action, seen: Seen) {
+    pub(crate) fn report_injection_result(
+        &mut self,
+        injection: u64,
+        action: &Action,
+        result: Seen,
+    ) {
         self.recording.set_time(self.now);
         // Writing to memory does not fail.
-        let _ = self.recording.journal.injected(injection, &seen);
-        if seen.is_ok() {
+        let _ = self.recording.journal.injected(injection, &result);
+        if result.is_ok() {
             self.recording
                 .add_to_story(self.now, || Happening::Injected {
                     injection,
                     action: action.to_string(),
                 });
         }
-        self.signals.push_back(match seen {
+        self.signals.push_back(match result {
             Ok(_) => Signal::Injected { injection },
             Err(reason) => Signal::InjectFailed { injection, reason },
         });
     }
 
-    pub(crate) fn healed(&mut self, injection: u64, action: Option<&Action>, seen: Seen) {
+    pub(crate) fn report_heal_result(
+        &mut self,
+        injection: u64,
+        action: Option<&Action>,
+        result: Seen,
+    ) {
         self.recording.set_time(self.now);
-        let _ = self.recording.journal.healed(injection, &seen);
-        if seen.is_ok() {
+        let _ = self.recording.journal.healed(injection, &result);
+        if result.is_ok() {
             self.faults.heals.remove(&injection);
         }
-        if seen.is_ok()
+        if result.is_ok()
             && let Some(action) = action
         {
             self.recording.add_to_story(self.now, || Happening::Healed {
@@ -447,7 +458,7 @@ impl World<'_> {
                 action: action.to_string(),
             });
         }
-        self.signals.push_back(match seen {
+        self.signals.push_back(match result {
             Ok(_) => Signal::Healed { injection },
             Err(reason) => Signal::HealFailed { injection, reason },
         });

@@ -14,7 +14,7 @@ use testimony_consensus::replica::{Description, Note, StartError, TICK};
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{Chance, Happening, Nanos, Turn};
 
-use super::admin::takes_the_last_voter;
+use super::admin::removes_last_voter;
 use super::storm::Flow;
 use super::{Asker, Event, World};
 use crate::client::Heard;
@@ -50,7 +50,7 @@ impl<'a> World<'a> {
         if life > 1 {
             self.network.note_restart(place);
         }
-        self.follow_audit();
+        self.report_audit_breach();
         self.disturb();
         let mut chance = self.chance.at(place as u64, self.now);
         let first = chance.between(0, nanos(TICK));
@@ -76,7 +76,7 @@ impl<'a> World<'a> {
         let lost = node.die() - kept;
         self.cores.save(place, kept);
         self.cores.kill(place);
-        self.follow_audit();
+        self.report_audit_breach();
         self.disturb();
 
         let name = &self.nodes[place].name;
@@ -85,7 +85,7 @@ impl<'a> World<'a> {
                 node: name.to_string(),
                 lost,
             });
-        for ticket in std::mem::take(&mut self.nodes[place].owed) {
+        for ticket in std::mem::take(&mut self.nodes[place].unanswered_tickets) {
             self.send_result(place, ticket, Heard::Lost);
         }
         self.confirm_kills();
@@ -140,7 +140,7 @@ impl<'a> World<'a> {
         if !arrived {
             return self.send_result(place, ticket, Heard::Refused);
         }
-        self.nodes[place].owed.insert(ticket);
+        self.nodes[place].unanswered_tickets.insert(ticket);
         if let Some(liveness) = &mut self.liveness {
             liveness.asked(self.now, place, &request);
         }
@@ -175,16 +175,54 @@ impl<'a> World<'a> {
         }
     }
 
-    /// Has a node handle its queued inputs, unless it is paused or waits for its disk. If its core
-    /// panics, the node dies before it saves or sends anything of these steps.
+    /// Has the node at index `place` handle its queued inputs, unless it is paused or waits for its
+    /// disk. Then it saves its records, and releases its messages and answers as soon as it may. If
+    /// the protocol panics, the node dies before it saves or sends anything of these steps.
     pub(crate) fn work(&mut self, place: usize) {
-        let node = &mut self.nodes[place];
-        let is_in_background = self.cores.saves_in_background();
-        let waits_for_disk = node.writing > 0 && !is_in_background;
+        let node = &self.nodes[place];
+        let saves_in_background = self.cores.saves_in_background();
+        let waits_for_disk = node.records_being_written > 0 && !saves_in_background;
         if node.paused || waits_for_disk || node.inbox.is_empty() {
             return;
         }
 
+        let steps = self.step_through_inbox(place);
+        let node = &mut self.nodes[place];
+        if let Some(why) = &steps.panic {
+            let breach = node.panicked(why);
+            self.ended_by_itself(place, &format!("panic: {why}"));
+            self.note_breach(breach);
+            return self.crash(place);
+        }
+        node.held_outputs = steps.outputs;
+        self.report_audit_breach();
+        self.record_term_change(place);
+
+        let node = &mut self.nodes[place];
+        if saves_in_background {
+            node.unsynced += steps.records;
+            node.needs_sync |= steps.needs_sync;
+            node.unsynced_bytes += steps.bytes.unwrap_or(0);
+            self.save_in_background(place);
+            return self.release_outputs(place);
+        }
+        node.writing_bytes = steps.bytes.unwrap_or(0);
+        if !steps.needs_sync {
+            node.records_in_cache += steps.records;
+            self.release_outputs(place);
+        } else if self.acks_before_sync {
+            // A planted bug releases the outputs before the records are durable.
+            self.postpone_save(place, steps.records);
+        } else {
+            // The outputs stay held until the disk has synced.
+            self.save(place, steps.records);
+        }
+    }
+
+    /// Feeds a node's queued inputs to its protocol, until none is left or the protocol panics.
+    /// Returns what these steps have produced.
+    fn step_through_inbox(&mut self, place: usize) -> Steps<'a> {
+        let node = &mut self.nodes[place];
         let clock = if self.cores.is_async() {
             node.monotonic_clock
         } else {
@@ -194,7 +232,7 @@ impl<'a> World<'a> {
             place,
             id: node.setup.id,
             clock: clock.shows(self.now),
-            outputs: std::mem::take(&mut node.held),
+            outputs: std::mem::take(&mut node.held_outputs),
             records: 0,
             needs_sync: false,
             bytes: self.conductor.wants_events().then_some(0),
@@ -205,44 +243,18 @@ impl<'a> World<'a> {
                 self.cores.idle(&mut steps);
                 break;
             };
-            if !takes_the_last_voter(self.cores, place, &input) {
+            if !removes_last_voter(self.cores, place, &input) {
                 self.cores.step(input, &mut steps);
             }
         }
 
-        if let Some(why) = &steps.panic {
-            let breach = node.panicked(why);
-            self.ended_by_itself(place, &format!("panic: {why}"));
-            self.note_breach(breach);
-            return self.crash(place);
-        }
-        node.held = steps.outputs;
-        self.follow_audit();
-        self.follow_term(place);
-
-        let node = &mut self.nodes[place];
-        if is_in_background {
-            node.unsynced += steps.records;
-            node.needs_sync |= steps.needs_sync;
-            node.unsynced_bytes += steps.bytes.unwrap_or(0);
-            self.save_in_background(place);
-            return self.release(place);
-        }
-        node.writing_bytes = steps.bytes.unwrap_or(0);
-        if !steps.needs_sync {
-            node.cached += steps.records;
-            self.release(place);
-        } else if self.acks_before_sync {
-            self.postpone_save(place, steps.records);
-        } else {
-            self.save(place, steps.records);
-        }
+        steps
     }
 
     /// Has an idle disk write all records that wait for it.
     fn save_in_background(&mut self, place: usize) {
         let node = &mut self.nodes[place];
-        if node.writing > 0 {
+        if node.records_being_written > 0 {
             return;
         }
         let records = std::mem::take(&mut node.unsynced);
@@ -250,7 +262,7 @@ impl<'a> World<'a> {
             node.writing_bytes = std::mem::take(&mut node.unsynced_bytes);
             self.save(place, records);
         } else {
-            node.cached += records;
+            node.records_in_cache += records;
         }
     }
 
@@ -260,7 +272,7 @@ impl<'a> World<'a> {
         let node = &mut self.nodes[place];
         let life = node.life;
         let at = self.now + takes + node.disk_delay;
-        node.writing = records;
+        node.records_being_written = records;
         self.costs.syncs += 1;
         self.agenda.put(at, Event::Synced { node: place, life });
     }
@@ -275,7 +287,7 @@ impl<'a> World<'a> {
                 .put(self.now + UNSYNCED, Event::Synced { node: place, life });
         }
         node.unsynced += records;
-        self.release(place);
+        self.release_outputs(place);
     }
 
     /// Completes a node's write and releases its outputs. If its disk has failed, the node crashes.
@@ -289,26 +301,27 @@ impl<'a> World<'a> {
         }
         let bytes = node.writing_bytes;
         if self.cores.saves_in_background() {
-            let records = std::mem::take(&mut node.cached) + std::mem::take(&mut node.writing);
+            let records = std::mem::take(&mut node.records_in_cache)
+                + std::mem::take(&mut node.records_being_written);
             self.cores.save(place, records);
             node.inbox.push_back(Input::Saved { records });
         } else {
             self.cores.save(place, node.take_unsaved());
         }
-        self.report(place, || NodeEvent::Sync { bytes });
-        self.release(place);
+        self.notify_triggers(place, || NodeEvent::Sync { bytes });
+        self.release_outputs(place);
         self.work(place);
     }
 
     /// Sends a node's held messages and answers. A pending kill may take effect between two of
     /// them.
-    fn release(&mut self, place: usize) {
+    fn release_outputs(&mut self, place: usize) {
         self.cores.release(place);
-        self.follow_audit();
-        if self.nodes[place].held.is_empty() {
+        self.report_audit_breach();
+        if self.nodes[place].held_outputs.is_empty() {
             return;
         }
-        let mut outputs = std::mem::take(&mut self.nodes[place].held);
+        let mut outputs = std::mem::take(&mut self.nodes[place].held_outputs);
         self.redraw_kill_point(place, outputs.len());
         for output in outputs.drain(..) {
             let node = &mut self.nodes[place];
@@ -326,7 +339,7 @@ impl<'a> World<'a> {
             }
         }
         // Reuse the empty buffer, to avoid an allocation.
-        self.nodes[place].held = outputs;
+        self.nodes[place].held_outputs = outputs;
     }
 
     fn release_one(&mut self, place: usize, output: Output<'a>) {
@@ -348,38 +361,39 @@ impl<'a> World<'a> {
     /// Hands a message of the node at `from` to the network, and schedules its arrival.
     fn send(&mut self, from: usize, receiver: NodeId, message: Letter<'a>) {
         // The audit holds a node to its promises, even if their messages never arrive.
-        message.leave(from, receiver);
-        self.follow_audit();
+        message.show_to_audit(from, receiver);
+        self.report_audit_breach();
 
         // No link leads to a node that was replaced, or to the sender itself.
         let Some(to) = self.place_of(receiver).filter(|to| *to != from) else {
             return;
         };
 
-        let message = self.maybe_replay(from, message);
+        let message = self.replay_if_lying(from, message);
         let Description { kind, bytes } = message.describe();
         self.traffic.count(kind, bytes);
-        if self.is_own {
+        if self.is_user_protocol {
             self.count_message(Flow { from, to, kind });
         }
-        self.report(from, || NodeEvent::Send {
+        self.notify_triggers(from, || NodeEvent::Send {
             to,
             bytes,
             form: None,
         });
 
-        let ([arrival, second_arrival], passage) = self.network.send(self.now, from, to, bytes);
+        let ([arrival, duplicate_arrival], passage) = self.network.send(self.now, from, to, bytes);
         let Some(arrival) = arrival else {
-            return self.add_message_to_story(from, to, self.now, &message, false);
+            let arrived = false;
+            return self.add_message_to_story(from, to, self.now, &message, arrived);
         };
-        if let Some(at) = second_arrival {
-            self.put_message(at, from, to, passage, message.copy());
+        if let Some(at) = duplicate_arrival {
+            self.schedule_arrival(at, from, to, passage, message.copy());
         }
-        self.put_message(arrival, from, to, passage, message);
+        self.schedule_arrival(arrival, from, to, passage, message);
     }
 
     /// Returns the message to send. A lying node now and then sends its previous message instead.
-    fn maybe_replay(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
+    fn replay_if_lying(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
         let node = &mut self.nodes[place];
         if !node.lies {
             node.previous_message = None;
@@ -393,7 +407,7 @@ impl<'a> World<'a> {
         }
     }
 
-    fn put_message(
+    fn schedule_arrival(
         &mut self,
         at: Nanos,
         from: usize,
@@ -415,13 +429,13 @@ impl<'a> World<'a> {
     fn reply(&mut self, place: usize, ticket: u64, reply: Reply) {
         self.before_answer(place, ticket);
         if matches!(reply, Reply::Applied(_) | Reply::Answer(_)) {
-            self.report(place, || NodeEvent::Answer);
+            self.notify_triggers(place, || NodeEvent::Answer);
         }
         if let Some(liveness) = &mut self.liveness {
             liveness.answered(self.now, &reply);
         }
         let node = &mut self.nodes[place];
-        node.owed.remove(&ticket);
+        node.unanswered_tickets.remove(&ticket);
         let lies = node.lies && self.lies.percent(LIES);
         let reply = if lies { falsified(reply) } else { reply };
         let leader = match &reply {
@@ -447,7 +461,7 @@ impl<'a> World<'a> {
     fn note(&mut self, place: usize, note: &Note) {
         let line = log_line(note);
         self.before_log(place, &line);
-        self.report(place, || NodeEvent::Log(line.clone()));
+        self.notify_triggers(place, || NodeEvent::Log(line.clone()));
         self.log.insert(line);
 
         let name = &self.nodes[place].name;

@@ -40,7 +40,7 @@ impl World<'_> {
         let stall = liveness.judge(self.now, &situation, &demands);
         let may_judge = self.conductor.monitor().judges_stalls(self.now);
         self.conductor
-            .await_majority(may_judge && liveness.is_awaited());
+            .await_majority(may_judge && liveness.should_prolong_faults());
 
         if let Some(stall) = stall {
             self.conductor.monitor().report(stall);
@@ -91,14 +91,17 @@ impl World<'_> {
         (!sets.is_empty()).then_some(sets)
     }
 
+    /// Works out what the liveness checks may demand now: whether a stall would count, and which
+    /// change of the members the leader has to complete.
     fn demands(&mut self, situation: &Situation) -> Demands {
-        let mut is_exact = self.last_arrival <= self.now + USUAL_DELAY_MAX;
-        let mut removals = 0;
+        // Delayed messages excuse a stall, and so does every fault that `situation` does not show.
+        let mut is_stall_excused = self.last_arrival > self.now + USUAL_DELAY_MAX;
+        let mut active_removals = 0;
         for action in self.faults.active.values() {
             match action {
                 Action::Cut { .. } | Action::Kill { .. } | Action::Pause { .. } => {}
-                Action::Remove { .. } | Action::Replace { .. } => removals += 1,
-                _ => is_exact = false,
+                Action::Remove { .. } | Action::Replace { .. } => active_removals += 1,
+                _ => is_stall_excused = true,
             }
         }
 
@@ -106,14 +109,14 @@ impl World<'_> {
         let mut adding = None;
         let mut removing = None;
         for task in self.faults.admin_tasks.values() {
-            let is_at_leader = Some(task.at) == leader;
+            let asks_leader = Some(task.node_to_ask) == leader;
             match task.request {
-                // A leader may refuse all updates while it hands its place over.
-                AdminRequest::Transfer(_) => is_exact = false,
-                AdminRequest::Add(id) if is_at_leader => adding = self.place_of(id),
+                // A leader may refuse all updates while it hands the leadership over.
+                AdminRequest::Transfer(_) => is_stall_excused = true,
+                AdminRequest::Add(id) if asks_leader => adding = self.place_of(id),
                 // A protocol may refuse to remove its leader, or to get very small.
-                AdminRequest::Remove(id) if is_at_leader && removals == 1 => {
-                    removing = self.place_of(id).filter(|place| Some(*place) != leader);
+                AdminRequest::Remove(id) if asks_leader && active_removals == 1 => {
+                    removing = self.place_of(id).filter(|index| Some(*index) != leader);
                 }
                 _ => {}
             }
@@ -121,8 +124,8 @@ impl World<'_> {
 
         let monitor = self.conductor.monitor();
         Demands {
-            is_exact: is_exact && monitor.judges_stalls(self.now),
-            is_under_test: monitor.healed_at().is_none(),
+            can_judge_stalls: !is_stall_excused && monitor.judges_stalls(self.now),
+            is_fault_phase: monitor.healed_at().is_none(),
             compares_replicas: monitor.rules().divergence,
             adding,
             removing,

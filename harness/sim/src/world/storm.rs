@@ -39,7 +39,7 @@ pub(super) struct RecentMessages {
 impl World<'_> {
     /// Begins to count the messages until the next poll.
     pub(super) fn begin_interval(&mut self) {
-        if !self.is_own {
+        if !self.is_user_protocol {
             return;
         }
         let positions = self.views().flatten().map(|view| view.applied);
