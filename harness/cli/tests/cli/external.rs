@@ -15,22 +15,27 @@ use crate::program::{testimony, wait_for};
 const SCENARIO: &str = "external.toml";
 
 /// Three servers, which end when this is dropped.
-struct Cluster {
+pub(crate) struct Cluster {
     python: Child,
     _claims: [FreePort; 6],
 }
 
 impl Cluster {
+    fn start(folder: &Path, options: &[&str]) -> Self {
+        Cluster::start_for(SCENARIO, folder, options)
+    }
+
+    /// Starts the servers on free ports, and writes those into the scenario.
     #[expect(
         clippy::disallowed_methods,
         reason = "the cluster is started by hand, as a person does"
     )]
-    fn start(folder: &Path, options: &[&str]) -> Self {
+    pub(crate) fn start_for(scenario: &str, folder: &Path, options: &[&str]) -> Self {
         let claims = [0; 6].map(|_| FreePort::claim());
         let ports = claims.each_ref().map(|claim| claim.address.port());
         for (place, port) in ports.iter().take(3).enumerate() {
             let usual = format!("127.0.0.1:{}", 8001 + place);
-            change(folder, SCENARIO, &usual, &format!("127.0.0.1:{port}"));
+            change(folder, scenario, &usual, &format!("127.0.0.1:{port}"));
         }
         let mut command = Command::new("python3");
         let ports = format!("--ports={}", ports.map(|port| port.to_string()).join(","));

@@ -66,9 +66,7 @@ macro_rules! follow {
 
 follow! {
     report: "start/report", Empty;
-    your_system: "guides/your-system", Empty;
     clients: "guides/clients", Example("tcp");
-    external: "guides/external", Empty;
     whose_bug: "guides/whose-bug", Empty;
     triggers: "guides/triggers", Empty;
     ci: "guides/ci", Empty;
@@ -125,11 +123,13 @@ fn the_async_primary_fails_as_its_guide_shows() {
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
+    use crate::external::Cluster;
     use crate::program::typed;
 
     follow! {
         tutorial_2: "start/tutorial-2", VirtualLab;
         virtual_lab: "guides/virtual", VirtualLab;
+        your_system: "guides/your-system", Example("your-system");
         http: "guides/http", Example("your-system");
         services: "guides/services", Tutorial;
         your_test: "guides/your-test", Tutorial;
@@ -141,6 +141,20 @@ mod slow {
         campaigns: "guides/campaigns", Empty;
         audit: "guides/audit", Empty;
         maelstrom: "guides/maelstrom", Python;
+    }
+
+    #[test]
+    fn external() {
+        if !prerequisites::has_ps() {
+            return;
+        }
+        let Some(folder) = example("your-system") else {
+            return;
+        };
+        let page = Page::read("guides/external");
+        page.save_files(folder.path());
+        let _cluster = Cluster::start_for("scenario.toml", folder.path(), &[]);
+        page.run_commands(folder.path());
     }
 
     #[test]

@@ -82,6 +82,17 @@ impl Page {
         self.write_if_asked();
     }
 
+    /// Runs the commands on the files that the folder has already.
+    #[cfg(feature = "slow-tests")]
+    pub(super) fn run_commands(mut self, folder: &Path) {
+        for block in &mut self.blocks {
+            if block.first_line.starts_with("console") {
+                block.run(folder);
+            }
+        }
+        self.write_if_asked();
+    }
+
     /// Requires that the page shows the code of a module, and what a hunt of that code has printed.
     pub(super) fn compare_rust(mut self, module: &str, printed: &str) {
         let (_comment, code) = module.split_once("\n\n").expect("a first paragraph");
