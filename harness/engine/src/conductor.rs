@@ -47,6 +47,7 @@ use final_reads::FinalReads;
 use final_reads::readers::PastReads;
 use injections::Injections;
 use pace::Pace;
+use pace::focus::{Focus, Occasion};
 use processes::{Caller, Processes, Purpose};
 use real_time::RealTime;
 use recovery::load::LoadLimit;
@@ -75,6 +76,7 @@ pub struct Conductor {
     workload: Workload,
     processes: Processes,
     pace: Pace,
+    focus: Option<Focus>,
     load: LoadLimit,
     lower_rate: LowerRate,
     /// The calls that the plan lists. `None` if the workload draws them at random.
@@ -141,6 +143,7 @@ impl Conductor {
             has_program: spec.workload_program().is_some(),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
+            focus: Focus::new(spec),
             load: LoadLimit::new(spec),
             lower_rate: LowerRate::new(spec),
             calls: Calls::new(spec),
@@ -294,6 +297,7 @@ impl Conductor {
             } => return self.replied(process, &ending).into_iter().collect(),
             Signal::Injected { injection } => {
                 if self.injections.injected(injection, self.now) {
+                    self.focus_on(Occasion::Fault);
                     self.workload.look_back(self.now);
                 }
             }
@@ -302,6 +306,7 @@ impl Conductor {
             }
             Signal::Healed { injection } => {
                 if self.injections.healed(injection) {
+                    self.focus_on(Occasion::Heal);
                     self.workload.look_back(self.now);
                 }
             }
@@ -320,6 +325,7 @@ impl Conductor {
             self.phase = Phase::WarmUp;
             self.started_at = self.now;
             self.deadline = self.now + self.plan.warm_up;
+            self.focus_on(Occasion::Start);
         }
     }
 
@@ -332,6 +338,7 @@ impl Conductor {
         if leader.is_some() && leader != self.leader {
             if self.leader.is_some() {
                 self.summary.leader_changes += 1;
+                self.focus_on(Occasion::Election);
                 self.workload.look_back(self.now);
             }
             self.leader = leader;
@@ -511,22 +518,39 @@ impl Conductor {
     /// Starts the workload's operations that are due.
     fn work(&mut self, commands: &mut Vec<Command>) {
         self.call_as_planned(commands);
+        self.focus_on_next_fault();
         if !self.draws() {
             return;
         }
-        let own_rate = self
-            .injections
-            .backlog()
-            .and_then(|(backlog, _)| backlog.rate);
-        let rate = own_rate.or(self.lower_rate.rate());
-        self.pace.set_rate(rate.unwrap_or(self.plan.rate));
+
         while self.next_call_at() <= self.now
             && let Some(caller) = self.pick()
         {
-            self.pace.started(self.now);
+            self.pace_call();
             let call = self.draw_call(caller.process);
             commands.push(self.invoke(&caller, call, Purpose::Work));
         }
+    }
+
+    /// Notes that a drawn call starts, and times the next one by the rate that holds now.
+    fn pace_call(&mut self) {
+        if let Some(focus) = &mut self.focus {
+            focus.note_call();
+        }
+
+        let backlog = self.injections.backlog();
+        let backlog_rate = backlog.and_then(|(backlog, _)| backlog.rate);
+        if backlog.is_none()
+            && let Some(calm_rate) = self.calm_rate()
+        {
+            self.pace.set_rate(calm_rate);
+            self.pace.started_alone(self.now);
+            return;
+        }
+
+        let rate = backlog_rate.or(self.lower_rate.rate());
+        self.pace.set_rate(rate.unwrap_or(self.plan.rate));
+        self.pace.started(self.now);
     }
 
     fn next_call_at(&self) -> Nanos {
@@ -629,7 +653,8 @@ impl Conductor {
         } else {
             self.wake_at_deadline()
         };
-        due.into_iter().flatten().chain([deadline]).min()
+        let due = due.into_iter().flatten();
+        due.chain(self.next_focus_at()).chain([deadline]).min()
     }
 
     fn wake_to_read(&self) -> Option<Nanos> {

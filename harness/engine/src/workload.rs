@@ -76,6 +76,11 @@ impl Workload {
         self.0.next(process, now)
     }
 
+    /// Like [`next`](Self::next), but prefers the update that costs a server least.
+    pub(crate) fn cheapest_update(&mut self, process: ProcessId, now: Nanos) -> Call {
+        self.0.cheapest_update(process, now)
+    }
+
     /// Accounts for a listed call as if the workload had drawn it. Returns `false` if `process` may
     /// not make it now.
     pub(crate) fn adopt(&mut self, process: ProcessId, call: &Call) -> bool {

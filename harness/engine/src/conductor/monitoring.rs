@@ -96,6 +96,10 @@ impl Conductor {
 
     /// Only failed updates show that progress is overdue, so no client then waits in a read.
     pub(super) fn draw_from_workload(&mut self, process: ProcessId) -> Call {
+        if self.fills_backlog() {
+            return self.workload.cheapest_update(process, self.now);
+        }
+
         let mut call = self.workload.next(process, self.now);
         if !self.monitor.is_progress_due(self.now) {
             return call;
@@ -110,6 +114,17 @@ impl Conductor {
             call = self.workload.next(process, self.now);
         }
         call
+    }
+
+    /// Whether the next call only serves to make a real node fall behind. Some calls stay as they
+    /// are drawn, so that reads and watches go on meanwhile.
+    fn fills_backlog(&self) -> bool {
+        const DRAWN_ONE_IN: u64 = 20;
+
+        self.real_time.is_some()
+            && self.behaviours.fills_backlog_cheaply
+            && self.injections.backlog().is_some()
+            && !self.summary.invoked().is_multiple_of(DRAWN_ONE_IN)
     }
 
     /// Ends the excuses of the faults that are over, and keeps the next such faults at a distance.

@@ -1,5 +1,7 @@
 //! When the next operations start: at a rate, with jitter, in bursts.
 
+pub(super) mod focus;
+
 use std::time::Duration;
 
 use crate::chance::Chance;
@@ -54,6 +56,19 @@ impl Pace {
         if self.left == 0 {
             self.due = self.pause_start(now) + self.pause();
         }
+    }
+
+    /// An operation starts by itself at `now`. At a low rate, the pause after a whole burst would
+    /// look like downtime.
+    pub(super) fn started_alone(&mut self, now: Nanos) {
+        self.size = 1;
+        self.left = 0;
+        self.due = now + self.pause();
+    }
+
+    /// Ends the present pause.
+    pub(super) fn resume_at(&mut self, now: Nanos) {
+        self.due = now;
     }
 
     /// The time from which the next pause is counted: what was missed is made up for only in part,

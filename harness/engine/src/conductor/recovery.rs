@@ -8,7 +8,7 @@ use std::time::Duration;
 use testimony_core::Call;
 
 use super::signal::{Command, Phase};
-use super::{Conductor, WAKE_MIN, tally};
+use super::{Conductor, WAKE_MIN};
 use crate::cluster::node::NodeName;
 use crate::plan::CALL_GRACE;
 use crate::recording::summary::Recovery;
@@ -36,7 +36,7 @@ impl Conductor {
             // to end with the phase.
             self.summary.left_out = self.summary.left_out.max(WAKE_MIN);
         }
-        self.summary.operations_planned = tally::planned(&self.plan, as_planned);
+        self.summary.operations_planned = self.operations_planned(as_planned);
         self.deadline = self.now + self.healing_time();
         self.injections
             .close(&self.plan, self.summary.interrupted, self.now)

@@ -1,10 +1,8 @@
 //! Counts what happens into the run's summary.
 
-use std::time::Duration;
-
 use testimony_core::{Call, Ending};
 
-use crate::plan::{Plan, RunSpec};
+use crate::plan::RunSpec;
 use crate::recording::summary::{Misread, RunSummary};
 use crate::scenario;
 
@@ -30,12 +28,6 @@ pub(super) fn blank(plan: &RunSpec) -> RunSummary {
         mix: operations.into_iter().collect(),
         ..RunSummary::default()
     }
-}
-
-/// How many operations the rate allows for in `worked`.
-pub(super) fn planned(plan: &Plan, worked: Duration) -> u64 {
-    let operations = worked.as_millis() * u128::from(plan.rate) / 1_000;
-    u64::try_from(operations).unwrap_or(u64::MAX)
 }
 
 pub(super) fn invoked(summary: &mut RunSummary, call: &Call) {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::Conductor;
 use super::signal::{Command, Phase};
-use super::{Conductor, tally};
 
 /// How long a shorter warm-up goes on for want of a completed operation. Nodes that do not name a
 /// leader count as serving before their first election, which takes Maelstrom's demonstration of
@@ -47,7 +47,7 @@ impl Conductor {
     /// Ends a run in whose warm-up no operation completed. It needs no heal and no final read.
     fn give_up(&mut self) -> Vec<Command> {
         self.summary.worked = self.now.since(self.started_at);
-        self.summary.operations_planned = tally::planned(&self.plan, self.summary.worked);
+        self.summary.operations_planned = self.operations_planned(self.summary.worked);
         self.summary.finished = true;
         self.finish()
     }

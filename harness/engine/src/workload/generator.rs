@@ -15,6 +15,11 @@ pub(super) trait Generator:
     /// The next operation of `process`, which has none open.
     fn next(&mut self, process: ProcessId, now: Nanos) -> Call;
 
+    /// Like [`next`](Self::next), but prefers the update that costs a server least.
+    fn cheapest_update(&mut self, process: ProcessId, now: Nanos) -> Call {
+        self.next(process, now)
+    }
+
     /// Accounts for a call that the plan lists, so that later generated calls are consistent with
     /// it. Returns `false` if `process` may not make the call now.
     fn adopt(&mut self, _process: ProcessId, _call: &Call) -> bool {

@@ -35,6 +35,12 @@ pub(super) struct Lag {
     is_real: bool,
 }
 
+/// The injection that begins next, and when.
+pub(in crate::conductor) struct NextStart {
+    pub(in crate::conductor) injection: u64,
+    pub(in crate::conductor) at: Nanos,
+}
+
 impl Lag {
     /// The schedule's clock for a simulation whose plan lets late faults postpone the schedule.
     /// `None` for any other plan.
@@ -182,6 +188,25 @@ impl Injections {
                 && other.next_step().is_some_and(|end| end <= injection.at)
         };
         injection.at <= lag.position && !self.list.iter().any(ends_first)
+    }
+
+    /// The first injection that begins after `now`. While the schedule's clock is stopped, only the
+    /// times of triggered faults are known.
+    pub(in crate::conductor) fn next_start(&self, now: Nanos) -> Option<NextStart> {
+        let mut next: Option<NextStart> = None;
+        for injection in &self.list {
+            let at = match injection.struck {
+                Some(_) => injection.at,
+                None if self.is_stopped() => continue,
+                None => injection.at + self.behind(),
+            };
+            let is_first = next.as_ref().is_none_or(|next| at < next.at);
+            if injection.state == State::Waiting && at > now && is_first {
+                let injection = injection.planned.id;
+                next = Some(NextStart { injection, at });
+            }
+        }
+        next
     }
 
     /// When a waiting injection has to be looked at again, unless a signal comes first.

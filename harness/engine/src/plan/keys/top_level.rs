@@ -59,6 +59,16 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
             advice: "a run makes 1 to 1000000 operations a second",
         },
     }
+    /// operations a second between faults. `rate` then holds only for a few calls around each
+    /// fault, heal and election, and after the last heal
+    "calm_rate": Integer = "15", default "`rate`" {
+        limit: Limit::Count {
+            value: |spec| spec.keys.calm_rate,
+            range: 1..=1_000_000,
+            advice: "a run makes 1 to 1000000 operations a second",
+        },
+        overlay: replace!(calm_rate),
+    }
     /// a weaker [promise](promises.md#promises)
     "promise": Text = r#""sequential""#, default "linearizable" {
         limit: Limit::Span(|spec| spec.quiet_time()),

@@ -47,6 +47,9 @@ pub struct ScenarioKeys {
     pub require_progress: Option<Duration>,
     /// At least this share of all calls has to complete, from 0 to 1.
     pub require_availability: Option<f64>,
+    /// The operations in a second between faults. The plan's rate then holds only around them.
+    #[doc(hidden)]
+    pub calm_rate: Option<u32>,
     /// The most accesses to keys that a drawn transaction makes.
     pub max_txn_length: Option<u32>,
     /// The bytes to which each written value is padded on its way to a real server.

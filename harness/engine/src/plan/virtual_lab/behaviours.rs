@@ -113,6 +113,8 @@ pub struct Behaviours {
     pub examines_stalls: bool,
     /// At an unlocked read-modify-write, a thread is held between the load and the store.
     pub splits_updates: bool,
+    /// While a backlog grows, most calls are the workload's cheapest update.
+    pub fills_backlog_cheaply: bool,
 }
 
 impl Behaviours {
@@ -165,6 +167,7 @@ impl Behaviours {
             records_everything: since_third,
             examines_stalls: since_third,
             splits_updates: since_third,
+            fills_backlog_cheaply: since_third,
         }
     }
 }

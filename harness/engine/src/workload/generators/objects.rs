@@ -78,6 +78,29 @@ impl Generator for Objects {
         self.call(process, choice)
     }
 
+    /// A write is one request, whereas many clients add or append by a loop of compare-and-set. The
+    /// keys take turns, so that such loops seldom retry.
+    fn cheapest_update(&mut self, process: ProcessId, now: Nanos) -> Call {
+        let mix = self.params.mix;
+        let f = if mix.write > 0 {
+            Function::Write
+        } else if mix.add > 0 {
+            Function::Add
+        } else if mix.append > 0 {
+            Function::Append
+        } else {
+            return self.next(process, now);
+        };
+
+        for step in 1..=self.keys.len() {
+            let slot = (self.last.unwrap_or(0) + step) % self.keys.len();
+            if self.keys[slot].allows(&f, now) {
+                return self.call(process, KeyChoice { slot, f });
+            }
+        }
+        self.next(process, now)
+    }
+
     /// Accepts a listed call: keeps later unique values above its numbers, and adds its key to the
     /// final reads.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {

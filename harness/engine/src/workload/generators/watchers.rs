@@ -95,6 +95,14 @@ impl Generator for Watchers {
         }
     }
 
+    fn cheapest_update(&mut self, process: ProcessId, now: Nanos) -> Call {
+        if self.params.mix.write == 0 {
+            return self.next(process, now);
+        }
+        let value = self.value();
+        keyed(Function::Write, &Value::str(&self.key()), Some(value))
+    }
+
     /// Accepts a listed call, and keeps later unique values above the numbers in it.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.values_made, call);

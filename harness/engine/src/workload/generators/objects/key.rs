@@ -50,21 +50,21 @@ pub(super) struct Key {
     /// The number of operations after which the key is retired.
     life: u32,
     /// Updates of unknown outcome.
-    unknowns: u32,
+    unknown_updates: u32,
     /// The values recently seen, the latest last; for a set, those recently added.
     seen: Vec<Value>,
     /// How many elements a log is known to have.
     length: u64,
     /// Whether an update was completed that no read called later has shown.
-    unread: bool,
+    has_unread_update: bool,
     /// Reads under way that will show what was updated before them.
-    reading: u32,
+    pending_reads: u32,
     /// Updates under way.
-    updating: u32,
+    pending_updates: u32,
     /// Whether the key was updated since a fault or a change of leader last had it read back.
     updated: bool,
     /// Until when the key is not updated, since it is being read back.
-    held_until: Nanos,
+    updates_paused_until: Nanos,
 }
 
 /// The kinds of the keys of a map: plain values, and strings if the mix appends.
@@ -98,20 +98,21 @@ impl Key {
             operations: 0,
             reads_due: 0,
             life,
-            unknowns: 0,
+            unknown_updates: 0,
             seen: Vec::new(),
             length: 0,
-            unread: false,
-            reading: 0,
-            updating: 0,
+            has_unread_update: false,
+            pending_reads: 0,
+            pending_updates: 0,
             updated: false,
-            held_until: Nanos::ZERO,
+            updates_paused_until: Nanos::ZERO,
         }
     }
 
     /// Whether a fresh key should take its place. Not while it is being read back.
     pub(super) fn should_retire(&self, params: &WorkloadParams) -> bool {
-        let is_used_up = self.operations >= self.life || self.unknowns >= params.unknowns_per_key;
+        let is_used_up =
+            self.operations >= self.life || self.unknown_updates >= params.unknowns_per_key;
         is_used_up && self.reads_due == 0
     }
 
@@ -125,17 +126,19 @@ impl Key {
             // only.
             _ => true,
         };
-        fits && !(is_update(f) && now < self.held_until)
+        fits && !(is_update(f) && now < self.updates_paused_until)
     }
 
     /// Ranks this key for a call of `f`; 0 is best. A read should show an update that has not been
     /// read yet. An update that replaces the value should hide no earlier one.
     pub(super) fn penalty(&self, f: &Function) -> u32 {
         match f {
-            Function::Read => u32::from(!self.unread || self.reading > 0),
-            Function::Write | Function::Cas | Function::Remove if self.unread => HIDES_AN_UPDATE,
-            Function::Write | Function::Cas | Function::Remove if self.reading > 0 => 2,
-            Function::Write | Function::Cas | Function::Remove if self.updating > 0 => 1,
+            Function::Read => u32::from(!self.has_unread_update || self.pending_reads > 0),
+            Function::Write | Function::Cas | Function::Remove if self.has_unread_update => {
+                HIDES_AN_UPDATE
+            }
+            Function::Write | Function::Cas | Function::Remove if self.pending_reads > 0 => 2,
+            Function::Write | Function::Cas | Function::Remove if self.pending_updates > 0 => 1,
             _ => 0,
         }
     }
@@ -143,10 +146,10 @@ impl Key {
     /// Notes a call on this key. A full read will show all updates that completed before it.
     pub(super) fn called(&mut self, f: &Function, is_full_read: bool) {
         self.operations = self.operations.saturating_add(1);
-        self.updating += u32::from(is_update(f));
+        self.pending_updates += u32::from(is_update(f));
         if is_full_read {
-            self.unread = false;
-            self.reading += 1;
+            self.has_unread_update = false;
+            self.pending_reads += 1;
         }
         // A read of one offset counts too, since a workload may have no other reads.
         if *f == Function::Read {
@@ -158,38 +161,38 @@ impl Key {
     /// have, and whether it has an update that no read has shown yet.
     pub(super) fn note_outcome(&mut self, call: &Call, ending: &Ending, is_full_read: bool) {
         if is_full_read {
-            self.reading = self.reading.saturating_sub(1);
+            self.pending_reads = self.pending_reads.saturating_sub(1);
         }
         if is_update(&call.f) {
-            self.updating = self.updating.saturating_sub(1);
+            self.pending_updates = self.pending_updates.saturating_sub(1);
         }
 
         // Later calls ask for this element or remove it, however its addition has ended.
         if let (KeyKind::Set, Function::Add, Some(element)) = (self.kind, &call.f, &call.value) {
-            self.keep(element.clone(), ELEMENTS_MAX);
+            self.push_recent_value(element.clone(), ELEMENTS_MAX);
         }
 
         match ending {
             Ending::Ok(answer) if call.f == Function::Read => {
-                self.note_length(call, answer);
-                self.see(answer.value.clone().unwrap_or_default());
-                self.held_until = Nanos::ZERO;
+                self.note_log_length(call, answer);
+                self.note_value(answer.value.clone().unwrap_or_default());
+                self.updates_paused_until = Nanos::ZERO;
             }
             Ending::Ok(answer) if answer.swapped == Some(false) => {
                 if let Some(actual) = &answer.actual {
-                    self.see(actual.clone());
+                    self.note_value(actual.clone());
                 }
             }
-            Ending::Ok(answer) if is_update(&call.f) => self.was_updated(call, answer),
-            // A full read cleared `unread` when it was called, but has shown nothing.
-            Ending::Ok(_) | Ending::Fail(_) if is_full_read => self.unread = true,
+            Ending::Ok(answer) if is_update(&call.f) => self.note_completed_update(call, answer),
+            // A full read cleared `has_unread_update` when it was called, but has shown nothing.
+            Ending::Ok(_) | Ending::Fail(_) if is_full_read => self.has_unread_update = true,
             // An update of unknown outcome may have taken effect.
             Ending::Info(_) if is_update(&call.f) => {
-                self.unknowns = self.unknowns.saturating_add(1);
-                self.unread = true;
+                self.unknown_updates = self.unknown_updates.saturating_add(1);
+                self.has_unread_update = true;
                 self.updated = true;
             }
-            Ending::Info(_) if is_full_read => self.unread = true,
+            Ending::Info(_) if is_full_read => self.has_unread_update = true,
             Ending::Ok(_) | Ending::Fail(_) | Ending::Info(_) => {}
         }
     }
@@ -200,7 +203,7 @@ impl Key {
         if self.updated && reads > 0 && is_read {
             self.updated = false;
             self.reads_due = reads;
-            self.held_until = hold_until;
+            self.updates_paused_until = hold_until;
         }
     }
 
@@ -228,28 +231,28 @@ impl Key {
         self.length - back
     }
 
-    fn was_updated(&mut self, call: &Call, answer: &Answer) {
-        self.unread = true;
+    fn note_completed_update(&mut self, call: &Call, answer: &Answer) {
+        self.has_unread_update = true;
         self.updated = true;
-        self.note_length(call, answer);
+        self.note_log_length(call, answer);
         match (&call.f, &call.value) {
-            (Function::Write, Some(value)) => self.see(value.clone()),
+            (Function::Write, Some(value)) => self.note_value(value.clone()),
             (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
-                self.see(pair[1].clone());
+                self.note_value(pair[1].clone());
             }
-            (Function::Remove, _) => self.see(Value::Null),
+            (Function::Remove, _) => self.note_value(Value::Null),
             _ => {}
         }
     }
 
-    fn see(&mut self, value: Value) {
+    fn note_value(&mut self, value: Value) {
         if self.kind == KeyKind::Plain && self.seen.last() != Some(&value) {
-            self.keep(value, SEEN_MAX);
+            self.push_recent_value(value, SEEN_MAX);
         }
     }
 
     /// Keeps the last so many values.
-    fn keep(&mut self, value: Value, most: usize) {
+    fn push_recent_value(&mut self, value: Value, most: usize) {
         if self.seen.len() == most {
             self.seen.remove(0);
         }
@@ -257,7 +260,7 @@ impl Key {
     }
 
     /// Updates the known length of a log from an answer.
-    fn note_length(&mut self, call: &Call, answer: &Answer) {
+    fn note_log_length(&mut self, call: &Call, answer: &Answer) {
         if self.kind != KeyKind::Log {
             return;
         }
