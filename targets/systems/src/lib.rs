@@ -19,7 +19,9 @@ mod third_party;
 pub use error::TargetError;
 pub use isolation::settle_isolation;
 pub use options::TargetOptions;
-pub use registry::{server_program, setting_choices, target, target_of, targets, unknown};
+pub use registry::{
+    quick_failover, server_program, setting_choices, target, target_of, targets, unknown,
+};
 pub use scenario as own;
 pub use third_party::scaffold::installed;
 pub use third_party::{etcd, nats, postgres, redis, zookeeper};

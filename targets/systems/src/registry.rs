@@ -1,5 +1,6 @@
 //! The table of systems: lists the targets, and builds one by name.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -21,18 +22,21 @@ const SYSTEMS: &[System] = &[
     System {
         info: openraft::info,
         choices: &[],
+        quick_failover: &[],
         server: None,
         build: |options, _, _| Ok(Arc::new(openraft::target(options)?)),
     },
     System {
         info: etcd::info,
         choices: etcd::CHOICES,
+        quick_failover: etcd::QUICK_FAILOVER,
         server: Some((etcd::find, installed::version)),
         build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::with_program(&options, chosen)?)),
     },
     System {
         info: nats::info,
         choices: nats::CHOICES,
+        quick_failover: &[],
         server: Some((nats::find, installed::version)),
         build: |options, demands, chosen| {
             let target = nats::NatsTarget::with_program(&options, chosen)?;
@@ -42,6 +46,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: redis::info,
         choices: redis::CHOICES,
+        quick_failover: &[],
         server: Some((redis::find, installed::version)),
         build: |options, _, chosen| {
             Ok(Arc::new(redis::RedisTarget::with_program(
@@ -52,6 +57,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: zookeeper::info,
         choices: zookeeper::CHOICES,
+        quick_failover: &[],
         server: Some((zookeeper::find, zookeeper::version)),
         build: |options, _, chosen| {
             let target = zookeeper::ZooKeeperTarget::with_program(&options, chosen)?;
@@ -61,6 +67,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: postgres::info,
         choices: postgres::CHOICES,
+        quick_failover: &[],
         server: Some((postgres::find, installed::version)),
         build: |options, demands, chosen| {
             let target = postgres::PostgresTarget::with_program(&options, chosen)?;
@@ -73,6 +80,8 @@ struct System {
     /// Describes the system, whether or not it is installed.
     info: fn() -> TargetInfo,
     choices: HuntChoices,
+    /// The names and values of the settings under which the system elects soonest.
+    quick_failover: &'static [(&'static str, &'static str)],
     /// The functions that find the server's executable and read its version. `None` if the server
     /// is built into Testimony.
     server: Option<(Find, Version)>,
@@ -104,6 +113,18 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
             Some(((*name).to_owned(), values.try_into().ok()?))
         });
     declared.chain(bundled::setting_choices(info)).collect()
+}
+
+/// The settings under which a target replaces its leader soonest. They are empty if a hunt keeps
+/// its usual ones.
+#[doc(hidden)]
+pub fn quick_failover(info: &TargetInfo) -> BTreeMap<String, String> {
+    SYSTEMS
+        .iter()
+        .filter(|system| (system.info)().name == info.name)
+        .flat_map(|system| system.quick_failover)
+        .map(|&(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
 }
 
 /// Builds the target of a plan; `program` is the executable that contains the bundled servers.

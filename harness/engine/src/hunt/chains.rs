@@ -13,6 +13,7 @@ use super::recipe::StrikeAt;
 use super::run::Run;
 use crate::chance::Chance;
 use crate::trigger::{Awaited, CallPattern, DiskCall, EventPattern, Strike, Trigger};
+use crate::units::span::SpanRange;
 
 /// The network faults and pauses that a trigger can inject, each with the weights that a seed may
 /// give it.
@@ -137,12 +138,16 @@ impl<'a> Chain<'a> {
 
     /// The `first` trigger, and those that follow it up at events of the nodes. Empty if the first
     /// has no fault to inject.
-    pub(super) fn following(mut self, first: Trigger) -> Vec<Trigger> {
+    pub(super) fn following(self, first: Trigger) -> Vec<Trigger> {
         if first.strike.is_empty() {
             return Vec::new();
         }
+        self.following_any(vec![first])
+    }
+
+    /// The `triggers` that begin episodes, and those that follow them up at events of the nodes.
+    pub(super) fn following_any(mut self, mut triggers: Vec<Trigger>) -> Vec<Trigger> {
         let run = self.run;
-        let mut triggers = vec![first];
         match run.recipe.moment {
             StrikeAt::Rare => triggers.extend(self.at_rare_events()),
             StrikeAt::Service => triggers.extend(self.at_service()),
@@ -180,7 +185,7 @@ impl<'a> Chain<'a> {
     pub(super) fn after_calm(&mut self, strike: Vec<Strike>) -> Trigger {
         const SIMULATED_CALM: RangeInclusive<u64> = 100..=1_200;
         const SIMULATED_EPISODE: RangeInclusive<u64> = 1_000..=16_000;
-        const REAL_CALM: RangeInclusive<u64> = 1_000..=3_000;
+        const REAL_CALM: RangeInclusive<u64> = 300..=1_500;
         const REAL_EPISODE: RangeInclusive<u64> = 4_000..=16_000;
         /// A calm, and an episode on real servers, last at most this part of the run.
         const CALM_PARTS: u32 = 8;
@@ -192,6 +197,9 @@ impl<'a> Chain<'a> {
         /// Some runs hit the event's peer, so that the leader stays and has to bring its followers
         /// back by itself. A new leader would cure a follower that is stuck.
         const PEER_PERCENTS: &[u32] = &[0, 0, 50, 100];
+        /// Under a `calm_rate` the calls begin when a fault is announced, and this delay lets the
+        /// fault meet them.
+        const TIME_FOR_CALLS: SpanRange = SpanRange::millis(1, 20);
 
         let run = self.run;
         let mut span =
@@ -217,13 +225,17 @@ impl<'a> Chain<'a> {
             episode.map(|_| Awaited::Update)
         };
 
-        Trigger {
+        let mut trigger = Trigger {
             percent: if run.time < BRIEF_RUN { 100 } else { PERCENT },
             peer: self.chance.one_of(PEER_PERCENTS),
             episode,
             awaits,
             ..self.trigger(EventPattern::Calm(calm), strike)
+        };
+        if !run.recipe.is_steady {
+            trigger.after = TIME_FOR_CALLS;
         }
+        trigger
     }
 
     /// Draws three triggers that fire at rare events of nodes: one for kills, one for network

@@ -45,16 +45,26 @@ impl Dealer {
         self.card(deck, name).value
     }
 
-    /// Each block of `DECK` seeds shuffles the cards alike, and each seed takes the one at its own
-    /// position, so the block has every value as often as `deck` says.
+    /// The seed's card of the choice called `name`.
     pub(super) fn card<T: Copy>(self, deck: &[(T, Cards)], name: &str) -> Card<T> {
+        self.take(&self.shuffled(deck, name))
+    }
+
+    /// Each seed takes the card at its own position, so that a block of `DECK` seeds has every
+    /// value as often as its deck says.
+    pub(super) fn take<T: Copy>(self, cards: &[Card<T>]) -> Card<T> {
+        cards[(self.seed % DECK) as usize]
+    }
+
+    /// The cards of a deck, in an order that a block of `DECK` seeds shares.
+    pub(super) fn shuffled<T: Copy>(self, deck: &[(T, Cards)], name: &str) -> Vec<Card<T>> {
         let mut cards = Vec::new();
         for &(value, counts) in deck {
             cards.extend((0..self.count(counts)).map(|number| Card { value, number }));
         }
         assert_eq!(cards.len() as u64, DECK, "the cards of `{name}`");
         Chance::new(self.seed / DECK, name).shuffle(&mut cards);
-        cards[(self.seed % DECK) as usize]
+        cards
     }
 
     fn count(self, cards: Cards) -> usize {

@@ -71,6 +71,7 @@ impl Hunt {
         let scenario = self.without_triggers(seed);
         let mut runs = failover::runs(&scenario, &self.usual, &self.bounds, &faults);
         for run in &mut runs {
+            self.quicken_failover(&mut run.draft);
             self.keep_simulated_gaps(run);
             self.fit_to_pace(&mut run.draft);
         }

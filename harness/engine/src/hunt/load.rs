@@ -18,6 +18,8 @@ const RATE_MIN: u32 = 10;
 const OPERATIONS_MIN: u32 = 300;
 /// A drawn rate is below the usual one by at least a fifth, and at most by this factor.
 const RATE_DIVISOR_MAX: u32 = 20;
+/// The operations in a second between faults, unless the load is steady.
+const CALM_RATE: RangeInclusive<u32> = RATE_MIN..=16;
 /// A dense run has up to this many times the usual rate, so that calls fall into brief windows.
 const DENSE_FACTOR: u32 = 3;
 /// Calls hang on the far side of a cut, and the near side needs clients too.
@@ -65,8 +67,29 @@ pub(super) struct Load {
     may_watch: bool,
     /// Whether the conductor draws the calls, so that a trigger can wait for updates.
     pub(super) is_drawn: bool,
+    /// Whether a run may lower its rate between faults.
+    pub(super) may_calm: bool,
     /// The highest rate of any run, if the system is slow.
     pub(super) pace: Option<u32>,
+}
+
+/// Whether a hunt may give its runs a `calm_rate`.
+fn may_calm(scenario: &Scenario, usual: &RunSpec) -> bool {
+    // In real time a run costs its seconds, so fewer calls would gain nothing.
+    let pays_for_calls = usual.lab_kind().row().has_interleavings;
+
+    // These demands were written for an even load.
+    let keys = &scenario.keys;
+    let has_demands = keys.require_availability.is_some() || keys.require_progress.is_some();
+
+    // The rate decides how long a client holds a lock or a message, and a scenario that sets it may
+    // rely on that. Anomalies of transactions come from contention, with or without faults.
+    let workload = usual.workload.name;
+    let relies_on_rate = workload.model() == Model::Mutex
+        || workload.is_transactional()
+        || (scenario.draft.rate.is_some() && !usual.can_only_read());
+
+    pays_for_calls && !has_demands && !relies_on_rate && keys.calm_rate.is_none()
 }
 
 impl Load {
@@ -103,6 +126,7 @@ impl Load {
             usual: usual.workload.clone(),
             usual_rate: usual.rate,
             pace: None,
+            may_calm: may_calm(scenario, usual),
             is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
             has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
             has_fixed_keys: scenario_workload.keys.or(profile.workload.keys).is_some(),
@@ -148,13 +172,21 @@ impl Load {
                 draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch);
             }
             _ => {
-                self.draw_rate_and_clients(draft, recipe.is_dense, chance);
+                self.draw_rate_and_clients(draft, recipe, chance);
                 self.draw_workload(draft.workload.get_or_insert_default(), recipe, chance);
             }
         }
     }
 
-    fn draw_rate_and_clients(&self, draft: &mut Draft, is_dense: bool, chance: &mut Chance) {
+    /// Lowers the rate of a run between its faults.
+    pub(super) fn draw_calm_rate(&self, scenario: &mut Scenario, chance: &mut Chance) {
+        let calm_rate = chance.log_uniform_u32_in(CALM_RATE);
+        if calm_rate < scenario.draft.rate.unwrap_or(self.usual_rate) {
+            scenario.keys.calm_rate = Some(calm_rate);
+        }
+    }
+
+    fn draw_rate_and_clients(&self, draft: &mut Draft, recipe: RunRecipe, chance: &mut Chance) {
         let seconds = draft
             .time
             .and_then(|time| u32::try_from(time.as_secs()).ok());
@@ -164,8 +196,11 @@ impl Load {
             .max(RATE_MIN)
             .max(needed)
             .min(most);
-        draft.rate.get_or_insert(if is_dense {
+        draft.rate.get_or_insert(if recipe.is_dense {
             chance.log_uniform_u32(self.usual_rate, DENSE_FACTOR * self.usual_rate)
+        } else if !recipe.is_steady {
+            // The number of calls around a fault is fixed, so a high rate costs no more.
+            chance.log_uniform_u32(self.usual_rate.div_ceil(2), self.usual_rate)
         } else {
             chance.log_uniform_u32(least, most)
         });

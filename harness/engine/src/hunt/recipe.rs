@@ -66,6 +66,8 @@ const CALLS: &[(CallMix, Cards)] = &[
 ];
 /// Only a simulation gets a high rate of calls, in a short run.
 const IS_DENSE: &[(bool, Cards)] = &[(true, Cards::new(0, 7)), (false, Cards::new(20, 13))];
+/// Some bugs need a load that never lets up, so some runs keep their rate between faults.
+const IS_STEADY: &[(bool, Cards)] = &[(true, Cards::new(2, 20)), (false, Cards::new(18, 0))];
 const CATCHES_UP: &[(bool, Cards)] = &[(true, Cards::new(10, 7)), (false, Cards::new(10, 13))];
 const HOLDS: &[(bool, Cards)] = &[(true, Cards::new(0, 8)), (false, Cards::new(20, 12))];
 
@@ -82,6 +84,8 @@ pub(super) struct RunRecipe {
     pub(super) catches_up: bool,
     /// Whether the rate is above the usual one, so that calls fall into brief windows.
     pub(super) is_dense: bool,
+    /// Whether the clients keep their rate between faults. Otherwise the run has a `calm_rate`.
+    pub(super) is_steady: bool,
     /// Whether triggered faults now and then stay until a connected majority has served.
     pub(super) holds: bool,
 }
@@ -91,7 +95,13 @@ impl RunRecipe {
     pub(super) fn dealt(dealer: Dealer) -> Self {
         let openings = OPENINGS.iter();
         let openings = Vec::from_iter(openings.map(|opening| (*opening, opening.row().cards)));
-        let card = dealer.card(&openings, "hunt openings");
+        let mut cards = dealer.shuffled(&openings, "hunt openings");
+        // A short hunt of real servers makes only a few runs, so their order matters.
+        if !dealer.is_simulated {
+            cards.sort_by_key(|card| card.value.row().order_of(card.number));
+        }
+        let card = dealer.take(&cards);
+
         let place = dealer.seed % ROUND;
         let opening = match card.value.row().in_longer_runs {
             Some(other) if place >= DECK => other,
@@ -106,6 +116,7 @@ impl RunRecipe {
             catches_up: dealer.deal(CATCHES_UP, "hunt calm"),
             holds: dealer.deal(HOLDS, "hunt holds"),
             is_dense,
+            is_steady: dealer.deal(IS_STEADY, "hunt steady"),
             length: if is_dense {
                 Length::Short
             } else if dealer.is_simulated {
@@ -179,7 +190,7 @@ impl Length {
         }
     }
 
-    /// The time of faults. A short run has room for one stage or two episodes. Only in a long one
+    /// The time of faults, unless the run needs more for enough faults. Only in a long run
     /// does a node with a wrong state often become the leader.
     pub fn time(self, failover: Duration) -> Duration {
         let (failovers, least_seconds, most_seconds) = match self {

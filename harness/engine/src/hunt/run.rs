@@ -13,6 +13,14 @@ use crate::trigger::Strike;
 use crate::units::span::SpanRange;
 
 const SHORT_WARM_UP: Duration = Duration::from_secs(1);
+/// A run with a `calm_rate` is cheap for each second, so it lasts long enough to pay for the start
+/// of its cluster: this many failovers, within the range of times.
+const CALM_FAILOVERS: u32 = 24;
+const CALM_TIME: RangeInclusive<Duration> = Duration::from_secs(12)..=Duration::from_secs(60);
+/// A run of real servers is lengthened until its schedule has this many faults, up to
+/// `LENGTHENED_MAX`.
+const FAULTS_MIN: usize = 4;
+pub(super) const LENGTHENED_MAX: Duration = Duration::from_secs(120);
 /// A simulated majority gets this many failovers to serve. If only one of three nodes can win an
 /// election, that leaves a correct protocol a chance below 1 in 10^8 to lose all of them.
 const PATIENT_FAILOVERS: u32 = 50;
@@ -58,7 +66,22 @@ impl<'a> Run<'a> {
             run.recipe.opening = WITHOUT_TRIGGERS;
             run.recipe.moment = StrikeAt::Never;
         }
+
+        run.recipe.is_steady |= !run.may_calm();
+        if !run.recipe.is_steady && hunt.has_lengths() {
+            let failovers = hunt.failover().saturating_mul(CALM_FAILOVERS);
+            let worthwhile = failovers.clamp(*CALM_TIME.start(), *CALM_TIME.end());
+            run.time = run.time.max(worthwhile);
+        }
         run
+    }
+
+    /// Whether the run may lower its rate between faults. It needs drawn calls and drawn faults.
+    fn may_calm(&self) -> bool {
+        let hunt = self.hunt;
+        let has_faults = self.recipe.opening != Opening::Nothing
+            && !hunt.repertoire.kinds(self.nodes).is_empty();
+        has_faults && hunt.load.may_calm && hunt.load.is_drawn && hunt.pace().is_none()
     }
 
     /// The dealt opening or its fallback, unless another opening takes the run over.
@@ -134,7 +157,7 @@ impl<'a> Run<'a> {
         // The times of listed faults and calls were written for the usual run.
         if draft.injections.is_none() && draft.script.is_none() {
             draft.time = Some(self.time);
-            if self.recipe.length == Length::Short {
+            if self.recipe.length == Length::Short || !self.recipe.is_steady {
                 draft.warm_up.get_or_insert(SHORT_WARM_UP);
             }
         }
@@ -159,11 +182,33 @@ impl<'a> Run<'a> {
         // The opening is the run's style of faults, such as long partitions, and draws them.
         (opening.draw)(self, &mut scenario);
         self.hunt.fit_to_pace(&mut scenario.draft);
+        self.lengthen_schedule(&mut scenario);
         self.fit_schedule(&mut scenario)?;
+
+        if !self.recipe.is_steady {
+            let chance = &mut self.chance("hunt calm rate");
+            self.hunt.load.draw_calm_rate(&mut scenario, chance);
+        }
         if opening.is_varied {
             self.draw_settings(&mut scenario);
         }
         Ok(scenario)
+    }
+
+    /// Lengthens a run whose faults all come from its nemesis, until that plans enough of them.
+    fn lengthen_schedule(&self, scenario: &mut Scenario) {
+        let has_other_faults =
+            scenario.draft.injections.is_some() || !scenario.keys.triggers.is_empty();
+        if has_other_faults || !self.hunt.has_lengths() {
+            return;
+        }
+
+        while let Ok(plan) = scenario.clone().resolve(&self.hunt.target)
+            && (1..FAULTS_MIN).contains(&plan.injections.len())
+            && plan.time < LENGTHENED_MAX
+        {
+            scenario.draft.time = Some((plan.time * 3 / 2).min(LENGTHENED_MAX));
+        }
     }
 
     /// If the scenario limits the lengths or gaps of faults, draws the schedule now and adjusts it

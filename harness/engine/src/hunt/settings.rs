@@ -9,6 +9,7 @@ use super::recipe::CallMix;
 use super::run::Run;
 use crate::chance::Chance;
 use crate::fault::FaultKind;
+use crate::labs::NodeSource;
 use crate::plan::draft::Draft;
 use crate::plan::{DrawRoom, RunSpec, Scenario, draw_keys, drawn_values};
 
@@ -27,6 +28,9 @@ pub struct Promises {
     pub locks_expire: bool,
     /// Whether the target may be asked to change its members while another change is under way.
     pub guards_member_changes: bool,
+    /// The supported settings under which the target replaces its leader soonest.
+    #[doc(hidden)]
+    pub quick_failover: BTreeMap<String, String>,
 }
 
 impl Hunt {
@@ -36,6 +40,25 @@ impl Hunt {
             self.load.leave_out(Model::Mutex);
         }
         self.promises = promises;
+
+        // Times that the scenario gives were written for the target's usual failover.
+        let draft = &self.scenario.draft;
+        let mut names = self.promises.quick_failover.keys();
+        let has_own_times = self.keys.failover.is_some()
+            || !self.has_lengths()
+            || !self.bounds.are_open()
+            || names.any(|name| {
+                draft.settings.contains_key(name) || self.keys.settings.contains_key(name)
+            });
+        if has_own_times || self.usual.lab_kind().row().nodes != NodeSource::Started {
+            self.promises.quick_failover.clear();
+        }
+    }
+
+    /// Has the target elect as soon as it can. Faults last some failovers each, so more of them
+    /// then fit into a second.
+    pub(super) fn quicken_failover(&self, draft: &mut Draft) {
+        draft.settings.extend(self.promises.quick_failover.clone());
     }
 
     /// Everything that a hunt might vary in the system and its lab, with its value in this plan.
@@ -79,6 +102,7 @@ impl Run<'_> {
     /// Draws the settings of the system and of its lab. The scenario must have its faults already.
     pub(super) fn draw_settings(&self, scenario: &mut Scenario) {
         let hunt = self.hunt;
+        hunt.quicken_failover(&mut scenario.draft);
         hunt.choose_settings(scenario, SETTING_DRAWN, self.seed);
         let recipe = self.recipe;
         let room = DrawRoom {

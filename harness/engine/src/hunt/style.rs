@@ -39,7 +39,7 @@ impl Style {
         match recipe.opening {
             Opening::Usual | Opening::Nothing => Style::Usual,
             Opening::Stages => Style::Staged,
-            Opening::Tour | Opening::Pairs => Style::Wide,
+            Opening::Tour | Opening::Pairs | Opening::Plain => Style::Wide,
             _ if recipe.calls == CallMix::Watches => Style::Watching,
             Opening::Schedule => Style::Wide,
             _ if recipe.moment == StrikeAt::Service => Style::Deposing,

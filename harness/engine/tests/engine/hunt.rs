@@ -1,6 +1,7 @@
 //! The runs that a hunt draws.
 
 mod bounds;
+mod pace;
 mod seeds;
 
 use std::collections::BTreeSet;
@@ -247,7 +248,7 @@ fn a_round_begins_with_short_runs_that_have_every_kind_of_fault_and_none() {
         "{planned:?}"
     );
     assert!(first.iter().any(|plan| plan.fault_kinds().next().is_none()));
-    assert!(first.iter().all(|plan| plan.time.as_secs() < 10));
+    assert!(first.iter().all(|plan| plan.time.as_secs() < 30));
     assert!((20..Hunt::ROUND).any(|seed| plan(&hunt, seed).time.as_secs() >= 30));
 }
 

@@ -10,7 +10,8 @@ use crate::hunt::chains::{Chain, DiskCallPercents};
 use crate::hunt::recipe::StrikeAt;
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
-use crate::trigger::{Backlog, EventPattern, Strike, Trigger};
+use crate::plan::draft::NemesisDraft;
+use crate::trigger::{Awaited, Backlog, EventPattern, Strike, Trigger};
 use crate::units::span::SpanRange;
 
 /// etcd keeps 5,000 entries beyond a snapshot (`DefaultSnapshotCatchUpEntries` in its source). Only
@@ -24,6 +25,8 @@ pub(super) const READ_PERCENT: u64 = 10;
 const TIME_AWAY: SpanRange = SpanRange::millis(30_000, 30_000);
 /// The node goes away after this part of the run's time without a fault.
 const CALM_PARTS: u32 = 8;
+/// Each later episode of faults begins after this part.
+const LATER_CALM_PARTS: u32 = 6;
 /// The percentage of the runs with cuts that get a backlog instead, if the scenario asks for one.
 const ASKED_FOR_PERCENT: u32 = 60;
 /// A node that catches up makes only a few disk calls, and each is worth a fault.
@@ -61,9 +64,26 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
         }),
         ..chain.trigger(calm, Vec::from_iter(strike(run)))
     };
-    let triggers = chain.following(keeps_away);
-    scenario.draft.nemesis = run.nemesis_beside(&triggers);
-    scenario.keys.triggers.extend(triggers);
+
+    let mut openers = vec![keeps_away];
+    if !run.hunt.is_simulated() {
+        openers.push(later_episodes(run, &mut chain));
+    }
+    scenario.keys.triggers.extend(chain.following_any(openers));
+
+    // A planned fault would bring the node back too early.
+    scenario.draft.nemesis = Some(NemesisDraft::only([]));
+}
+
+/// The trigger that disturbs the cluster again once the node has caught up. A wrong snapshot often
+/// shows only when its node restarts or leads. The longer calm lets the backlog come first.
+fn later_episodes(run: &Run<'_>, chain: &mut Chain<'_>) -> Trigger {
+    let strikes = [chain.cuts.as_slice(), &chain.kills].concat();
+    Trigger {
+        on: EventPattern::Calm(run.time / LATER_CALM_PARTS),
+        awaits: Some(Awaited::CatchUp),
+        ..chain.after_calm(strikes)
+    }
 }
 
 /// The fault that keeps the node away. A dead node costs no time, but the syncs of its restart

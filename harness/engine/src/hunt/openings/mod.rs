@@ -1,6 +1,6 @@
 //! The openings: the ways in which a hunted run first disturbs a healthy cluster.
 //!
-//! Each has one file, which draws its faults, and one row in `table`.
+//! Each has one row in `table`, which names the file that draws its faults.
 
 mod backlog;
 mod cut;
@@ -8,10 +8,10 @@ mod members;
 mod nothing;
 mod pairs;
 mod planned;
+mod repeat;
 mod request;
 mod stages;
 mod table;
 mod tour;
-mod usual;
 
 pub(super) use table::{OPENINGS, Opening, Sizes, Timing, WITHOUT_TRIGGERS};

@@ -12,7 +12,7 @@ use crate::cluster::node::NodeName;
 use crate::fault::{Fault, PlannedInjection, Selector};
 use crate::hunt::deck::Cards;
 use crate::hunt::recipe::CallMix;
-use crate::hunt::run::Run;
+use crate::hunt::run::{LENGTHENED_MAX, Run};
 use crate::hunt::schedule::end_of;
 use crate::plan::{Scenario, Until};
 use crate::trigger::Strike;
@@ -23,6 +23,8 @@ const STEP_GAP: u64 = 200;
 const STAGE_GAP: RangeInclusive<u64> = 500..=2_000;
 /// The time that must be left for another stage to begin.
 const STAGE_MAX: u64 = 12_000;
+/// The time in which three stages or more begin.
+const SEVERAL_STAGES: u64 = 36_000;
 /// The second fault comes late enough for another node to lead, if the partition has deposed the
 /// leader.
 const SECOND_AFTER: RangeInclusive<u64> = 1_500..=4_000;
@@ -163,7 +165,8 @@ impl Staging<'_> {
         let chance = &mut self.run.chance("hunt stages");
         let mut stages = Stages::default();
         let mut at = 0;
-        let fits = |start: u64| self.run.span(start + STAGE_MAX) <= self.run.time;
+        let time = self.time();
+        let fits = |start: u64| self.run.span(start + STAGE_MAX) <= time;
         while self.run.nodes >= 3 && fits(at) {
             let is_quiet = ends_quietly && !fits(at + STAGE_MAX);
             let Some(cut) = self.draw_cut(is_quiet, chance) else {
@@ -177,8 +180,18 @@ impl Staging<'_> {
         }
         stages.injections.sort_by_key(|injection| injection.at);
         let bounds = &self.run.hunt.bounds;
-        stages.injections = bounds.fit_injections(stages.injections, self.run.time);
+        stages.injections = bounds.fit_injections(stages.injections, time);
         stages
+    }
+
+    /// The time for the stages. A short run of real servers is lengthened, since a single stage
+    /// would not pay for the start of its cluster.
+    fn time(&self) -> Duration {
+        let run = self.run;
+        if !run.hunt.has_lengths() {
+            return run.time;
+        }
+        run.time.max(run.span(SEVERAL_STAGES).min(LENGTHENED_MAX))
     }
 
     fn may_request(&self) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! Seeds depend on the order of the rows, and on their cards.
 
-use super::{backlog, cut, members, nothing, pairs, planned, request, stages, tour, usual};
+use super::{backlog, cut, members, nothing, pairs, planned, repeat, request, stages, tour};
 use crate::hunt::deck::Cards;
 use crate::hunt::recipe::{CallMix, StrikeAt};
 use crate::hunt::run::Run;
@@ -14,6 +14,8 @@ pub(in crate::hunt) struct OpeningRow {
     pub(in crate::hunt) name: &'static str,
     /// How many seeds of a deck get the opening.
     pub(in crate::hunt) cards: Cards,
+    /// When the first of these cards is dealt on real servers.
+    order: DealOrder,
     /// The opening that gets these cards in the longer half of a round.
     pub(in crate::hunt) in_longer_runs: Option<Opening>,
     /// Whether the scenario, the cluster's size and the run's time allow the opening.
@@ -35,6 +37,26 @@ pub(in crate::hunt) struct OpeningRow {
     pub(in crate::hunt) is_varied: bool,
     /// Adds the opening's faults to the run's scenario.
     pub(in crate::hunt) draw: fn(&Run<'_>, &mut Scenario),
+}
+
+impl OpeningRow {
+    /// When the opening's card with this number is dealt on real servers.
+    pub(in crate::hunt) fn order_of(&self, card: usize) -> DealOrder {
+        if card == 0 {
+            self.order
+        } else {
+            DealOrder::Any
+        }
+    }
+}
+
+/// The place of a card in its deck. The runs that find most for their cost come first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::hunt) enum DealOrder {
+    First,
+    Early,
+    Any,
+    Last,
 }
 
 /// Some runs of the openings `from`, which another opening takes.
@@ -70,6 +92,7 @@ pub(in crate::hunt) enum Timing {
 const PLAIN: OpeningRow = OpeningRow {
     name: "",
     cards: Cards::new(0, 0),
+    order: DealOrder::Any,
     in_longer_runs: None,
     fits: |_| true,
     fallback: Opening::Cut,
@@ -110,7 +133,8 @@ macro_rules! openings {
 openings! {
     /// The run begins with a triggered fault, mostly a partition that cuts the leader off.
     Cut = "cuts" {
-        cards: Cards::new(5, 7),
+        cards: Cards::new(4, 7),
+        order: DealOrder::Early,
         draw: cut::draw,
     }
     /// An operator's request: a transfer, a change of the members, or a snapshot.
@@ -121,14 +145,14 @@ openings! {
     }
     /// The run has a schedule of a few kinds of faults, beside its triggered ones.
     Schedule = "planned faults" {
-        cards: Cards::new(2, 4),
+        cards: Cards::new(1, 4),
         timing: Timing::Schedule,
         draw: planned::draw,
     }
     /// Long partitions around the leader, each with a second fault during it. Triggered faults
     /// would end the states that these build.
     Stages = "long cuts" {
-        cards: Cards::new(5, 2),
+        cards: Cards::new(3, 2),
         fits: stages::fits,
         fallback: Opening::Schedule,
         sizes: Sizes::WithMajority,
@@ -162,11 +186,12 @@ openings! {
     /// A node is away until it has missed thousands of updates.
     Backlog = "a backlog" {
         cards: Cards::new(1, 1),
+        order: DealOrder::Last,
         fits: backlog::fits,
         takes_over: Some(Takeover { from: &[Opening::Cut], is_wanted: backlog::is_asked_for }),
         sizes: Sizes::WithMajority,
         strikes: &[StrikeAt::Rare, StrikeAt::DiskCall],
-        calls: &[CallMix::Mixed],
+        calls: &[CallMix::Mixed, CallMix::Transactions, CallMix::Watches, CallMix::Other],
         read_percent: Some(backlog::READ_PERCENT),
         allows_large_values: false,
         draw: backlog::draw,
@@ -180,26 +205,47 @@ openings! {
         }),
         sizes: Sizes::WithMajority,
         strikes: &[StrikeAt::Rare, StrikeAt::Never],
-        calls: &[CallMix::Appends, CallMix::Mixed],
         draw: members::draw,
     }
-    /// The faults of `testimony run`.
+    /// The faults, the size and the workload of `testimony run`, so that a hunt finds what this
+    /// command finds.
     Usual = "usual faults" {
         cards: Cards::new(1, 1),
         timing: Timing::Own,
         strikes: &[StrikeAt::Never],
         calls: &[CallMix::Usual],
         is_varied: false,
-        draw: usual::draw,
     }
     /// No fault at all. A simulation needs no such run, because its many warm-ups have none.
     Nothing = "no faults" {
         cards: Cards::new(1, 0),
+        order: DealOrder::Last,
         fits: nothing::fits,
         timing: Timing::Own,
         strikes: &[StrikeAt::Never],
         calls: &[CallMix::Usual],
         draw: nothing::draw,
+    }
+    /// The plain faults that find most, such as killing all nodes and cutting off the leader.
+    Plain = "plain faults" {
+        cards: Cards::new(1, 0),
+        order: DealOrder::First,
+        in_longer_runs: Some(Opening::Stages),
+        fits: |run| tour::has_room_for(run, tour::Share::Plain),
+        fallback: Opening::Schedule,
+        timing: Timing::Own,
+        strikes: &[StrikeAt::Never],
+        calls: &[CallMix::Mixed],
+        allows_large_values: false,
+        draw: |run, scenario| tour::draw_share(run, tour::Share::Plain, scenario),
+    }
+    /// One fault hits the leader dozens of times. A simulation has that many episodes in any run.
+    Repeat = "one fault again and again" {
+        cards: Cards::new(repeat::STRIKES.len(), 0),
+        order: DealOrder::Early,
+        fits: repeat::fits,
+        strikes: &[StrikeAt::Never],
+        draw: repeat::draw,
     }
 }
 

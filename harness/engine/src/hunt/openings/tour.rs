@@ -16,19 +16,38 @@ pub(super) const PARTS: usize = 3;
 /// The length of each fault, and the pause before it, in thousandths of a failover.
 const DURATION: RangeInclusive<u64> = 1_000..=2_000;
 const GAP: RangeInclusive<u64> = 300..=600;
-/// The time in which one such fault is sure to be drawn, in thousandths of a failover.
-const FAULT_TIME: u64 = 3_000;
+/// The same for a plain fault. A new leader gets updates during it, and reads follow its heal.
+const PLAIN_DURATION: RangeInclusive<u64> = 1_800..=2_600;
+const PLAIN_GAP: RangeInclusive<u64> = 1_000..=1_500;
+/// With this much time beyond its pause and its length, a fault is sure to be drawn.
+const SPARE_TIME: u64 = 400;
+/// The plain kinds, best first. A run takes the first few that it may have.
+const PLAIN_KINDS: [FaultKind; 8] = [
+    FaultKind::KillAll,
+    FaultKind::IsolateLeader,
+    FaultKind::PowerLoss,
+    FaultKind::PauseLeader,
+    FaultKind::KillLeader,
+    FaultKind::Halves,
+    FaultKind::KillOne,
+    FaultKind::PauseOne,
+];
+const PLAIN_KINDS_MAX: usize = 4;
+/// How often a tour goes through its kinds at most.
+const LAPS_MAX: u64 = 50;
 /// The time for a series of faults, such as a rolling restart.
 const SERIES_TIME: Duration = Duration::from_millis(1_500);
 /// The longest time for a tour, if its scenario asks for long faults or gaps.
 const TIME_MAX: Duration = Duration::from_secs(180);
 
 /// The kinds of faults that one run goes through.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Share {
     All,
     /// One of the [`PARTS`], from 0.
     Part(usize),
+    /// The few kinds that find most bugs.
+    Plain,
 }
 
 pub(super) fn fits(run: &Run<'_>) -> bool {
@@ -56,48 +75,99 @@ pub(super) fn draw_share(run: &Run<'_>, share: Share, scenario: &mut Scenario) {
     draft.time = run.hunt.scenario.draft.time.or(Some(needed));
     draft.nemesis = None;
     draft.injections = Some(tour);
+    if waits_for_failovers(run, share) {
+        scenario.keys.tempo.clone_from(&run.hunt.usual.keys().tempo);
+    }
 }
 
-/// Plans one fault of each kind in the share, in a random order.
+/// The plain faults may come before the hunt has measured the failover. As in `testimony run`, they
+/// then last until a slow system has reacted.
+fn waits_for_failovers(run: &Run<'_>, share: Share) -> bool {
+    let hunt = run.hunt;
+    share == Share::Plain && hunt.keys.failover.is_none() && hunt.usual.keys().tempo.is_some()
+}
+
+/// Plans one fault of each kind in the share. On real servers the kinds then come again, for as
+/// long as the run has time left.
 fn injections(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
-    let kinds = run.hunt.repertoire.kinds(run.nodes).into_iter();
-    // A lost node or an upgrade would change the cluster for all later faults of the tour.
-    let kinds = kinds.filter(|kind| !kind.is_for_good() && *kind != FaultKind::RollingUpgrade);
-    let mut kinds = match share {
-        Share::All => Vec::from_iter(kinds),
-        Share::Part(part) => Vec::from_iter(kinds.skip(part).step_by(PARTS)),
+    let kinds = kinds_in_order(run, share);
+    let time_max = run.hunt.scenario.draft.time.unwrap_or(TIME_MAX);
+    let laps = if run.hunt.is_simulated() || waits_for_failovers(run, share) {
+        1
+    } else {
+        LAPS_MAX
     };
-    run.chance("hunt tour").shuffle(&mut kinds);
+
     let mut tour = Vec::new();
-    for kind in kinds {
-        let start = end_of(&tour);
-        for injection in one_fault(run, kind) {
-            tour.push(PlannedInjection {
-                id: 0,
-                at: start + injection.at,
-                ..injection
-            });
+    for lap in 0..laps {
+        for &kind in &kinds {
+            let start = end_of(&tour);
+            let fault = one_fault(run, share, kind, lap);
+
+            // Only the first lap may lengthen the run. The plain faults never outlast the
+            // scenario's time, since the first of them are worth a run by themselves.
+            let end = start + end_of(&fault);
+            let is_too_late = match (lap, share) {
+                (0, Share::Plain) => end >= time_max,
+                (0, Share::All | Share::Part(_)) => false,
+                _ => end >= run.time,
+            };
+            if is_too_late {
+                return run.hunt.bounds.fit_injections(tour, time_max);
+            }
+
+            for injection in fault {
+                tour.push(PlannedInjection {
+                    id: 0,
+                    at: start + injection.at,
+                    ..injection
+                });
+            }
         }
     }
-    let time = run.hunt.scenario.draft.time.unwrap_or(TIME_MAX);
-    run.hunt.bounds.fit_injections(tour, time)
+    run.hunt.bounds.fit_injections(tour, time_max)
 }
 
-/// The beginning of a schedule that has only this kind.
-fn one_fault(run: &Run<'_>, kind: FaultKind) -> Vec<PlannedInjection> {
+fn kinds_in_order(run: &Run<'_>, share: Share) -> Vec<FaultKind> {
+    let mut allowed = run.hunt.repertoire.kinds(run.nodes);
+    // A lost node or an upgrade would change the cluster for all later faults of the tour.
+    allowed.retain(|kind| !kind.is_for_good() && *kind != FaultKind::RollingUpgrade);
+
+    let mut kinds: Vec<FaultKind> = match share {
+        Share::All => allowed,
+        Share::Part(part) => allowed.into_iter().skip(part).step_by(PARTS).collect(),
+        Share::Plain => {
+            let plain = PLAIN_KINDS
+                .into_iter()
+                .filter(|kind| allowed.contains(kind));
+            return plain.take(PLAIN_KINDS_MAX).collect();
+        }
+    };
+    run.chance("hunt tour").shuffle(&mut kinds);
+    kinds
+}
+
+/// The beginning of a schedule that has only this kind. Each lap gets another one.
+fn one_fault(run: &Run<'_>, share: Share, kind: FaultKind, lap: u64) -> Vec<PlannedInjection> {
+    let (duration, gap) = match share {
+        Share::Plain => (PLAIN_DURATION, PLAIN_GAP),
+        Share::All | Share::Part(_) => (DURATION, GAP),
+    };
+    let fault_time = duration.end() + gap.end() + SPARE_TIME;
+
     let is_series = matches!(kind.row().draw, Recipe::Series(..));
     let mut scenario = run.hunt.scenario.clone();
     let draft = &mut scenario.draft;
-    draft.seed = Some(run.seed);
+    draft.seed = Some(run.seed.wrapping_add(lap));
     draft.nodes = Some(run.nodes);
     draft.time = Some(if is_series {
         SERIES_TIME
     } else {
-        run.span(FAULT_TIME)
+        run.span(fault_time)
     });
     draft.nemesis = Some(NemesisDraft {
-        duration: Some(run.range(DURATION)),
-        gap: Some(run.range(GAP)),
+        duration: Some(run.range(duration)),
+        gap: Some(run.range(gap)),
         ..NemesisDraft::only([kind])
     });
     let Ok(plan) = scenario.resolve(&run.hunt.target) else {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use testimony_engine::{Draft, LabKind, NodeSource, RunSpec, TargetInfo};
 use testimony_sim::Simulator;
 use testimony_systems::bundled::promises;
-use testimony_systems::{setting_choices, targets};
+use testimony_systems::{quick_failover, setting_choices, targets};
 
 use crate::campaign::subject::Variety;
 use crate::commands::args::HuntArguments;
@@ -172,7 +172,8 @@ impl<'a> LabChoice<'a> {
         }
 
         let choices = setting_choices(&info);
-        let promises = promises(&info);
+        let mut promises = promises(&info);
+        promises.quick_failover = quick_failover(&info);
         let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
         setup.set_promises(promises);
         Ok(setup)

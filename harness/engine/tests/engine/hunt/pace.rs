@@ -1,0 +1,177 @@
+//! What a hunt of real servers spends its calls and its seconds on.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use testimony_engine::hunt::{Hunt, Promises};
+use testimony_engine::plan::Choices;
+use testimony_engine::{Draft, FaultKind, Nanos, Plan, RunSpec};
+use testimony_history::{Function, Model};
+
+use super::plan;
+use crate::fixture::target;
+use crate::lab::{self, Options, Outcome, Real};
+
+fn virtual_hunt(scenario: &str) -> Hunt {
+    let mut target = target();
+    target.labs = vec!["virtual".into(), "process".into()];
+    target.models.extend([Model::Txn, Model::Watch]);
+    target.settings.insert("election".into(), "500".into());
+    Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap()
+}
+
+fn run_plan(plan: &Plan) -> Outcome {
+    let real = Some(Real::default());
+    lab::run(
+        plan,
+        &Options {
+            real,
+            ..lab::options(plan.seed)
+        },
+    )
+}
+
+fn run(scenario: &str) -> Outcome {
+    run_plan(&Plan::resolve(Draft::from_toml(scenario).unwrap(), &target()).unwrap())
+}
+
+fn calls_in(outcome: &Outcome, from: Nanos, to: Nanos) -> usize {
+    let calls = outcome.seen.iter();
+    calls
+        .filter(|seen| (from..to).contains(&seen.invoked))
+        .count()
+}
+
+#[test]
+fn a_calm_rate_saves_most_calls_and_keeps_those_around_each_fault_and_heal() {
+    let scenario =
+        "seed = 1\nclients = 30\ntime = '15s'\nnemesis = { kinds = ['kill-one'], overlap = 0 }";
+    let steady = run(scenario);
+    let calm = run(&format!("{scenario}\ncalm_rate = 10"));
+    assert_eq!(calm.summary.shortcomings(), []);
+    assert!(calm.seen.len() * 5 < steady.seen.len());
+
+    // At ten calls a second, such a window would have two at most.
+    let window = Duration::from_millis(90);
+    assert!(calm.began.len() >= 3);
+    for &began in calm.began.values() {
+        assert!(calls_in(&calm, began - window, began) >= 1, "{began:?}");
+        assert!(calls_in(&calm, began, began + window) >= 3, "{began:?}");
+    }
+    for &ended in calm.ended.values() {
+        assert!(calls_in(&calm, ended, ended + window) >= 5, "{ended:?}");
+    }
+}
+
+#[test]
+fn most_runs_have_a_calm_rate_unless_the_lab_or_the_scenario_needs_an_even_load() {
+    let calm_runs = |scenario| {
+        let hunt = virtual_hunt(scenario);
+        (0..20)
+            .filter(|seed| plan(&hunt, *seed).keys().calm_rate.is_some())
+            .count()
+    };
+    assert!((17..=18).contains(&calm_runs("")));
+    for scenario in [
+        "lab = 'process'",
+        "nemesis = 'none'",
+        "require_availability = 0.5",
+        "workload.name = 'lock'",
+        "workload.name = 'txn'",
+        "workload.name = 'queue'\nrate = 100",
+    ] {
+        assert_eq!(calm_runs(scenario), 0, "{scenario}");
+    }
+}
+
+#[test]
+fn the_first_seed_of_a_round_kills_all_nodes_and_then_cuts_the_leader_off() {
+    for scenario in ["", "time = '5s'", "lab = 'process'\nhunt.failover = '10s'"] {
+        let hunt = virtual_hunt(scenario);
+        for round in 0..5 {
+            let plan = plan(&hunt, round * Hunt::ROUND);
+            assert_eq!(plan.injections[0].kind, FaultKind::KillAll);
+            assert_eq!(plan.injections[1].kind, FaultKind::IsolateLeader);
+        }
+    }
+}
+
+#[test]
+fn no_schedule_ends_after_two_faults() {
+    for scenario in [
+        "",
+        "hunt.failover = '3s'",
+        "lab = 'process'\nnemesis = 'halves,kill-one'",
+    ] {
+        let hunt = virtual_hunt(scenario);
+        for seed in 0..Hunt::ROUND {
+            let plan = plan(&hunt, seed);
+            let is_thin = plan.keys().triggers.is_empty() && matches!(plan.injections.len(), 1 | 2);
+            assert!(!is_thin, "{scenario}: {}", hunt.describe(seed));
+        }
+    }
+}
+
+#[test]
+fn an_early_run_repeats_one_fault_dozens_of_times() {
+    let hunt = virtual_hunt("workload.name = 'register'\nhunt.failover = '500ms'");
+    let is_repeated = |seed| {
+        let counts = run_plan(&plan(&hunt, seed)).summary.injections;
+        counts.len() == 1 && counts.values().all(|counts| counts.verified >= 24)
+    };
+    assert!((1..3).any(is_repeated));
+}
+
+#[test]
+fn a_backlog_is_filled_by_writes() {
+    let outcome = run(
+        "seed = 1\ntime = '2s'\nnemesis = 'none'\ntriggers = [{ on = 'answer', \
+        strike = 'kill', times = 1, duration = '30s', until.updates = 500 }]",
+    );
+    let away = outcome.began[&1]..outcome.ended[&1];
+    let during = outcome
+        .seen
+        .iter()
+        .filter(|seen| away.contains(&seen.invoked));
+    let writes = during.filter(|seen| seen.call.f == Function::Write).count();
+    assert!(writes > 450 && calls_in(&outcome, away.start, away.end) < 650);
+}
+
+#[test]
+fn watches_and_transactions_meet_a_backlog() {
+    let hunt = virtual_hunt("hunt.backlog = 100");
+    let has_backlog = |plan: &RunSpec| {
+        plan.keys()
+            .triggers
+            .iter()
+            .any(|trigger| trigger.until.is_some())
+    };
+    let plans = (0..200).map(|seed| plan(&hunt, seed)).filter(has_backlog);
+    let workloads: BTreeSet<_> = plans.map(|plan| plan.workload.name.name()).collect();
+    assert!(
+        workloads.is_superset(&["kv", "txn", "watch"].into()),
+        "{workloads:?}"
+    );
+}
+
+#[test]
+fn a_target_elects_quickly_unless_the_scenario_has_times_of_its_own() {
+    for (scenario, election) in [
+        ("", "250"),
+        ("settings.election = '900'", "900"),
+        ("hunt.failover = '700ms'", "500"),
+        ("nemesis.duration = '1s'", "500"),
+    ] {
+        let mut hunt = virtual_hunt(scenario);
+        let mut promises = Promises::default();
+        promises
+            .quick_failover
+            .insert("election".into(), "250".into());
+        hunt.set_promises(promises);
+
+        for draft in hunt.first_runs(0).into_iter().chain(hunt.draft(0)) {
+            let plan = Plan::resolve(draft, hunt.target()).unwrap();
+            assert_eq!(plan.settings["election"], election, "{scenario}");
+        }
+    }
+}
