@@ -2,8 +2,8 @@
 //! instructions.
 //!
 //! A first run single-steps the nodes, and lists the instructions at which a race can end. Each run
-//! gets the next part of that list, in a shuffled order. The list is never
-//! stored, because its addresses hold only for one build of the program.
+//! gets the next part of that list, in a shuffled order. Its addresses hold only for one build of
+//! the program.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -79,7 +79,8 @@ pub(crate) fn with_breakpoints(plan: &RunSpec, breakpoints: Vec<CodeAddress>) ->
 
 /// The plan in a form that suits a search without a hint: with drawn calls, and long enough to give
 /// the most breakpoints their turn. A few listed calls would meet only the first four.
-pub(crate) fn searching(plan: RunSpec) -> Result<RunSpec, PlanError> {
+pub(crate) fn searching(mut plan: RunSpec) -> Result<RunSpec, PlanError> {
+    plan.change_keys(|keys| keys.calm_rate = None);
     let is_shrunk = plan.keys().shrunk;
     let mut plan = plan.into_plan();
     plan.script = None;

@@ -35,6 +35,7 @@ use crate::campaign::workers::{self, GRACE};
 use crate::search::shrink::Shrunk;
 use crate::shell::failure::Failure;
 use crate::shell::{console, limits};
+use cost::CostMeter;
 use examples::{Examples, RunTrouble};
 use findings::FirstFinding;
 use real_time::FindLabs;
@@ -104,6 +105,13 @@ struct Hunter {
     is_regression: bool,
 }
 
+/// How many of a hunt's seeds are run in one go.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SeedShare {
+    OneForEachJob,
+    AllThatAreLeft,
+}
+
 impl Hunter {
     fn new(setup: &HuntSetup<'_>) -> Result<Self, Failure> {
         let files = setup.result_files();
@@ -147,19 +155,22 @@ impl Hunter {
     ) -> Result<(), Failure> {
         let mut runs = HuntRuns::new(setup.options, &self.sweep, real_time);
         self.try_regressions(setup)?;
-        if setup.options.variety == Variety::Drawn {
-            self.make_first_runs(setup, &runs)?;
-        }
-        self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
 
-        let mut swept = Ok(());
-        if !self.is_decided(setup.options) && !runs.is_too_late() {
-            swept = self.run_seeds(setup, &runs);
+        let cost = CostMeter::start();
+        let mut swept = match setup.options.variety {
+            Variety::Drawn => self.make_first_runs(setup, &runs),
+            Variety::Seeds => Ok(()),
+        };
+        self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
+        if swept.is_ok() {
+            swept = self.run_seeds(setup, &runs, SeedShare::AllThatAreLeft);
         }
+
         if let Some(run) = runs.failed_control.take() {
             self.count(setup, run);
         }
         self.note(|facts| {
+            facts.processor_seconds = cost.processor_seconds(setup);
             facts.trials = runs.trials().clone();
             facts.is_out_of_time = runs.is_too_late();
             facts.dropped = runs.dropped().iter().map(ToString::to_string).collect();
@@ -169,17 +180,31 @@ impl Hunter {
         swept.or_else(|failure| console::unless_violation(failure, outcome).map(drop))
     }
 
-    fn run_seeds(&mut self, setup: &HuntSetup<'_>, runs: &HuntRuns<'_, '_>) -> Result<(), Failure> {
-        console::progress(&format!(
-            "seeds from {}; the hunt assumes that a failover takes {}",
-            self.sweep.seeds().first,
-            span::format(setup.hunt.failover())
-        ));
+    fn run_seeds(
+        &mut self,
+        setup: &HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+        share: SeedShare,
+    ) -> Result<(), Failure> {
+        if self.is_decided(setup.options) {
+            return Ok(());
+        }
+        if !self.sweep.has_begun() {
+            if runs.is_too_late() {
+                return Ok(());
+            }
+            console::progress(&format!(
+                "seeds from {}; the hunt assumes that a failover takes {}",
+                self.sweep.seeds().first,
+                span::format(setup.hunt.failover())
+            ));
+        }
+
         let make = |id: RunId| runs.perform_seed(setup, id);
         self.sweep.run(&make, &mut |results, run| {
             tell(setup, results, &run);
             self.examples.offer(results, run);
-            !self.examples.is_hopeless(results)
+            share == SeedShare::AllThatAreLeft && !self.examples.is_hopeless(results)
         })
     }
 

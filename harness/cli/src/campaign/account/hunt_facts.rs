@@ -46,6 +46,9 @@ pub(crate) struct HuntFacts {
     /// Whether first runs were left out, because their share of `--for` was used up.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_first_runs: bool,
+    /// The processor time of the first runs and the seeds, if the hunt has started their servers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) processor_seconds: Option<f64>,
 }
 
 /// The run in which a hunt has waited for a failover in vain.
@@ -109,6 +112,10 @@ impl HuntFacts {
         self.is_out_of_time |= other.is_out_of_time;
         self.trials.add(&other.trials);
         self.lacks_first_runs |= other.lacks_first_runs;
+        self.processor_seconds = match (self.processor_seconds, other.processor_seconds) {
+            (Some(own), Some(theirs)) => Some(own + theirs),
+            _ => None,
+        };
     }
 
     pub(crate) fn commit(&self) -> Option<String> {

@@ -388,7 +388,8 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     let Reach {
         facts, activity, ..
     } = reach;
-    let mut faults = match total(activity.faults.values().copied()) {
+    let fault_count = total(activity.faults.values().copied());
+    let mut faults = match fault_count {
         0 => "none was injected".to_owned(),
         all => format!(
             "{all} took effect, of {}",
@@ -398,6 +399,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     if activity.strikes > 0 {
         faults += &format!("; {} aimed at events in the nodes", activity.strikes);
     }
+    faults.extend(pace_in_words(fault_count, facts.processor_seconds));
     let mut rows = vec![row("faults", faults)];
     rows.extend(testimony_report::left_out(&facts.left_out).map(|text| row("left out", text)));
     for kind in &facts.dropped {
@@ -405,7 +407,8 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     }
 
     let elections = activity.failovers;
-    let text = format!("{elections} won by a new leader or in a new term");
+    let mut text = format!("{elections} won by a new leader or in a new term");
+    text.extend(pace_in_words(elections, facts.processor_seconds));
     rows.push(row("elections", text).detail_if(elections == 0));
     if !activity.rare_events.is_empty() {
         let kinds = counted(activity.rare_events.len() as u64, "kind");
@@ -448,6 +451,16 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
         rows.push(detail("real time", text));
     }
     rows
+}
+
+/// The end of a row that says how many of `count` came in each second of processor time.
+fn pace_in_words(count: u64, processor_seconds: Option<f64>) -> Option<String> {
+    let seconds = processor_seconds?;
+    if count == 0 || seconds <= 0.0 {
+        return None;
+    }
+    let pace = count as f64 / seconds;
+    Some(format!("; {pace:.2} per processor second"))
 }
 
 /// The rows about gaps in coverage: faults, workloads and pairs of them that no run had, and

@@ -1,4 +1,4 @@
-//! Says what the first run of a hunt has cost, and names another lab if that is much cheaper.
+//! Measures what the runs of a hunt cost, and names another lab if that is much cheaper.
 
 use testimony_engine::{LabKind, NodeSource};
 
@@ -36,6 +36,15 @@ impl CostMeter {
         }
     }
 
+    /// The processor time of all runs since the start. It is known only if their nodes are
+    /// descendants of this process.
+    pub(super) fn processor_seconds(&self, setup: &HuntSetup<'_>) -> Option<f64> {
+        if setup.lab.row().nodes != NodeSource::Started {
+            return None;
+        }
+        Some(processor::seconds_of_children()? - self.processor_before?)
+    }
+
     /// Prints the cost of the only run that was made since the start.
     pub(super) fn tell(&self, setup: &HuntSetup<'_>, run: &RunResult) {
         let Some(plan) = &run.plan else {
@@ -47,14 +56,11 @@ impl CostMeter {
         let planned = (plan.warm_up + plan.time).as_secs_f64();
         let taken = self.watch.seconds();
         let mut line = format!("a run with {planned:.0} s of calls took {taken:.1} s");
-        let readings = self.processor_before.zip(processor::seconds_of_children());
-        if let Some((before, after)) = readings
-            && setup.lab.row().nodes == NodeSource::Started
-        {
+        if let Some(processor) = self.processor_seconds(setup) {
             let cost = Cost {
                 planned,
                 taken,
-                processor: after - before,
+                processor,
             };
             line += &format!(", and {:.1} s of processor time", cost.processor);
             if let Some(lab) = cheaper_lab(setup, cost) {

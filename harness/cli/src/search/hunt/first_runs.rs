@@ -1,4 +1,4 @@
-//! Makes the runs that come before the seeds: one without faults, which measures the pace, those
+//! Makes the runs that prepare the seeds: one without faults, which measures the pace, those
 //! that measure the failover, and, if the hunt is in virtual time, one that is single-stepped and
 //! one in real time.
 
@@ -6,15 +6,15 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use testimony_engine::hunt::pace_in;
-use testimony_engine::{Draft, span};
+use testimony_engine::{CodeSample, Draft, span};
 use testimony_report::RunOutcome;
 
 use super::cost::CostMeter;
-use super::remembered::RememberedFailover;
+use super::remembered::Remembered;
 use super::repeating::FIRST_RUNS_SEED;
-use super::runs::HuntRuns;
+use super::runs::{FIRST_RUNS_MIN, HuntRuns};
 use super::setup::HuntSetup;
-use super::{Hunter, tell};
+use super::{Hunter, SeedShare, tell};
 use crate::campaign::account::hunt_facts::{NoFailover, RaceFacts};
 use crate::campaign::account::trials::TrialKind;
 use crate::campaign::races::Candidates;
@@ -25,22 +25,64 @@ use crate::shell::failure::Failure;
 use crate::shell::pool;
 use crate::shell::stopwatch::Stopwatch;
 
+/// The measurements before a hunt's first seed may take one part in this many of its time.
+const BEFORE_SEEDS_PARTS: u32 = 5;
+/// With the runs that measure the failover, the start of a hunt takes about this many times as
+/// long as its run without faults.
+const WITH_FAILOVER_FACTOR: f64 = 3.0;
+
 impl Hunter {
+    /// Makes the first runs. A hunt with a time limit makes its first seeds among them, because
+    /// their plain faults find more than any measurement.
     pub(super) fn make_first_runs(
         &mut self,
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
-        if let Some(run) = self.measure_pace(setup, runs)? {
+        let without_faults = self.measure_pace(setup, runs)?;
+        let mut memory = Remembered::read(setup, without_faults.as_ref());
+        if let Some(run) = without_faults {
             runs.control.get_or_init(|| run.proofs.clone());
             self.count(setup, run);
         }
-        self.measure_failover(setup, runs)?;
-        self.take_sample(setup, runs)?;
+
+        let is_failover_postponed = memory.failover().is_none() && self.is_slow_to_start(setup);
+        if !is_failover_postponed {
+            self.measure_failover(setup, runs, &mut memory)?;
+        }
+        let needs_sample = setup.sample_steps() > 0 && !self.recall_sample(setup, runs, &memory);
+
+        if self.hurries_to_seeds(setup) && (is_failover_postponed || needs_sample) {
+            self.run_seeds(setup, runs, SeedShare::OneForEachJob)?;
+        }
+
+        if is_failover_postponed {
+            self.measure_failover(setup, runs, &mut memory)?;
+        }
+        if needs_sample {
+            self.take_sample(setup, runs, &mut memory)?;
+        }
         if setup.covers_real_time {
             self.try_real_time(setup, runs)?;
         }
         Ok(())
+    }
+
+    /// Whether seeds come before the costly measurements. Without faults they would only repeat
+    /// the first run, and a hunt of certain seeds has to draw each as it did before.
+    fn hurries_to_seeds(&self, setup: &HuntSetup<'_>) -> bool {
+        let has_faults = !setup.hunt.fault_kinds().is_empty();
+        has_faults && self.sweep.seeds().count.is_none() && !setup.lab.is_simulated()
+    }
+
+    /// Whether measuring the failover now would probably keep the first seed waiting too long.
+    fn is_slow_to_start(&self, setup: &HuntSetup<'_>) -> bool {
+        let Some(duration) = self.sweep.stop.duration else {
+            return false;
+        };
+        let allowed = (duration / BEFORE_SEEDS_PARTS).max(FIRST_RUNS_MIN);
+        let expected = self.sweep.watch.seconds() * WITH_FAILOVER_FACTOR;
+        self.hurries_to_seeds(setup) && expected > allowed.as_secs_f64()
     }
 
     /// Makes the run without faults. If the system is too slow for it to test enough, a second run
@@ -93,11 +135,11 @@ impl Hunter {
         &mut self,
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
+        memory: &mut Remembered,
     ) -> Result<(), Failure> {
         let drafts = setup.hunt.first_runs(FIRST_RUNS_SEED);
-        let memory = RememberedFailover::of(setup);
         if !drafts.is_empty()
-            && let Some(failover) = memory.as_ref().and_then(RememberedFailover::read)
+            && let Some(failover) = memory.failover()
         {
             console::progress(
                 "taking the failover from an earlier hunt; `hunt.failover` sets another",
@@ -128,9 +170,7 @@ impl Hunter {
 
             if let Some(failover) = failover {
                 setup.hunt.set_failover(failover);
-                if let Some(memory) = memory {
-                    memory.write(failover);
-                }
+                memory.keep_failover(failover);
                 return Ok(());
             }
         }
@@ -146,15 +186,27 @@ impl Hunter {
         Ok(())
     }
 
+    /// Uses the sample of an earlier hunt, and returns whether there is one.
+    fn recall_sample(
+        &mut self,
+        setup: &HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+        memory: &Remembered,
+    ) -> bool {
+        let Some(sample) = memory.sample(setup.sample_steps(), setup.sample_time()) else {
+            return false;
+        };
+        self.use_sample(runs, sample);
+        true
+    }
+
     /// Single-steps a run without faults, so that the seeds can get breakpoints.
     fn take_sample(
         &mut self,
         setup: &HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
+        memory: &mut Remembered,
     ) -> Result<(), Failure> {
-        if setup.sample_steps() == 0 {
-            return Ok(());
-        }
         let Some(draft) = setup.hunt.control_run(FIRST_RUNS_SEED) else {
             return Ok(());
         };
@@ -165,23 +217,31 @@ impl Hunter {
         if let Some(sample) = &run.sample
             && run.has_answered()
         {
-            let races = RaceFacts {
-                instructions: sample.candidates.len() as u64,
-                has_generated_code: sample.has_generated_code,
-                lacks_debug_registers: sample.lacks_debug_registers,
-            };
-            if let Some(obstacle) = races.obstacle() {
-                console::warn(obstacle);
+            self.use_sample(runs, sample);
+            // A run that was cut short has only a part of its sample.
+            if run.outcome == RunOutcome::Pass {
+                memory.keep_sample(sample, setup.sample_steps(), setup.sample_time());
             }
-            self.note(|facts| facts.races = Some(races));
-
-            let mut candidates = Candidates::default();
-            candidates.add(sample);
-            runs.candidates.get_or_init(|| candidates);
         }
 
         self.count(setup, run);
         Ok(())
+    }
+
+    fn use_sample(&mut self, runs: &HuntRuns<'_, '_>, sample: &CodeSample) {
+        let races = RaceFacts {
+            instructions: sample.candidates.len() as u64,
+            has_generated_code: sample.has_generated_code,
+            lacks_debug_registers: sample.lacks_debug_registers,
+        };
+        if let Some(obstacle) = races.obstacle() {
+            console::warn(obstacle);
+        }
+        self.note(|facts| facts.races = Some(races));
+
+        let mut candidates = Candidates::default();
+        candidates.add(sample);
+        runs.candidates.get_or_init(|| candidates);
     }
 
     /// Tries a run without faults in each real-time lab, until the system answers in one. Only that

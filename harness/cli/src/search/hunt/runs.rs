@@ -30,7 +30,7 @@ use crate::shell::stopwatch::Stopwatch;
 /// to show another cause, but a long one would keep the report waiting for minutes.
 const AFTER_FINDING: Duration = Duration::from_secs(30);
 /// The first runs get half of the time of a hunt, and at least this.
-const FIRST_RUNS_MIN: Duration = Duration::from_secs(30);
+pub(super) const FIRST_RUNS_MIN: Duration = Duration::from_secs(30);
 
 pub(super) struct HuntRuns<'a, 'b> {
     workers: Workers<'a>,
