@@ -130,6 +130,11 @@ enum Chore {
     ///
     /// It takes about two hours on two cores, and exits with 1 if a claim does not hold.
     Races(measure::races::Races),
+    /// Compare what hunts of real servers achieve for their processor time with an earlier release.
+    ///
+    /// All rows take about two hours on two cores. TESTIMONY names the program; without it, a
+    /// release is built.
+    Pace(hunts::pace::Pace),
     /// Measure the checker, and put the table into the documentation.
     BenchTable {
         /// Every combination, up to ten million operations: takes hours.
@@ -192,6 +197,7 @@ fn run(chore: &Chore) -> Result<ExitCode> {
         Chore::Claim(claim) => return Ok(exit_code(claim.run())),
         Chore::Replays { name } => return Ok(exit_code(systems::replays::write(name))),
         Chore::Races(races) => return Ok(exit_code(races.run())),
+        Chore::Pace(pace) => pace.compare(),
         Chore::BenchTable { full } => bench_table::write(*full),
         Chore::Speed { only } => speed::write(&toolbox::program()?, only.as_deref()),
     };

@@ -2,7 +2,7 @@
 //! protocol, and writes the results into the documentation. That takes hours, so it goes on from
 //! what the tables already count.
 
-mod pace;
+pub(crate) mod pace;
 mod unseen;
 
 use std::num::NonZeroUsize;
@@ -39,6 +39,8 @@ const COUNTS: [(&str, &[&str]); 4] = [
     ("with a finding", &["violations"]),
     ("broken or undecided", &["broken", "undecided"]),
 ];
+/// The index of the column in [`COUNTS`] that counts the runs.
+const RUNS_MADE: usize = 0;
 /// The planted bug that is hunted in real time, as a sample of such hunts. On real servers only a
 /// power loss shows it.
 const NEEDS_POWER_LOSS: &str = "write-without-sync";
@@ -123,8 +125,6 @@ enum Part {
     RealCorrect,
     /// The bugs that --unseen lists, for 30 s each.
     Unseen,
-    /// A hunt of etcd for three minutes, and one of its runs.
-    Pace,
     /// What `cargo xtask known-bugs` does.
     Known,
 }
@@ -145,9 +145,6 @@ impl Hunts {
     /// Measures, and sets each cell as soon as it is known.
     pub(crate) fn write(&self) -> Result<()> {
         let program = toolbox::program()?;
-        if self.has(Part::Pace) {
-            self.pace(&program)?;
-        }
         self.measure_side_by_side(&program)?;
         if self.has(Part::Known) {
             KnownBugs::all(self.anew).run()?;
@@ -195,7 +192,7 @@ impl Hunts {
                     );
                 }
                 Part::Unseen => all.extend(self.unseen.iter().cloned().map(Measurement::Unseen)),
-                Part::Pace | Part::Known => {}
+                Part::Known => {}
             }
         }
         Ok(all)
@@ -220,10 +217,10 @@ impl Hunts {
         match measurement {
             Measurement::Bug(column, bug) => self.bug(program, column, bug),
             Measurement::Correct(target) => {
-                self.correct(program, target, SIMULATED.lab, self.seeds, SIMULATED.runs)
+                self.hunt_correct_target(program, target, SIMULATED.lab, self.seeds, SIMULATED.runs)
             }
             Measurement::RealCorrect { target, lab } => {
-                self.correct(program, target, lab, REAL_RUNS, REAL.runs)
+                self.hunt_correct_target(program, target, lab, REAL_RUNS, REAL.runs)
             }
             Measurement::Unseen(list) => self.unseen(program, list),
         }
@@ -235,17 +232,18 @@ impl Hunts {
             _ => column.lab,
         };
         let row = format!("`{bug}`");
-        let mut starts = Starts::read(&self.known(&row, column.head)?);
+        let mut starts = Starts::read(&self.read_cell(&row, column.head)?);
         while starts.made < self.starts.unwrap_or(column.starts) && starts.found < column.enough {
             let seed = (starts.made + 1) * SEEDS_APART;
             starts.add(column.time_to_find(program, lab, bug, seed)?);
-            set(&row, column.head, &starts.to_string())?;
+            write_cell(&row, column.head, &starts.to_string())?;
         }
         Ok(())
     }
 
-    /// Hunts a correct target until it has had this many `runs`, a `batch` at a time.
-    fn correct(
+    /// Runs `testimony hunt` on a target without bugs until it has made this many `runs`, a `batch`
+    /// at a time. Keeps the totals in the target's row of the documentation's table.
+    fn hunt_correct_target(
         &self,
         program: &Path,
         target: &str,
@@ -255,16 +253,16 @@ impl Hunts {
     ) -> Result<()> {
         // Resume from what the table already counts.
         let row = format!("`{target}`, {lab} lab");
-        let mut sums = [0; COUNTS.len()];
-        for (sum, (column, _)) in sums.iter_mut().zip(COUNTS) {
-            *sum = self.known(&row, column)?.parse().unwrap_or(0);
+        let mut totals = [0; COUNTS.len()];
+        for (total, (column, _)) in totals.iter_mut().zip(COUNTS) {
+            *total = self.read_cell(&row, column)?.parse().unwrap_or(0);
         }
 
-        // The first column counts the runs, so it is also the next seed.
-        while sums[0] < runs {
-            let seed = sums[0].to_string();
-            let count = batch.min(runs - sums[0]).to_string();
-            let words = [
+        // Seeds count from 0, so the number of runs made is also the next seed.
+        while totals[RUNS_MADE] < runs {
+            let seed = totals[RUNS_MADE].to_string();
+            let count = batch.min(runs - totals[RUNS_MADE]).to_string();
+            let arguments = [
                 "--target",
                 target,
                 "--seed",
@@ -273,7 +271,7 @@ impl Hunts {
                 &count,
                 "--keep-going",
             ];
-            let (hunt, _) = hunt(program, lab, &words, &[])?;
+            let (hunt, _) = hunt(program, lab, &arguments, &[])?;
             for finding in hunt["findings"].as_array().into_iter().flatten() {
                 let what = text(finding, "what");
                 let folder = text(finding, "folder");
@@ -281,12 +279,12 @@ impl Hunts {
             }
 
             // Write the sums after each batch, so that an interruption loses only one.
-            for (sum, (column, fields)) in sums.iter_mut().zip(COUNTS) {
-                *sum += fields
+            for (total, (column, fields)) in totals.iter_mut().zip(COUNTS) {
+                *total += fields
                     .iter()
                     .filter_map(|field| hunt[field].as_u64())
                     .sum::<u64>();
-                set(&row, column, &sum.to_string())?;
+                write_cell(&row, column, &total.to_string())?;
             }
         }
         Ok(())
@@ -294,7 +292,7 @@ impl Hunts {
 
     /// The value that the documentation's table already has in this cell, to resume from. Empty
     /// with `--anew`.
-    fn known(&self, row: &str, column: &str) -> Result<String> {
+    fn read_cell(&self, row: &str, column: &str) -> Result<String> {
         if self.anew {
             Ok(String::new())
         } else {
@@ -354,7 +352,7 @@ fn hunt(
     Ok((sum, ended.cpu_seconds))
 }
 
-fn set(row: &str, column: &str, value: &str) -> Result<()> {
+fn write_cell(row: &str, column: &str, value: &str) -> Result<()> {
     toolbox::say(&format!("{row}, {column}: {value}"));
     region::set_cell(FILE, row, column, value)
 }

@@ -7,10 +7,10 @@ mod results;
 mod score;
 mod table;
 
-use std::path::{self, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 
 use crate::toolbox;
@@ -210,4 +210,51 @@ fn check(hunter: &Hunter, goals: &[Goal<'_>]) -> Result<bool> {
         }
     }
     Ok(all_are_found)
+}
+
+/// For each of two programs, the median processor time of its hunts until they find the bug. A hunt
+/// that misses it counts as infinite.
+pub(super) fn median_costs(name: &str, programs: [&Path; 2]) -> Result<[f64; 2]> {
+    let mut system = table::read()?
+        .into_iter()
+        .find(|system| system.bugs.iter().any(|bug| bug.name == name))
+        .with_context(|| format!("{} has no bug `{name}`", table::FILE))?;
+    system.bugs.retain(|bug| bug.name == name);
+    system.jobs = Some(1);
+
+    toolbox::side_by_side(programs, |program| {
+        // Both programs make runs of the same names, so they cannot share a cache.
+        let cache = tempfile::tempdir_in(path::absolute(toolbox::target_folder())?)?;
+        let hunter = Hunter {
+            program: program.to_owned(),
+            cache: cache.path().to_owned(),
+        };
+        median_cost(&hunter, &system, &system.bugs[0])
+    })
+}
+
+fn median_cost(hunter: &Hunter, system: &System, bug: &Bug) -> Result<f64> {
+    let mut costs = Vec::new();
+    for start in 1..=STARTS {
+        let results = hunter.try_out(&Goal {
+            system,
+            version: &bug.buggy,
+            start,
+            sought: vec![bug],
+            least: 0.0,
+        })?;
+        let cost = match results.hunt(&bug.buggy, start).until(&bug.name) {
+            Some(_) => results.legs.iter().map(|leg| leg.cpu_seconds).sum(),
+            None => f64::INFINITY,
+        };
+        toolbox::say(&format!(
+            "{}: {cost:.0} s for {}",
+            hunter.program.display(),
+            bug.name
+        ));
+        costs.push(cost);
+    }
+
+    costs.sort_by(f64::total_cmp);
+    Ok(costs[costs.len() / 2])
 }

@@ -18,7 +18,8 @@ use super::table::{Bug, System};
 use crate::launcher::{self, Launch};
 use crate::toolbox;
 
-/// The first seed of `--check`, which is a test and so must be repeatable.
+/// The first seed of `--check`, which is a test and so must be repeatable. Each further start
+/// begins at the next multiple.
 const CHECKED_SEED: u64 = 1_000_000;
 /// A call of `testimony hunt` with at least this many seconds has time to finish a run of any
 /// system.
@@ -102,6 +103,8 @@ struct HuntTally {
     faults: BTreeMap<String, u64>,
     findings: Vec<Cause>,
     troubles: Vec<Cause>,
+    #[serde(skip)]
+    cpu_seconds: f64,
 }
 
 impl HuntTally {
@@ -124,8 +127,8 @@ struct Cause {
 /// Runs hunts with a `testimony` binary, and keeps the installed versions and failed runs in a
 /// cache folder.
 pub(super) struct Hunter {
-    program: PathBuf,
-    cache: PathBuf,
+    pub(super) program: PathBuf,
+    pub(super) cache: PathBuf,
 }
 
 impl Hunter {
@@ -195,7 +198,7 @@ impl Hunter {
         };
         let mut results = Results::default();
         while let Some((seed, seconds)) = goal.next_leg(&results) {
-            let leg = self.leg(&goal, seed.or(Some(CHECKED_SEED)), seconds);
+            let leg = self.leg(&goal, seed.or(Some(CHECKED_SEED * goal.start)), seconds);
             results.legs.push(leg.with_context(|| goal.title())?);
         }
         Ok(results)
@@ -261,6 +264,7 @@ impl Hunter {
             seed: Some(tally.first_seed),
             lab: tally.lab,
             seconds: tally.seconds.ceil(),
+            cpu_seconds: tally.cpu_seconds,
             runs: tally.runs,
             unjudged: tally.broken + tally.undecided,
             operations: tally.operations,
@@ -307,7 +311,11 @@ fn hunt(mut launch: Launch, out: &Path) -> Result<HuntTally> {
         .args(["--json", "--no-shrink", "--out"])
         .arg(out)
         .stderr(File::create(&log)?);
-    launch.run_with_log(&log)?.json()
+    let ended = launch.run_with_log(&log)?;
+    Ok(HuntTally {
+        cpu_seconds: ended.cpu_seconds,
+        ..ended.json()?
+    })
 }
 
 /// Matches the cached failed runs against the current table of bugs again, and updates the results.

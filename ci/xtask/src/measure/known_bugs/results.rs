@@ -25,6 +25,9 @@ pub(super) struct Leg {
     pub(super) seed: Option<u64>,
     pub(super) lab: String,
     pub(super) seconds: f64,
+    /// The processor time, which only a comparison on one machine needs.
+    #[serde(skip)]
+    pub(super) cpu_seconds: f64,
     pub(super) runs: u64,
     /// The runs that were broken or undecided.
     pub(super) unjudged: u64,
