@@ -66,23 +66,24 @@ impl Clock {
     }
 
     /// The processor times of the running process and thread.
-    pub(crate) fn busy(&self) -> [u64; 2] {
+    pub(crate) fn processor_times(&self) -> [u64; 2] {
         [page::PROCESS_OFFSET, page::THREAD_OFFSET]
             .map(|offset| self.page.get(offset).wrapping_add(self.now()))
     }
 
     /// Prepares the shared clock page for the next thread: sets its process's time of day, and
     /// renews its budget of clock readings.
-    pub(crate) fn show(&self, day: &day::Day) {
+    pub(crate) fn show(&self, wall_clock: &day::WallClock) {
         self.page.set(page::READS_LEFT, READINGS);
-        self.page.set(page::DAY_OFFSET, day.offset(self.now()));
+        self.page
+            .set(page::DAY_OFFSET, wall_clock.offset(self.now()));
     }
 }
 
 /// Reads a duration in nanoseconds from the thread's memory. `unit` is 1 for a `timespec`, and a
 /// microsecond for a `timeval`.
-pub(crate) fn read_span(thread: Tracee, address: u64, unit: u64) -> Result<u64> {
-    let [seconds, rest] = thread.words(address)?;
+pub(crate) fn read_duration(thread: Tracee, address: u64, unit: u64) -> Result<u64> {
+    let [seconds, rest] = thread.read_words(address)?;
     if seconds.cast_signed() < 0 || rest >= SECOND / unit {
         return Err(Errno::INVAL);
     }
@@ -90,6 +91,6 @@ pub(crate) fn read_span(thread: Tracee, address: u64, unit: u64) -> Result<u64> 
 }
 
 /// The two fields of a `timespec` if `unit` is 1, or of a `timeval` if it is a microsecond.
-pub(crate) fn span_words(nanos: u64, unit: u64) -> [u64; 2] {
+pub(crate) fn encode_duration(nanos: u64, unit: u64) -> [u64; 2] {
     [nanos / SECOND, nanos % SECOND / unit]
 }

@@ -95,14 +95,14 @@ impl Files {
             })
     }
 
-    /// Answers `open`, `openat` and `creat`. A file in `/proc` or `/sys` may be hidden or get a
-    /// text of the box's own, and `of_network` gives that text for `/proc/net`. The kernel opens
-    /// all others.
+    /// Answers `open`, `openat` and `creat`, and records how the run uses the file. A file in
+    /// `/proc` or `/sys` may be hidden or replaced by generated text, which `proc_net_text`
+    /// supplies for `/proc/net`. The kernel opens all others.
     pub(crate) fn open(
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        of_network: &mut dyn FnMut(&mut Machine, &Call, &Path) -> Option<String>,
+        proc_net_text: &mut dyn FnMut(&mut Machine, &Call, &Path) -> Option<String>,
     ) -> Answer {
         let path = path_of(call)?;
         let origin = self.origin(&path);
@@ -110,34 +110,25 @@ impl Files {
             Origin::Project if is_hidden(&path) => return Err(Errno::NOENT),
             Origin::Kernel
                 if let Ok(name) = path.strip_prefix("/proc/net")
-                    && let Some(text) = of_network(machine, call, name) =>
+                    && let Some(text) = proc_net_text(machine, call, name) =>
             {
-                open_text(machine, call, &text)?
+                open_generated_file(machine, call, &text)?
             }
             Origin::Kernel => match procfs::content(machine, call, &path) {
                 Content::Real => machine.execute(call)?,
                 Content::Absent => return Err(Errno::NOENT),
-                Content::Text(text) => open_text(machine, call, &text)?,
+                Content::Text(text) => open_generated_file(machine, call, &text)?,
             },
             _ => machine.execute(call)?,
         };
 
-        // Note the files from outside the box that the run uses.
         let descriptor = int(register(opened));
         let file = machine.descriptor(call, descriptor)?;
         if matches!(origin, Origin::Project | Origin::System)
             && file.kind() == FileType::RegularFile
         {
-            self.note(machine, &path);
-            // The file may be a library, so the cached mappings may be out of date.
-            machine.process(call.process)?.mappings = None;
-            if machine.behaviours.seeds_random_device && is_cpp_library(&path) {
-                let path = path.clone();
-                machine.process(call.process)?.cpp_library = Some(OpenFile {
-                    number: descriptor,
-                    path,
-                });
-            }
+            self.record_dependency(machine, &path);
+            track_possible_library(machine, call, &path, descriptor)?;
         }
 
         // A file from outside the box counts as unchanging, unless the run has opened it to write.
@@ -147,23 +138,27 @@ impl Files {
                 self.written.insert(path);
             }
         } else if origin != Origin::Run && !self.written.contains(&path) {
-            machine.process(call.process)?.unchanging.insert(descriptor);
+            machine
+                .process(call.process)?
+                .unchanging_descriptors
+                .insert(descriptor);
         }
         Ok(Reply::Value(opened))
     }
 
     /// After an exec, records the program at `path` and its loader as files that the run needs.
     pub(crate) fn note_program(&self, machine: &mut Machine, process: Tracee, path: &Path) {
-        self.note(machine, path);
+        self.record_dependency(machine, path);
         for mapping in process.proc("maps").lines() {
             let path = mapping.find(" /").map(|at| Path::new(&mapping[at + 1..]));
-            path.into_iter().for_each(|path| self.note(machine, path));
+            path.into_iter()
+                .for_each(|path| self.record_dependency(machine, path));
         }
     }
 
     /// Records that the run depends on this file. A file of the project is recorded under the path
     /// that programs use, and a system file under its real path.
-    fn note(&self, machine: &mut Machine, path: &Path) {
+    fn record_dependency(&self, machine: &mut Machine, path: &Path) {
         match (self.origin(path), fs::canonicalize(path)) {
             (Origin::Project, Ok(_)) => machine.journal.files.insert(path.to_owned()),
             (_, Ok(real)) if self.origin(&real) == Origin::System && !is_generated(&real) => {
@@ -197,7 +192,7 @@ fn opens_to_write(call: &Call) -> bool {
 }
 
 /// Has the call open a fresh file with this text.
-fn open_text(machine: &mut Machine, call: &mut Call, text: &str) -> Result<i64> {
+fn open_generated_file(machine: &mut Machine, call: &mut Call, text: &str) -> Result<i64> {
     let path = Path::new(SUPERVISOR_FOLDER).join("text");
     fs::write(&path, text).map_err(|_| Errno::NOSPC)?;
     let name = machine
@@ -241,4 +236,22 @@ fn path_of_descriptor(call: &Call, number: i32) -> Result<PathBuf> {
         number => format!("/proc/{}/fd/{number}", call.thread.0),
     };
     fs::read_link(link).map_err(|_| Errno::BADF)
+}
+
+/// Updates the record of a process that has opened a file which may be a shared library.
+fn track_possible_library(
+    machine: &mut Machine,
+    call: &Call,
+    path: &Path,
+    descriptor: i32,
+) -> Result<()> {
+    // Loading a library makes the cached mappings out of date.
+    machine.process(call.process)?.mappings = None;
+    if machine.behaviours.seeds_random_device && is_cpp_library(path) {
+        machine.process(call.process)?.cpp_library = Some(OpenFile {
+            number: descriptor,
+            path: path.to_owned(),
+        });
+    }
+    Ok(())
 }

@@ -27,7 +27,7 @@ use crate::terms::requests::Host;
 use call::{Call, Cause};
 use descriptor::Descriptor;
 use journal::Journal;
-use scheduler::{Place, Scheduler};
+use scheduler::{Scheduler, StableThreadId};
 use thread::{Process, Thread};
 
 /// A system call returns an error as a number from this to -1: the kernel's `-MAX_ERRNO`.
@@ -63,16 +63,16 @@ pub(crate) struct Machine {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct DueThread {
     pub(crate) due: u64,
-    place: Place,
+    stable_id: StableThreadId,
     pub(crate) thread: Tracee,
 }
 
 impl Machine {
     /// The initial state, with one process that is stopped under ptrace and scheduled to run first.
     pub(crate) fn new(order: &Order, clock: Clock, first: Tracee) -> std::io::Result<Self> {
-        let place = Place::default().child(0, true);
+        let stable_id = StableThreadId::default().child(0, true);
         let mut machine = Machine {
-            threads: [(first, Thread::new(first, place))].into(),
+            threads: [(first, Thread::new(first, stable_id))].into(),
             processes: [(first, Process::new(first)?)].into(),
             clock,
             moment: START,
@@ -104,7 +104,7 @@ impl Machine {
         loop {
             let first = *self.agenda.first()?;
             let is_due = |thread: &Thread| {
-                thread.due == first.due && thread.place == first.place && !thread.is_stopped
+                thread.due == first.due && thread.stable_id == first.stable_id && !thread.is_stopped
             };
             if self.threads.get(&first.thread).is_some_and(is_due) {
                 return Some(first);
@@ -118,7 +118,7 @@ impl Machine {
         if let Some(record) = self.threads.get_mut(&thread) {
             let old = DueThread {
                 due: record.due,
-                place: record.place,
+                stable_id: record.stable_id,
                 thread,
             };
             self.agenda.remove(&old);
@@ -132,7 +132,7 @@ impl Machine {
     /// Schedules a thread that is ready at `moment` to run after its random delay.
     pub(crate) fn schedule_after(&mut self, thread: Tracee, moment: u64) {
         if let Some(record) = self.threads.get(&thread) {
-            self.schedule(thread, self.scheduler.due(record.place, moment));
+            self.schedule(thread, self.scheduler.due(record.stable_id, moment));
         }
     }
 
@@ -207,8 +207,8 @@ impl Machine {
 
     /// Random bytes for a thread, from the seed.
     pub(crate) fn random(&mut self, thread: Tracee, length: usize) -> Result<Vec<u8>> {
-        let place = self.thread(thread)?.place;
-        let mut chance = self.chance.at(place.key, Nanos(self.moment));
+        let stable_id = self.thread(thread)?.stable_id;
+        let mut chance = self.chance.at(stable_id.key, Nanos(self.moment));
         let words = std::iter::repeat_with(|| chance.below(u64::MAX).to_le_bytes());
         Ok(words.flatten().take(length).collect())
     }

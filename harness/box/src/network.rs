@@ -34,7 +34,7 @@ use crate::machine::descriptor::{Descriptor, FileId};
 use crate::terms::Order;
 use crate::terms::requests::{Conditions, Host, Route};
 use crate::waiting::streams::{may_block, wait_for};
-use address::Slot;
+use address::AddressBuffer;
 use buffer::BUFFER_BYTES;
 use datagrams::{Datagram, Mailbox};
 use hosts::{Hosts, Port};
@@ -93,9 +93,11 @@ impl Network {
     /// Answers `socket`. The box emulates TCP and UDP sockets, and leaves most other families to
     /// the kernel.
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
+        /// The other bits of a socket's type are flags, such as `SOCK_NONBLOCK`.
+        const SOCK_TYPE_MASK: i32 = 0xf;
+
         let family = call.int(0);
-        // The higher bits of the type are flags, such as `SOCK_NONBLOCK`.
-        let kind = call.int(1) & 0xf;
+        let kind = call.int(1) & SOCK_TYPE_MASK;
         let protocol = call.int(2);
 
         if family == libc::AF_NETLINK {
@@ -122,9 +124,9 @@ impl Network {
         };
 
         // The program gets a Unix socket in its place, because the kernel's TCP follows real time.
-        let args = [register(libc::AF_UNIX), call.args[1], 0];
-        let number = machine.execute_as(call, call.number, &args)?;
-        let file = machine.descriptor(call, int(register(number)))?;
+        let unix_socket_args = [register(libc::AF_UNIX), call.args[1], 0];
+        let fd = machine.execute_as(call, call.number, &unix_socket_args)?;
+        let file = machine.descriptor(call, int(register(fd)))?;
 
         let index = self.sockets.len();
         self.sockets.push(Socket {
@@ -132,11 +134,11 @@ impl Network {
             is_udp,
             ..Socket::on(machine.thread(call.thread)?.host)
         });
-        self.adopt(&file, index)?;
+        self.register_socket_file(&file, index)?;
         if is_udp {
             self.open_mailbox(&file, index)?;
         }
-        Ok(Reply::Value(number))
+        Ok(Reply::Value(fd))
     }
 
     /// Lets the kernel list the network interfaces, which lack the address of the caller's host.
@@ -149,30 +151,30 @@ impl Network {
     }
 
     /// Registers a program's new file as the socket with this index.
-    fn adopt(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
+    fn register_socket_file(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
         self.indexes.insert(made.id(), index);
-        self.hold(made, index)
+        self.attach_file(made, index)
     }
 
     /// Links the socket with this index to its file, and fixes the size of its send buffer.
-    fn hold(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
+    fn attach_file(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
         self.sockets[index].file = Rc::downgrade(made);
         sockopt::set_socket_send_buffer_size(&made.file, BUFFER_BYTES)
     }
 
     /// The index of the TCP or UDP socket that a descriptor stands for, if it does.
-    fn index(&self, descriptor: &Descriptor) -> Option<usize> {
+    fn socket_index(&self, descriptor: &Descriptor) -> Option<usize> {
         self.indexes.get(&descriptor.id()).copied()
     }
 
-    fn tcp(&self, descriptor: &Descriptor) -> Option<usize> {
-        self.index(descriptor)
+    fn tcp_index(&self, descriptor: &Descriptor) -> Option<usize> {
+        self.socket_index(descriptor)
             .filter(|index| !self.sockets[*index].is_udp)
     }
 
     /// The own address of a TCP connection, and that of its peer.
     pub(crate) fn ends(&self, descriptor: &Descriptor) -> Option<[SocketAddr; 2]> {
-        let socket = &self.sockets[self.tcp(descriptor)?];
+        let socket = &self.sockets[self.tcp_index(descriptor)?];
         Some([socket.local?, self.sockets[socket.peer?].local?])
     }
 
@@ -205,12 +207,12 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        on: Rc<Descriptor>,
+        descriptor: Rc<Descriptor>,
     ) -> Answer {
-        if may_block(call, &on)? && on.events(PollFlags::IN)?.is_empty() {
-            return wait_for(machine, call, on, PollFlags::IN);
+        if may_block(call, &descriptor)? && descriptor.events(PollFlags::IN)?.is_empty() {
+            return wait_for(machine, call, descriptor, PollFlags::IN);
         }
-        let Some(listener) = self.tcp(&on) else {
+        let Some(listener) = self.tcp_index(&descriptor) else {
             return Ok(Reply::Kernel);
         };
         let accepted = machine.execute_as(call, call.number, &[call.args[0], 0, 0])?;
@@ -221,15 +223,15 @@ impl Network {
             .get(client)
             .and_then(|socket| socket.local.zip(socket.peer));
         let (from, index) = ends.ok_or(Errno::CONNABORTED)?;
-        let slot = Slot::read(call, call.args[1], call.args[2])?;
+        let slot = AddressBuffer::read(call, call.args[1], call.args[2])?;
         address::write(call, slot, from, self.sockets[listener].is_v6)?;
-        self.adopt(&made, index)?;
+        self.register_socket_file(&made, index)?;
         Ok(Reply::Value(accepted))
     }
 
     /// `getsockname` and `getpeername`.
     pub(crate) fn name(&mut self, call: &Call, of: &Descriptor) -> Answer {
-        let Some(index) = self.index(of) else {
+        let Some(index) = self.socket_index(of) else {
             return Ok(Reply::Kernel);
         };
         let is_v6 = self.sockets[index].is_v6;
@@ -244,7 +246,7 @@ impl Network {
         } else {
             self.peer_address(index, of)?.ok_or(Errno::NOTCONN)?
         };
-        let slot = Slot::read(call, call.args[1], call.args[2])?;
+        let slot = AddressBuffer::read(call, call.args[1], call.args[2])?;
         address::write(call, slot, address, is_v6).and(Reply::DONE)
     }
 
@@ -252,7 +254,7 @@ impl Network {
     fn peer_address(&mut self, index: usize, of: &Descriptor) -> Result<Option<SocketAddr>> {
         let Some(peer) = self.sockets[index].peer else {
             let mailbox = self.mailboxes.get(&index);
-            return Ok(mailbox.and_then(|mailbox| mailbox.partner));
+            return Ok(mailbox.and_then(|mailbox| mailbox.connected_to));
         };
         if self.behaviours.has_tcp_states
             && matches!(self.state(index, of)?, State::SynSent | State::Close)

@@ -75,8 +75,8 @@ impl Races {
     /// Lets a thread that is about to be held make the load of its instruction, if that is an
     /// unlocked read-modify-write. Returns a stop that has come in between.
     pub(crate) fn split(&mut self, machine: &mut Machine, thread: Tracee) -> Result<Option<Stop>> {
-        match splitting::begin(machine, thread)? {
-            Split::Whole => {}
+        match splitting::split_next_instruction(machine, thread)? {
+            Split::Undivided => {}
             Split::Pending(store) => drop(self.pending.insert(thread, store)),
             Split::Stopped(stop) => return Ok(Some(stop)),
         }

@@ -51,9 +51,9 @@ pub(crate) fn serve() -> io::Result<()> {
     }
 
     let clock = Clock::new()?;
-    let first = sandbox::first::start(&order, calls::FREE)?;
+    let first_process = sandbox::first::start(&order, calls::UNTRACED)?;
     let mut supervisor = Supervisor {
-        machine: Machine::new(&order, clock, first)?,
+        machine: Machine::new(&order, clock, first_process)?,
         files: Files::new(&order),
         network: Network::new(&order)?,
         loops: Loops::new(&order),
@@ -65,14 +65,14 @@ pub(crate) fn serve() -> io::Result<()> {
     // Switching between threads that differ in whether `rdtsc` faults writes a control register,
     // which takes a tenth of a run's time in a virtual machine. Of the supervisor's threads, only
     // the watchdog needs `rdtsc`.
-    setup::allow_counting_cycles(false)?;
+    setup::allow_rdtsc(false)?;
     let ending = supervisor.run();
-    setup::allow_counting_cycles(true)?;
+    setup::allow_rdtsc(true)?;
     let ending = ending?;
-    supervisor.watchdog.rest();
+    supervisor.watchdog.stop_watching();
 
     // A run that has reached its breakpoint leaves its programs stopped, for a debugger.
-    if supervisor.survey.reached_by.is_some() {
+    if supervisor.survey.thread_at_breakpoint.is_some() {
         Note::Stopped(supervisor.hand_over()?).send();
         // Sleep forever. The watchdog thread ends this process when the caller closes stdin.
         loop {
@@ -88,10 +88,10 @@ pub(crate) fn serve() -> io::Result<()> {
     let Survey {
         landmarks, point, ..
     } = supervisor.survey;
-    let mut account = journal.close(ending, clock.elapsed(), landmarks, point.time);
-    account.holds = supervisor.races.holding.take();
-    account.sample = supervisor.races.take_sample();
-    Note::Ended(account).send();
+    let mut result = journal.close(ending, clock.elapsed(), landmarks, point.time);
+    result.holds = supervisor.races.holding.take();
+    result.sample = supervisor.races.take_sample();
+    Note::Ended(result).send();
     Ok(())
 }
 
@@ -106,29 +106,22 @@ fn first_line() -> io::Result<Vec<u8>> {
 }
 
 impl Supervisor {
-    /// Takes the earliest of three events, again and again: a poll of the network and descriptors,
-    /// a thread's turn, or a timer's expiry. Ties go in that order.
+    /// Runs the event loop in virtual time, and returns why the run has ended.
+    ///
+    /// Each round handles the earliest of three events: a poll of the network and descriptors, a
+    /// thread's turn, or a timer's expiry. Ties go in that order. An absent event is due `NEVER`.
     fn run(&mut self) -> io::Result<Ending> {
         let mut next_poll = NEVER;
         loop {
-            if let Some(ending) = self.watchdog.ending() {
+            if let Some(ending) = self.take_reason_to_end() {
                 return Ok(ending);
-            }
-            if self.survey.reached_by.is_some() {
-                return Ok(Ending::Interrupted);
-            }
-            if let Some(instruction) = self.loops.found.take() {
-                return Ok(Ending::FoundLoop(instruction));
-            }
-            if let Some(code) = self.machine.exit_code {
-                return Ok(Ending::Exited(code));
             }
 
             // The command gets the caller's interrupt, so that it can end by itself.
-            if self.watchdog.is_interrupted() {
+            if self.watchdog.take_interrupt_request() {
                 let first = self.machine.first_process;
                 first.kill(libc::SIGINT)?;
-                self.machine.signalled(first);
+                self.machine.wake_signal_receivers(first);
             }
 
             let thread = self.machine.next();
@@ -138,20 +131,15 @@ impl Supervisor {
             let due = thread_due.min(timer_due);
 
             if next_poll <= due && next_poll != NEVER {
-                self.advance(next_poll);
-                // Poll again at the first regular time at which the network has more to deliver.
-                next_poll = match self.network.carry(self.machine.moment)? {
-                    NEVER => NEVER,
-                    delivery => waiting::next_poll(self.machine.moment.max(delivery - 1)),
-                };
-                waiting::wake_ready_threads(&mut self.machine)?;
+                self.advance_time_to(next_poll);
+                next_poll = self.poll_network_and_descriptors()?;
                 continue;
             }
 
             if due == NEVER {
-                return Ok(Ending::Stalled(self.deadlock()));
+                return Ok(Ending::Stalled(self.describe_deadlock()));
             }
-            self.advance(due);
+            self.advance_time_to(due);
             match (thread, timer) {
                 (Some(next), _) if next.due == due => self.turn(next.thread)?,
                 // As in Linux, the expiry of a timer whose thread has ended is ignored.
@@ -166,13 +154,38 @@ impl Supervisor {
         }
     }
 
-    fn advance(&mut self, to: u64) {
+    /// Returns why the run has to end, or `None` if it goes on.
+    fn take_reason_to_end(&mut self) -> Option<Ending> {
+        if let Some(ending) = self.watchdog.ending() {
+            return Some(ending);
+        }
+        if self.survey.thread_at_breakpoint.is_some() {
+            return Some(Ending::Interrupted);
+        }
+        if let Some(instruction) = self.loops.found.take() {
+            return Some(Ending::FoundLoop(instruction));
+        }
+        self.machine.exit_code.map(Ending::Exited)
+    }
+
+    /// Delivers the traffic that is due, and wakes the threads whose descriptors are ready. Returns
+    /// the first regular time of a poll at which the network has more to deliver, or `NEVER`.
+    fn poll_network_and_descriptors(&mut self) -> io::Result<u64> {
+        let next_poll = match self.network.carry(self.machine.moment)? {
+            NEVER => NEVER,
+            delivery => waiting::next_poll(self.machine.moment.max(delivery - 1)),
+        };
+        waiting::wake_ready_threads(&mut self.machine)?;
+        Ok(next_poll)
+    }
+
+    fn advance_time_to(&mut self, to: u64) {
         self.machine.moment = self.machine.moment.max(to);
         self.machine.clock.advance(to);
         self.watchdog.advance(self.machine.clock.elapsed());
     }
 
-    fn deadlock(&self) -> String {
+    fn describe_deadlock(&self) -> String {
         let calls = self
             .machine
             .threads

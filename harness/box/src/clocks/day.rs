@@ -8,14 +8,14 @@ pub(crate) const EPOCH: u64 = 1_767_225_600 * SECOND;
 
 /// How a process's time of day differs from the true one.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Day {
+pub(crate) struct WallClock {
     pub(crate) jump_ms: i64,
     pub(crate) drift_ppm: i64,
     /// When the drift began.
     pub(crate) since: u64,
 }
 
-impl Day {
+impl WallClock {
     /// The offset from the monotonic clock at `now`.
     pub(crate) fn offset(&self, now: u64) -> u64 {
         let drifted = i128::from(now.saturating_sub(self.since)) * i128::from(self.drift_ppm);
@@ -54,14 +54,17 @@ mod tests {
 
     #[test]
     fn a_skew_moves_the_time_of_day_and_never_the_monotonic_clock() {
-        let day = Day {
+        let wall_clock = WallClock {
             jump_ms: -2_000,
             drift_ppm: 100_000,
             since: START,
         };
         let now = START + 10 * SECOND;
-        assert_eq!(day.reading(CLOCK_REALTIME, now), EPOCH + 9 * SECOND);
-        assert_eq!(day.reading(CLOCK_MONOTONIC, now), now);
-        assert_eq!(day.instant(CLOCK_REALTIME, EPOCH + 9 * SECOND, now), now);
+        assert_eq!(wall_clock.reading(CLOCK_REALTIME, now), EPOCH + 9 * SECOND);
+        assert_eq!(wall_clock.reading(CLOCK_MONOTONIC, now), now);
+        assert_eq!(
+            wall_clock.instant(CLOCK_REALTIME, EPOCH + 9 * SECOND, now),
+            now
+        );
     }
 }

@@ -26,48 +26,57 @@ const LIBRARY: &str = "linux-vdso.so.1";
 const VERSION: &str = "LINUX_2.6";
 const VERSION_INDEX: u16 = 2;
 
-/// The bytes of the ELF library that replaces the kernel's vDSO, so that programs read the virtual
-/// clock.
+/// Builds the ELF library that replaces the kernel's vDSO, so that programs read the virtual clock.
+/// Each of its tables is written at a fixed offset.
 pub(super) fn image() -> Vec<u8> {
-    // This is the string table. The other tables refer to a name by its offset in it.
-    let mut names = vec![0];
+    // The other tables refer to a name by its offset in the string table.
+    let mut string_table = vec![0];
     let mut add_name = |name: &str| {
-        let at = narrow::<u32>(names.len());
-        names.extend(name.bytes().chain([0]));
+        let at = narrow::<u32>(string_table.len());
+        string_table.extend(name.bytes().chain([0]));
         at
     };
-    let library = add_name(LIBRARY);
-    let version = add_name(VERSION);
+    let library_name = add_name(LIBRARY);
+    let version_name = add_name(VERSION);
     let symbols = FUNCTIONS.map(|(name, offset)| symbol(add_name(name), TEXT + offset));
-
-    // The hash table has one bucket, whose chain leads from the last symbol to the first.
-    let count = narrow::<u32>(symbols.len());
-    let hash = [1, count + 1, count, 0].into_iter().chain(0..count);
 
     // Symbol 0 and its version are empty.
     let first_symbol = SYMBOLS + size_of::<Sym64<Le>>() as u64;
     let first_version = VERSIONS + size_of_val(&VERSION_INDEX) as u64;
     let definitions = [
-        definition(1, LIBRARY, library),
-        definition(VERSION_INDEX, VERSION, version),
+        version_definition(1, LIBRARY, library_name),
+        version_definition(VERSION_INDEX, VERSION, version_name),
     ];
 
     let mut image = Vec::new();
-    put(&mut image, 0, &[header()]);
-    put(&mut image, SEGMENTS, &segments());
-    put(&mut image, DYNAMIC, &dynamic(library));
-    put(&mut image, HASH, &Vec::from_iter(hash.map(U32::<Le>::from)));
-    put(&mut image, first_symbol, &symbols);
+    write_at(&mut image, 0, &[header()]);
+    write_at(&mut image, SEGMENTS, &segments());
+    write_at(&mut image, DYNAMIC, &dynamic_section(library_name));
+    write_at(&mut image, HASH, &hash_table(narrow::<u32>(symbols.len())));
+    write_at(&mut image, first_symbol, &symbols);
     let versions = FUNCTIONS.map(|_| VERSION_INDEX.to_le_bytes());
-    put(&mut image, first_version, versions.as_flattened());
-    put(&mut image, DEFINITIONS, &definitions.concat());
-    put(&mut image, NAMES, &names);
-    put(&mut image, TEXT, &CODE);
+    write_at(&mut image, first_version, versions.as_flattened());
+    write_at(&mut image, DEFINITIONS, &definitions.concat());
+    write_at(&mut image, NAMES, &string_table);
+    write_at(&mut image, TEXT, &CODE);
     image
 }
 
+/// Builds an ELF hash table with one bucket, whose chain leads from the last symbol to the first.
+fn hash_table(last_symbol: u32) -> Vec<U32<Le>> {
+    let bucket_count = 1;
+    let chain_length = last_symbol + 1;
+    // Symbol 0 ends the chain, and every other symbol leads to the one before it.
+    let chain = [0].into_iter().chain(0..last_symbol);
+    [bucket_count, chain_length, last_symbol]
+        .into_iter()
+        .chain(chain)
+        .map(U32::<Le>::from)
+        .collect()
+}
+
 /// Pads the image with zeros up to `offset`, and appends the values.
-fn put<T: Pod>(image: &mut Vec<u8>, offset: u64, values: &[T]) {
+fn write_at<T: Pod>(image: &mut Vec<u8>, offset: u64, values: &[T]) {
     image.resize(size(offset), 0);
     image.extend(bytes_of_slice(values));
 }
@@ -105,7 +114,7 @@ fn header() -> FileHeader64<Le> {
 }
 
 fn segments() -> [ProgramHeader64<Le>; 2] {
-    let dynamic_bytes = size_of_val(&dynamic(0)) as u64;
+    let dynamic_bytes = size_of_val(&dynamic_section(0)) as u64;
     let word = size_of::<u64>() as u64;
     [
         (elf::PT_LOAD, elf::PF_R | elf::PF_X, 0, END, PAGE_BYTES),
@@ -123,7 +132,7 @@ fn segments() -> [ProgramHeader64<Le>; 2] {
     })
 }
 
-fn dynamic(library: u32) -> [Dyn64<Le>; 10] {
+fn dynamic_section(library: u32) -> [Dyn64<Le>; 10] {
     [
         (elf::DT_HASH, HASH),
         (elf::DT_STRTAB, NAMES),
@@ -155,7 +164,7 @@ fn symbol(name: u32, address: u64) -> Sym64<Le> {
 }
 
 /// Defines a version. The base version comes first and links to the other.
-fn definition(index: u16, name: &str, name_at: u32) -> Vec<u8> {
+fn version_definition(index: u16, name: &str, name_at: u32) -> Vec<u8> {
     let head = narrow::<u32>(size_of::<Verdef<Le>>());
     let whole = head + narrow::<u32>(size_of::<Verdaux<Le>>());
     let (flags, next) = match index {

@@ -32,37 +32,23 @@ impl Files {
     /// Lists a folder in the order of its names and with the box's own inode numbers, so that the
     /// listing is the same on every file system.
     pub(crate) fn getdents64(&mut self, machine: &mut Machine, call: &Call) -> Answer {
-        let folder = machine.descriptor(call, call.int(0))?;
-        let key = (call.process, call.int(0));
+        let fd = call.int(0);
+        let [_, buffer_at, buffer_size, ..] = call.args;
+        let folder = machine.descriptor(call, fd)?;
+        let key = (call.process, fd);
 
         // Reading the whole folder moves its offset, so an offset of 0 means that the descriptor is
         // new or rewound.
         if tell(&folder.file)? == 0 {
             let mut entries = read_entries(&folder.file)?;
-            if self.origin(&path_of_descriptor(call, call.int(0))?) == Origin::Project {
+            if self.origin(&path_of_descriptor(call, fd)?) == Origin::Project {
                 entries.remove(PYTHON_CACHE.as_bytes());
             }
             self.listings.insert(key, entries);
         }
 
-        // Encode as many entries as fit: inode, next offset, record length, type and name.
         let mut entries = self.listings.remove(&key).unwrap_or_default();
-        let mut bytes = Vec::new();
-        while let Some(entry) = entries.first_entry() {
-            let length = (HEAD + entry.key().len() + 1).next_multiple_of(8);
-            let end = bytes.len() + length;
-            if end > size(call.args[2]) {
-                break;
-            }
-            let (name, FolderEntry { inode, kind }) = entry.remove_entry();
-            let number = self.inodes.number((folder.stat.st_dev, inode));
-            bytes.extend(number.to_ne_bytes());
-            bytes.extend(end.to_ne_bytes());
-            bytes.extend(&length.to_le_bytes()[..2]);
-            bytes.push(kind);
-            bytes.extend(name);
-            bytes.resize(end, 0);
-        }
+        let bytes = self.take_entries_that_fit(&mut entries, folder.stat.st_dev, size(buffer_size));
 
         // The rest waits for the next call. An empty answer would mean the end of the folder, so a
         // buffer that is too small for one entry is an error.
@@ -73,8 +59,35 @@ impl Files {
             }
         }
 
-        call.thread.write(call.args[1], &bytes)?;
+        call.thread.write(buffer_at, &bytes)?;
         Reply::count(bytes.len())
+    }
+
+    /// Removes as many of the first `entries` as fit into `capacity` bytes, and encodes each as a
+    /// `struct linux_dirent64`: inode, next offset, record length, type and name.
+    fn take_entries_that_fit(
+        &mut self,
+        entries: &mut BTreeMap<Vec<u8>, FolderEntry>,
+        device: u64,
+        capacity: usize,
+    ) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        while let Some(entry) = entries.first_entry() {
+            let length = (HEAD + entry.key().len() + 1).next_multiple_of(8);
+            let end = bytes.len() + length;
+            if end > capacity {
+                break;
+            }
+            let (name, FolderEntry { inode, kind }) = entry.remove_entry();
+            let number = self.inodes.number((device, inode));
+            bytes.extend(number.to_ne_bytes());
+            bytes.extend(end.to_ne_bytes());
+            bytes.extend(&length.to_le_bytes()[..2]);
+            bytes.push(kind);
+            bytes.extend(name);
+            bytes.resize(end, 0);
+        }
+        bytes
     }
 }
 

@@ -6,14 +6,16 @@ use rustix::fs::Stat;
 use rustix::io::Errno;
 
 use super::{Files, Origin, is_hidden, path_of, path_of_descriptor};
-use crate::clocks::day::Day;
-use crate::clocks::{NANOSECOND, START, span_words};
+use crate::clocks::day::WallClock;
+use crate::clocks::{NANOSECOND, START, encode_duration};
 use crate::kernel::register;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::FileId;
 use crate::sandbox::facts::{DISK_BYTES, USER};
 
+/// The device on which all files seem to lie.
+const DEVICE: u64 = 1;
 const BLOCK: u64 = 4096;
 /// The unit of `st_blocks`.
 const SECTOR: u64 = 512;
@@ -31,7 +33,7 @@ pub(crate) struct Inodes {
     modified: BTreeMap<FileId, u64>,
     /// When a file was last made, renamed or removed. This is the modification time of every folder
     /// of the run.
-    pub(crate) renamed: u64,
+    pub(crate) last_folder_change: u64,
 }
 
 impl Inodes {
@@ -43,7 +45,7 @@ impl Inodes {
     /// Records that a file was opened for writing. If it is empty, it counts as just created.
     pub(super) fn create(&mut self, file: &Stat, now: u64) {
         if file.st_size == 0 {
-            self.renamed = now;
+            self.last_folder_change = now;
             self.modify(file, now);
         }
     }
@@ -53,8 +55,57 @@ impl Inodes {
     }
 }
 
+/// The fields of a `struct stat` from which the box derives all others.
+struct FileStatus {
+    device: u64,
+    inode: u64,
+    links: u64,
+    mode: u64,
+    rdev: u64,
+    size: u64,
+    /// Seconds and nanoseconds.
+    mtime: [u64; 2],
+}
+
+impl FileStatus {
+    fn decode(words: [u64; STAT_WORDS]) -> Self {
+        let [device, inode, links, mode_and_user, _, rdev, size, ..] = words;
+        let [.., seconds, nanos, _changed_seconds, _changed_nanos] = words;
+        FileStatus {
+            device,
+            inode,
+            links,
+            mode: mode_and_user & u64::from(u32::MAX),
+            rdev,
+            size,
+            mtime: [seconds, nanos],
+        }
+    }
+
+    /// Encodes a `struct stat` with the box's user and group. The time of modification also stands
+    /// for those of access and change.
+    fn encode(&self) -> Vec<u64> {
+        let mode_and_user = self.mode | u64::from(USER) << u32::BITS;
+        let group = u64::from(USER);
+        let blocks = self.size.div_ceil(BLOCK) * (BLOCK / SECTOR);
+        let fields = [
+            self.device,
+            self.inode,
+            self.links,
+            mode_and_user,
+            group,
+            self.rdev,
+            self.size,
+            BLOCK,
+            blocks,
+        ];
+        [&fields[..], &self.mtime, &self.mtime, &self.mtime].concat()
+    }
+}
+
 impl Files {
-    /// `stat`, `lstat`, `fstat` and `newfstatat`.
+    /// Answers `stat`, `lstat`, `fstat` and `newfstatat`. The kernel fills in the `struct stat`,
+    /// and the fields that could differ between runs or file systems are then overwritten.
     pub(crate) fn stat(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
         let (path, address) = match call.number {
             libc::SYS_fstat => (path_of_descriptor(call, call.int(0))?, call.args[1]),
@@ -66,49 +117,34 @@ impl Files {
             return Err(Errno::NOENT);
         }
 
-        // The kernel fills in the `struct stat` first. The fields that could differ between runs or
-        // file systems are then replaced.
         machine.execute(call)?;
-        let real: [u64; STAT_WORDS] = call.thread.words(address)?;
-        let [device, inode, links, mode_and_user, _, special, size, ..] = real;
-        let [.., seconds, nanos, _changed_seconds, _changed_nanos] = real;
-        let mode = mode_and_user & u64::from(u32::MAX);
-        let is_folder = mode & u64::from(libc::S_IFMT) == u64::from(libc::S_IFDIR);
-        let (links, size) = if is_folder { (1, BLOCK) } else { (links, size) };
+        let mut status = FileStatus::decode(call.thread.read_words(address)?);
+        let file = (status.device, status.inode);
+        let is_folder = status.mode & u64::from(libc::S_IFMT) == u64::from(libc::S_IFDIR);
 
-        let modified = match self.inodes.modified.get(&(device, inode)) {
-            Some(modified) => *modified,
-            None if is_folder && origin == Origin::Run => self.inodes.renamed.max(START),
-            None => START,
-        };
-        let time = match origin {
-            // System files keep their real mtime, which their package sets. Python and Java
-            // validate their caches by it.
-            Origin::System if !is_folder => [seconds, nanos],
-            _ => span_words(
-                Day::default().reading(libc::CLOCK_REALTIME, modified),
-                NANOSECOND,
-            ),
-        };
+        status.device = DEVICE;
+        status.inode = self.inodes.number(file);
+        if is_folder {
+            status.links = 1;
+            status.size = BLOCK;
+        }
 
-        // All files lie on device 1 and belong to the box's user and group. One time stands for
-        // those of access, modification and change.
-        let number = self.inodes.number((device, inode));
-        let user = u64::from(USER);
-        let blocks = size.div_ceil(BLOCK) * (BLOCK / SECTOR);
-        let fields = [
-            1,
-            number,
-            links,
-            mode | user << u32::BITS,
-            user,
-            special,
-            size,
-            BLOCK,
-            blocks,
-        ];
-        call.thread
-            .put(address, &[&fields[..], &time, &time, &time].concat())?;
+        // System files keep their real mtime, which their package sets. Python and Java validate
+        // their caches by it.
+        let is_system_file = origin == Origin::System && !is_folder;
+        if !is_system_file {
+            let modified_at = match self.inodes.modified.get(&file) {
+                Some(modified_at) => *modified_at,
+                None if is_folder && origin == Origin::Run => {
+                    self.inodes.last_folder_change.max(START)
+                }
+                None => START,
+            };
+            let time_of_day = WallClock::default().reading(libc::CLOCK_REALTIME, modified_at);
+            status.mtime = encode_duration(time_of_day, NANOSECOND);
+        }
+
+        call.thread.write_words(address, &status.encode())?;
         Reply::DONE
     }
 }
@@ -131,5 +167,7 @@ pub(crate) fn statfs(machine: &mut Machine, call: &mut Call) -> Answer {
         BLOCK,
         ST_VALID,
     ];
-    call.thread.put(call.args[1], &fields).and(Reply::DONE)
+    call.thread
+        .write_words(call.args[1], &fields)
+        .and(Reply::DONE)
 }

@@ -103,11 +103,11 @@ pub(crate) fn reset_inherited_state() -> Result<()> {
         checked(libc::personality(register(libc::ADDR_NO_RANDOMIZE)))?;
     }
 
-    allow_counting_cycles(false)
+    allow_rdtsc(false)
 }
 
 /// Decides whether `rdtsc` works or faults in this thread. Reading the real clock needs it.
-pub(crate) fn allow_counting_cycles(is_allowed: bool) -> Result<()> {
+pub(crate) fn allow_rdtsc(is_allowed: bool) -> Result<()> {
     use rustix::process::TimeStampCounterReadability::{RaiseSIGSEGV, Readable};
     rustix::process::set_time_stamp_counter_readability(if is_allowed {
         Readable

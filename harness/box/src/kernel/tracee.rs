@@ -164,7 +164,7 @@ impl Tracee {
 
     /// The message of the last ptrace event: the id of a new child, or this thread's id before an
     /// exec. Fails once the thread is being killed.
-    pub(crate) fn message(self) -> Result<Tracee> {
+    pub(crate) fn event_thread_id(self) -> Result<Tracee> {
         let mut message = 0_u64;
         // SAFETY: the kernel writes one word.
         checked(unsafe { libc::ptrace(libc::PTRACE_GETEVENTMSG, self.0, 0, &raw mut message) })?;
@@ -276,7 +276,7 @@ impl Tracee {
     }
 
     /// Reads a structure of 64-bit fields.
-    pub(crate) fn words<const N: usize>(self, address: u64) -> Result<[u64; N]> {
+    pub(crate) fn read_words<const N: usize>(self, address: u64) -> Result<[u64; N]> {
         let mut words = [[0; 8]; N];
         self.read_into(address, words.as_flattened_mut())?;
         Ok(words.map(u64::from_ne_bytes))
@@ -289,7 +289,7 @@ impl Tracee {
     }
 
     /// Writes a structure of 64-bit fields, unless the address is null.
-    pub(crate) fn put(self, address: u64, words: &[u64]) -> Result<()> {
+    pub(crate) fn write_words(self, address: u64, words: &[u64]) -> Result<()> {
         if address == 0 {
             return Ok(());
         }

@@ -58,7 +58,7 @@ impl Machine {
             _ => 0,
         };
 
-        let child = call.thread.message()?;
+        let child = call.thread.event_thread_id()?;
         self.await_stop(child);
         let is_thread = flags & libc::CLONE_THREAD != 0;
         if !is_thread {
@@ -67,17 +67,18 @@ impl Machine {
         }
 
         let parent = self.thread(call.thread)?;
-        let has_short_delays = is_thread && parent.place.has_short_delays;
-        let place = parent
-            .place
+        let has_short_delays = is_thread && parent.stable_id.has_short_delays;
+        let stable_id = parent
+            .stable_id
             .child(parent.children_created, has_short_delays);
         parent.children_created += 1;
 
         let process = if is_thread { call.process } else { child };
-        let mut thread = Thread::new(process, place);
+        let mut thread = Thread::new(process, stable_id);
         thread.host = parent.host;
         if flags & libc::CLONE_CHILD_CLEARTID != 0 && is_thread {
-            thread.exit_futex = call.args[3];
+            let [_, _, _, child_tid_at, ..] = call.args;
+            thread.exit_futex = child_tid_at;
         }
         self.threads.insert(child, thread);
 
@@ -113,7 +114,7 @@ impl Machine {
             let dying = self
                 .threads
                 .keys()
-                .filter(|thread| thread.message().is_err());
+                .filter(|thread| thread.event_thread_id().is_err());
             let dying = Vec::from_iter(dying.copied());
             for thread in &dying {
                 self.await_death(*thread);
@@ -179,7 +180,7 @@ impl Machine {
         // `/proc`, and sends none.
         let parent = process.stat_field(4).and_then(|field| field.parse().ok());
         if let Some(parent) = parent {
-            self.signalled(Tracee(parent));
+            self.wake_signal_receivers(Tracee(parent));
         }
     }
 }

@@ -25,18 +25,18 @@ const SYNC_MAX: u64 = 2 * MILLISECOND;
 /// Identifies a thread by a hash of its ancestry. Its thread id would change whenever an unrelated
 /// thread is created first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct StableThreadId {
     pub(crate) key: u64,
     /// Whether the thread gets short delays only. The harness does, because it would test less if
     /// it lagged.
     pub(crate) has_short_delays: bool,
 }
 
-impl Place {
+impl StableThreadId {
     /// The identity of the child that this thread creates after `earlier` other children.
-    pub(crate) fn child(self, earlier: u64, has_short_delays: bool) -> Place {
+    pub(crate) fn child(self, earlier: u64, has_short_delays: bool) -> StableThreadId {
         let key = xxhash_rust::xxh64::xxh64(&earlier.to_le_bytes(), self.key);
-        Place {
+        StableThreadId {
             key,
             has_short_delays,
         }
@@ -66,33 +66,37 @@ impl Scheduler {
     }
 
     /// When a thread runs next, if it reached a call or was woken at `moment`.
-    pub(crate) fn due(&self, place: Place, moment: u64) -> u64 {
-        moment.saturating_add(self.delay(self.before, place, moment))
+    pub(crate) fn due(&self, stable_id: StableThreadId, moment: u64) -> u64 {
+        moment.saturating_add(self.delay(self.before, stable_id, moment))
     }
 
     /// Until when a thread is held after its call was executed at `moment`. `None` if it runs on at
     /// once.
-    pub(crate) fn hold(&self, place: Place, moment: u64) -> Option<u64> {
-        let delay = self.delay(self.after, place, moment);
+    pub(crate) fn delay_after_call(&self, stable_id: StableThreadId, moment: u64) -> Option<u64> {
+        let delay = self.delay(self.after, stable_id, moment);
         (delay >= HOLD_MIN).then_some(moment + delay)
     }
 
     /// How long a sync takes.
-    pub(crate) fn sync(&self, place: Place, moment: u64) -> u64 {
+    pub(crate) fn sync(&self, stable_id: StableThreadId, moment: u64) -> u64 {
         self.syncs
-            .at(place.key, Nanos(moment))
+            .at(stable_id.key, Nanos(moment))
             .between(SYNC_MIN, SYNC_MAX)
     }
 
     /// Random numbers for a thread, to decide what Linux leaves to chance.
-    pub(crate) fn choices(&self, place: Place, moment: u64) -> impl FnMut() -> u64 + use<> {
-        let mut chance = self.choices.at(place.key, Nanos(moment));
+    pub(crate) fn choices(
+        &self,
+        stable_id: StableThreadId,
+        moment: u64,
+    ) -> impl FnMut() -> u64 + use<> {
+        let mut chance = self.choices.at(stable_id.key, Nanos(moment));
         move || chance.below(u64::MAX)
     }
 
-    fn delay(&self, moments: Moments, place: Place, moment: u64) -> u64 {
-        let mut chance = moments.at(place.key, Nanos(moment));
-        let longest = if place.has_short_delays {
+    fn delay(&self, moments: Moments, stable_id: StableThreadId, moment: u64) -> u64 {
+        let mut chance = moments.at(stable_id.key, Nanos(moment));
+        let longest = if stable_id.has_short_delays {
             2 * MICROSECOND
         } else {
             self.unit << chance.below(u64::MAX).trailing_zeros().min(DOUBLINGS)
@@ -106,9 +110,9 @@ mod tests {
     use super::*;
 
     fn delays(scheduler: &Scheduler, has_short_delays: bool) -> Vec<u64> {
-        let place = Place::default().child(3, has_short_delays);
+        let stable_id = StableThreadId::default().child(3, has_short_delays);
         (0..100_000)
-            .map(|at| scheduler.due(place, at) - at)
+            .map(|at| scheduler.due(stable_id, at) - at)
             .collect()
     }
 
@@ -117,8 +121,8 @@ mod tests {
         let busy = Scheduler::new(1, 2);
         let idle = Scheduler::new(1, 2);
         let all = delays(&busy, false);
-        let place = Place::default().child(3, false);
-        assert_eq!(idle.due(place, 77_777) - 77_777, all[77_777]);
+        let stable_id = StableThreadId::default().child(3, false);
+        assert_eq!(idle.due(stable_id, 77_777) - 77_777, all[77_777]);
         assert_ne!(delays(&Scheduler::new(1, 3), false), all);
         assert_ne!(delays(&Scheduler::new(2, 2), false), all);
     }

@@ -2,7 +2,7 @@
 
 use super::Machine;
 use super::call::{Cause, OnSignal, Wait};
-use super::thread::SignalFile;
+use super::thread::{Process, SignalFile};
 use crate::kernel::tracee::Tracee;
 
 /// The set with one signal.
@@ -16,8 +16,8 @@ const HARMLESS: u64 =
 
 /// A thread's pending, blocked, ignored and caught signals, as bit sets.
 pub(crate) struct Signals {
-    own: u64,
-    shared: u64,
+    pending_for_thread: u64,
+    pending_for_process: u64,
     blocked: u64,
     ignored: u64,
     pub(crate) caught: u64,
@@ -33,8 +33,8 @@ impl Signals {
             })
         };
         Signals {
-            own: set("SigPnd:"),
-            shared: set("ShdPnd:"),
+            pending_for_thread: set("SigPnd:"),
+            pending_for_process: set("ShdPnd:"),
             blocked: set("SigBlk:"),
             ignored: set("SigIgn:"),
             caught: set("SigCgt:"),
@@ -46,17 +46,29 @@ impl Signals {
     }
 
     pub(crate) fn pending(&self) -> u64 {
-        self.own | self.shared
+        self.pending_for_thread | self.pending_for_process
     }
 
     /// The pending signals that end this wait. A traced process is also sent those that it ignores.
     pub(crate) fn interrupting(&self, thread: Tracee, wait: &Wait) -> u64 {
         let blocked = match (wait.on_signal, &wait.cause) {
             (_, Cause::Vfork(_) | Cause::Decision(_)) => u64::MAX,
-            (OnSignal::FailUnderMask(mask), _) => thread.words(mask).map_or(0, |[mask]| mask),
+            (OnSignal::FailUnderMask(mask), _) => thread.read_words(mask).map_or(0, |[mask]| mask),
             _ => self.blocked,
         };
         self.pending() & !blocked & !self.ignored & (self.caught | !HARMLESS)
+    }
+
+    /// The pending signals that the thread would accept or be interrupted by, given its `wait`.
+    fn deliverable(&self, thread: Tracee, wait: Option<&Wait>) -> u64 {
+        let Some(wait) = wait else {
+            return self.interrupting(thread, &Wait::on(Cause::Time));
+        };
+        let awaited = match wait.cause {
+            Cause::Signals(set) => self.pending() & set,
+            _ => 0,
+        };
+        awaited | self.interrupting(thread, wait)
     }
 }
 
@@ -65,67 +77,63 @@ impl Machine {
     ///
     /// Whichever thread runs next would take a signal of the process. Linux prefers the first
     /// thread, and Python depends on that, so the chosen thread is due at once.
-    pub(crate) fn signalled(&mut self, process: Tracee) {
-        // `taken`, `pending` and `takes` are sets of signals, with one bit for each.
-        let mut taken = 0;
+    pub(crate) fn wake_signal_receivers(&mut self, process: Tracee) {
+        // Sets of signals have one bit for each signal.
+        let mut already_assigned = 0;
         let mut pending = 0;
-        let mut takers = Vec::new();
-        for (number, thread) in &self.threads {
+        let mut receivers = Vec::new();
+        for (thread_id, thread) in &self.threads {
             if thread.process != process {
                 continue;
             }
 
-            let signals = Signals::read(*number);
+            let signals = Signals::read(*thread_id);
             pending |= signals.pending();
-            let takes = match &thread.wait {
-                Some(wait) => {
-                    let awaited = match wait.cause {
-                        Cause::Signals(set) => signals.pending() & set,
-                        _ => 0,
-                    };
-                    awaited | signals.interrupting(*number, wait)
-                }
-                None => signals.interrupting(*number, &Wait::on(Cause::Time)),
-            };
+            let deliverable = signals.deliverable(*thread_id, thread.wait.as_ref());
 
             // A signal for the whole process goes only to the first thread that can take it.
-            if takes & (signals.own | !taken) != 0 {
-                taken |= takes & signals.shared;
-                takers.push((*number, thread.due.min(self.moment)));
+            let available = signals.pending_for_thread | !already_assigned;
+            if deliverable & available != 0 {
+                already_assigned |= deliverable & signals.pending_for_process;
+                receivers.push((*thread_id, thread.due.min(self.moment)));
             }
         }
 
-        for (thread, due) in takers {
+        for (thread, due) in receivers {
             self.schedule(thread, due);
         }
 
         let Some(process) = self.processes.get_mut(&process) else {
             return;
         };
-        process.is_signalled = pending != 0;
+        process.may_have_pending_signal = pending != 0;
 
-        // A signalfd is readable for as long as one of its signals is pending.
-        for SignalFile { set, file } in process.signal_files.values() {
-            let _ = if pending & set == 0 {
-                file.lower()
-            } else {
-                file.raise()
-            };
-        }
+        update_signalfds(process, pending);
     }
 
     /// Whether a signal keeps the thread from beginning this wait.
     pub(crate) fn is_interrupted(&mut self, thread: Tracee, process: Tracee, wait: &Wait) -> bool {
         if !self
             .process(process)
-            .is_ok_and(|process| process.is_signalled)
+            .is_ok_and(|process| process.may_have_pending_signal)
         {
             return false;
         }
         if Signals::read(thread).interrupting(thread, wait) != 0 {
             return true;
         }
-        self.signalled(process);
+        self.wake_signal_receivers(process);
         false
+    }
+}
+
+/// Makes each signalfd of the process readable exactly if one of its signals is `pending`.
+fn update_signalfds(process: &Process, pending: u64) {
+    for SignalFile { set, file } in process.signal_files.values() {
+        let _ = if pending & set == 0 {
+            file.lower()
+        } else {
+            file.raise()
+        };
     }
 }

@@ -13,9 +13,9 @@ use super::call::{Call, Wait};
 use super::descriptor::Descriptor;
 use super::mappings::Mappings;
 use crate::clocks::NEVER;
-use crate::clocks::day::Day;
+use crate::clocks::day::WallClock;
 use crate::kernel::tracee::Tracee;
-use crate::machine::scheduler::Place;
+use crate::machine::scheduler::StableThreadId;
 use crate::terms::requests::{Host, Interception};
 
 /// How much of a command line a message shows.
@@ -24,7 +24,7 @@ const COMMAND_CHARS: usize = 100;
 /// A thread. Unless it is the one that runs, it stands in a ptrace stop.
 pub(crate) struct Thread {
     pub(crate) process: Tracee,
-    pub(crate) place: Place,
+    pub(crate) stable_id: StableThreadId,
     /// The host of the sockets that the thread makes.
     pub(crate) host: Host,
     /// When the thread runs next, unless it is woken earlier. Only
@@ -50,10 +50,10 @@ pub(crate) struct Thread {
 }
 
 impl Thread {
-    pub(crate) fn new(process: Tracee, place: Place) -> Self {
+    pub(crate) fn new(process: Tracee, stable_id: StableThreadId) -> Self {
         Thread {
             process,
-            place,
+            stable_id,
             host: Host::FIRST,
             due: NEVER,
             call: None,
@@ -71,11 +71,11 @@ impl Thread {
 
 pub(crate) struct Process {
     pub(crate) handle: OwnedFd,
-    pub(crate) day: Day,
+    pub(crate) wall_clock: WallClock,
     /// Whether a signal may be pending.
-    pub(crate) is_signalled: bool,
+    pub(crate) may_have_pending_signal: bool,
     /// The process's descriptors of files from outside the box, which cannot change.
-    pub(crate) unchanging: BTreeSet<i32>,
+    pub(crate) unchanging_descriptors: BTreeSet<i32>,
     /// The supervisor's copies of the process's descriptors. Each is dropped before the process
     /// closes the original.
     pub(crate) copies: BTreeMap<i32, Rc<Descriptor>>,
@@ -129,9 +129,9 @@ impl Process {
         let process = Pid::from_raw(process.0).ok_or(Errno::SRCH)?;
         Ok(Process {
             handle: pidfd_open(process, PidfdFlags::empty())?,
-            day: Day::default(),
-            is_signalled: false,
-            unchanging: BTreeSet::new(),
+            wall_clock: WallClock::default(),
+            may_have_pending_signal: false,
+            unchanging_descriptors: BTreeSet::new(),
             copies: BTreeMap::new(),
             signal_files: BTreeMap::new(),
             timers: BTreeMap::new(),
@@ -150,8 +150,8 @@ impl Process {
         let mut timers = self.timers.clone();
         timers.retain(|timer_id, _| matches!(timer_id, TimerId::Descriptor(_)));
         Ok(Process {
-            day: self.day,
-            unchanging: self.unchanging.clone(),
+            wall_clock: self.wall_clock,
+            unchanging_descriptors: self.unchanging_descriptors.clone(),
             signal_files: self.signal_files.clone(),
             timers,
             child_signal_flags: self.child_signal_flags,
@@ -162,7 +162,7 @@ impl Process {
 
     /// Forgets the descriptors, timers and flags that the process has lost in an exec.
     pub(crate) fn exec(&mut self) {
-        self.unchanging.clear();
+        self.unchanging_descriptors.clear();
         self.copies.clear();
         for number in Vec::from_iter(self.emulated()) {
             if pidfd_getfd(&self.handle, number, PidfdGetfdFlags::empty()).is_err() {
@@ -201,7 +201,7 @@ impl Process {
         if numbers.is_empty() {
             return;
         }
-        self.unchanging
+        self.unchanging_descriptors
             .extract_if(numbers.clone(), |_| true)
             .count();
         self.copies.extract_if(numbers.clone(), |_, _| true).count();
@@ -236,7 +236,7 @@ pub(crate) struct Timer {
     pub(crate) clock: i32,
     pub(crate) due: u64,
     /// The period in nanoseconds, or 0 if the timer expires once.
-    pub(crate) every: u64,
+    pub(crate) interval: u64,
     /// Whether the timer has expired since it was set.
     pub(crate) has_expired: bool,
     /// The notification that a POSIX timer sends.

@@ -15,20 +15,24 @@ pub(super) fn read(call: &Call, place: u64, length: i32) -> Result<SocketAddr> {
 }
 
 /// The caller's buffer for a socket address that a call returns, and for that address's length.
-pub(super) struct Slot {
+pub(super) struct AddressBuffer {
     place: u64,
     length_place: u64,
     room: usize,
 }
 
-impl Slot {
+impl AddressBuffer {
     /// Reads the size of the buffer at `place`. Returns `None` for a null pointer.
-    pub(super) fn read(call: &Call, place: u64, length_place: u64) -> Result<Option<Slot>> {
+    pub(super) fn read(
+        call: &Call,
+        place: u64,
+        length_place: u64,
+    ) -> Result<Option<AddressBuffer>> {
         if place == 0 {
             return Ok(None);
         }
         let room = usize::try_from(call.thread.int(length_place)?).map_err(|_| Errno::INVAL)?;
-        Ok(Some(Slot {
+        Ok(Some(AddressBuffer {
             place,
             length_place,
             room,
@@ -38,7 +42,7 @@ impl Slot {
 
 pub(super) fn write(
     call: &Call,
-    slot: Option<Slot>,
+    slot: Option<AddressBuffer>,
     address: SocketAddr,
     is_v6: bool,
 ) -> Result<()> {

@@ -27,7 +27,7 @@ pub(super) struct Burst {
     sends: usize,
     bytes: usize,
     /// Whether the socket's buffer may hold much more than the counted sends.
-    pub(super) is_crowded: bool,
+    pub(super) may_be_full: bool,
 }
 
 impl Burst {
@@ -36,7 +36,7 @@ impl Burst {
         self.sends += 1;
         self.bytes = self.bytes.saturating_add(bytes);
         let room = BUFFER_BYTES.saturating_sub(self.sends * SEND_OVERHEAD) / 2;
-        !self.is_crowded && self.bytes <= room
+        !self.may_be_full && self.bytes <= room
     }
 
     pub(super) fn is_over(&self) -> bool {
@@ -61,10 +61,10 @@ impl Burst {
             }
         }
         *self = Burst {
-            is_crowded: !from.events(PollFlags::OUT)?.contains(PollFlags::OUT),
+            may_be_full: !from.events(PollFlags::OUT)?.contains(PollFlags::OUT),
             ..Burst::default()
         };
-        Ok(self.is_crowded || unread >= NEARLY_FULL)
+        Ok(self.may_be_full || unread >= NEARLY_FULL)
     }
 }
 

@@ -96,7 +96,8 @@ impl Network {
     }
 
     pub(crate) fn shutdown(&mut self, call: &Call, on: &Descriptor) -> Answer {
-        let (Some(index), how @ libc::SHUT_RD..=libc::SHUT_RDWR) = (self.index(on), call.int(1))
+        let (Some(index), how @ libc::SHUT_RD..=libc::SHUT_RDWR) =
+            (self.socket_index(on), call.int(1))
         else {
             return Ok(Reply::Kernel);
         };

@@ -28,72 +28,87 @@ pub(super) struct Attempt {
 }
 
 impl Network {
-    /// Answers `connect` as TCP or UDP would, although the descriptor `on` is a Unix socket. A
+    /// Answers `connect` as TCP or UDP would, although `descriptor` is a Unix socket. A
     /// connection to another host passes the relay, which applies the faults of links.
     pub(crate) fn connect(
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        on: Rc<Descriptor>,
+        descriptor: Rc<Descriptor>,
     ) -> Answer {
-        let Some(index) = self.index(&on) else {
+        let Some(index) = self.socket_index(&descriptor) else {
             return Ok(Reply::Kernel);
         };
         if self.sockets[index].is_udp {
-            return self.connect_datagrams(machine, call, &on, index);
+            return self.connect_datagrams(machine, call, &descriptor, index);
         }
         // An earlier `connect` has begun a handshake, whose result the program does not know yet.
         if self.sockets[index].handshake != Handshake::Reported {
-            return self.report_handshake(machine, call, on, index);
+            return self.report_handshake(machine, call, descriptor, index);
         }
 
-        self.note_reuse(machine, index, &on)?;
-        let attempt = self.attempt_of(call, index)?;
+        self.note_reuse(machine, index, &descriptor)?;
+        let attempt = self.prepare_attempt(call, index)?;
         let socket = &mut self.sockets[index];
-        let is_local = socket.host == attempt.server_host;
-        socket.take_name(&on, index)?;
+        let is_same_host = socket.host == attempt.server_host;
+        socket.bind_unix_name(&descriptor, index)?;
 
-        let place = machine.thread(call.thread)?.place;
-        let chance = machine.scheduler.choices(place, machine.moment);
-        let connected = without_blocking(&on, || {
-            if is_local {
-                self.connect_directly(&on, index, attempt, chance)
+        let stable_id = machine.thread(call.thread)?.stable_id;
+        let rng = machine.scheduler.choices(stable_id, machine.moment);
+        let connected = without_blocking(&descriptor, || {
+            if is_same_host {
+                self.connect_directly(&descriptor, index, attempt, rng)
             } else {
-                self.connect_by_relay(&on, index, attempt, chance)
+                self.connect_by_relay(&descriptor, index, attempt, rng)
             }
         });
         if connected == Err(Errno::AGAIN) {
             // The listener's queue is full.
             return retry_soon(machine);
         }
+        // Runs that were stored before the box had TCP states get the result at once.
         if !self.behaviours.has_tcp_states {
             return connected.and(Reply::DONE);
         }
 
         // A Unix socket connects within the call, but TCP does not. So the result is kept until the
         // program asks for it, or waits for it.
-        let handshake = match connected {
-            Ok(()) if self.sockets[index].handshake == Handshake::AwaitsHeal => {
-                Handshake::AwaitsHeal
-            }
-            Ok(()) => Handshake::Completed,
-            Err(Errno::CONNREFUSED) => {
-                self.sockets[index].error = Some(Errno::CONNREFUSED);
-                self.sockets[index].refused_from = Some(attempt.client);
-                Handshake::Refused
-            }
-            Err(error) => return Err(error),
-        };
-        self.sockets[index].handshake = handshake;
-        if on.blocks()? {
-            return self.report_handshake(machine, call, on, index);
+        self.store_handshake_result(index, attempt, connected)?;
+        if descriptor.blocks()? {
+            return self.report_handshake(machine, call, descriptor, index);
         }
 
-        // Setting the buffer's size again wakes an edge-triggered epoll that watches the socket.
-        if handshake != Handshake::AwaitsHeal {
-            self.hold(&on, index)?;
+        if self.sockets[index].handshake != Handshake::AwaitsHeal {
+            self.wake_epoll(&descriptor, index)?;
         }
         Err(Errno::INPROGRESS)
+    }
+
+    /// Stores the result of an attempt to connect in its socket. An error other than a refusal is
+    /// returned instead.
+    fn store_handshake_result(
+        &mut self,
+        index: usize,
+        attempt: Attempt,
+        connected: Result<()>,
+    ) -> Result<()> {
+        let socket = &mut self.sockets[index];
+        match connected {
+            Ok(()) if socket.handshake == Handshake::AwaitsHeal => {}
+            Ok(()) => socket.handshake = Handshake::Completed,
+            Err(Errno::CONNREFUSED) => {
+                socket.error = Some(Errno::CONNREFUSED);
+                socket.refused_from = Some(attempt.client);
+                socket.handshake = Handshake::Refused;
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Wakes an edge-triggered epoll that watches the socket, by setting its buffer's size again.
+    fn wake_epoll(&mut self, descriptor: &Rc<Descriptor>, index: usize) -> Result<()> {
+        self.attach_file(descriptor, index)
     }
 
     /// Notes a difference if the socket's connection has ended. Linux may let a program bind,
@@ -102,18 +117,18 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         index: usize,
-        on: &Descriptor,
+        descriptor: &Descriptor,
     ) -> Result<()> {
         let socket = &self.sockets[index];
         let has_connected = socket.peer.is_some() || socket.handshake == Handshake::Refused;
-        if has_connected && self.state(index, on)? == State::Close {
+        if has_connected && self.state(index, descriptor)? == State::Close {
             machine.journal.note_difference(Difference::Reuse);
         }
         Ok(())
     }
 
     /// Checks the address of a `connect`, and chooses the client's own.
-    fn attempt_of(&mut self, call: &Call, index: usize) -> Result<Attempt> {
+    fn prepare_attempt(&mut self, call: &Call, index: usize) -> Result<Attempt> {
         let asked = address::read(call, call.args[1], call.int(2))?;
         let socket = &self.sockets[index];
         if socket.peer.is_some() || socket.is_listening {
@@ -139,35 +154,23 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        on: Rc<Descriptor>,
+        descriptor: Rc<Descriptor>,
         index: usize,
     ) -> Answer {
-        match self.state(index, &on)? {
+        match self.state(index, &descriptor)? {
             // The handshake is still under way.
-            State::SynSent if on.blocks()? => match wait_for(machine, call, on, PollFlags::OUT) {
-                // The time of `SO_SNDTIMEO` is up.
-                Err(Errno::AGAIN) => Err(Errno::INPROGRESS),
-                Ok(Reply::Wait(mut wait)) if matches!(wait.on_signal, OnSignal::Kernel) => {
-                    wait.on_signal = OnSignal::AsRead;
-                    Ok(Reply::Wait(wait))
-                }
-                answer => answer,
-            },
+            State::SynSent if descriptor.blocks()? => wait_for_handshake(machine, call, descriptor),
             State::SynSent => Err(Errno::ALREADY),
 
             // The handshake has failed, or the connection has ended since.
             State::Close => {
-                let error = self.take_error(index, &on);
+                let error = self.take_error(index, &descriptor);
                 let socket = &mut self.sockets[index];
                 if socket.peer.is_none() {
-                    socket.handshake = Handshake::Reported;
-
-                    // `getsockname` still shows the port that the refused attempt has chosen.
-                    let wildcard = address::unspecified(socket.is_v6).ip();
-                    let port = socket.refused_from.map_or(0, |client| client.port());
-                    let unbound = SocketAddr::new(wildcard, port);
-                    socket.refused_from = Some(socket.local.unwrap_or(unbound));
+                    reset_after_refusal(socket);
                 } else if error.is_none() {
+                    // Linux may let this socket connect again, but a Unix socket connects only
+                    // once.
                     machine.journal.note_difference(Difference::Reuse);
                 }
                 Err(error.unwrap_or(Errno::CONNABORTED))
@@ -183,14 +186,14 @@ impl Network {
     /// Connects the named socket with this index to a listener on the server's host.
     pub(super) fn connect_directly(
         &mut self,
-        on: &Descriptor,
+        descriptor: &Descriptor,
         index: usize,
         attempt: Attempt,
         chance: impl FnMut() -> u64,
     ) -> Result<()> {
         let server = attempt.server;
         let port = self.hosts.port(attempt.server_host, server.port(), false);
-        let listener = &self.sockets[self.dial(on, port, server, chance)?];
+        let listener = &self.sockets[self.dial(descriptor, port, server, chance)?];
         self.sockets.push(Socket {
             is_v6: listener.is_v6,
             local: Some(server),
@@ -205,4 +208,32 @@ impl Network {
         socket.peer = Some(accepted);
         Ok(())
     }
+}
+
+/// Blocks a `connect` until its socket is writable, which shows that the handshake is over.
+fn wait_for_handshake(
+    machine: &mut Machine,
+    call: &mut Call,
+    descriptor: Rc<Descriptor>,
+) -> Answer {
+    match wait_for(machine, call, descriptor, PollFlags::OUT) {
+        // The time of `SO_SNDTIMEO` is up.
+        Err(Errno::AGAIN) => Err(Errno::INPROGRESS),
+        Ok(Reply::Wait(mut wait)) if matches!(wait.on_signal, OnSignal::Kernel) => {
+            wait.on_signal = OnSignal::AsRead;
+            Ok(Reply::Wait(wait))
+        }
+        answer => answer,
+    }
+}
+
+/// Makes a socket whose `connect` was refused ready for another one.
+fn reset_after_refusal(socket: &mut Socket) {
+    socket.handshake = Handshake::Reported;
+
+    // `getsockname` still shows the port that the refused attempt has chosen.
+    let wildcard = address::unspecified(socket.is_v6).ip();
+    let port = socket.refused_from.map_or(0, |client| client.port());
+    let unbound = SocketAddr::new(wildcard, port);
+    socket.refused_from = Some(socket.local.unwrap_or(unbound));
 }

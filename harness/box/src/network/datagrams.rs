@@ -15,7 +15,7 @@ use rustix::io::{Errno, Result};
 use rustix::net::{self, AddressFamily, SendFlags, SocketAddrUnix, SocketType, sockopt};
 use testimony_engine::plan::virtual_lab::Difference;
 
-use super::address::{self, Slot};
+use super::address::{self, AddressBuffer};
 use super::buffer::BUFFER_BYTES;
 use super::links::{Departure, nanos};
 use super::socket::{is_closed, name};
@@ -33,7 +33,7 @@ const PAYLOAD_BYTES_MAX: usize = 65_507;
 /// The offset of `msg_len` in a `struct mmsghdr`.
 const LENGTH_AT: u64 = 56;
 /// A throttled link drops a datagram that it could not carry within this time after its delay.
-const QUEUE_TIME: u64 = SECOND;
+const QUEUE_TIME_MAX: u64 = SECOND;
 
 /// The state of a UDP socket, besides its address.
 pub(super) struct Mailbox {
@@ -42,7 +42,7 @@ pub(super) struct Mailbox {
     /// a pending `ECONNREFUSED`.
     senders: VecDeque<Option<SocketAddr>>,
     /// The only address that the socket talks to, if it is connected.
-    pub(super) partner: Option<SocketAddr>,
+    pub(super) connected_to: Option<SocketAddr>,
     /// The address that the socket was bound to before `connect` chose a source address.
     unconnected: Option<SocketAddr>,
 }
@@ -85,7 +85,7 @@ impl Mailbox {
         Ok(Mailbox {
             feed,
             senders: VecDeque::new(),
-            partner: None,
+            connected_to: None,
             unconnected: None,
         })
     }
@@ -108,8 +108,8 @@ impl Mailbox {
 
 impl Network {
     /// The index of the UDP socket that a descriptor stands for, if it does.
-    pub(crate) fn udp(&self, descriptor: &Descriptor) -> Option<usize> {
-        self.index(descriptor)
+    pub(crate) fn udp_index(&self, descriptor: &Descriptor) -> Option<usize> {
+        self.socket_index(descriptor)
             .filter(|index| self.sockets[*index].is_udp)
     }
 
@@ -118,7 +118,7 @@ impl Network {
     pub(super) fn open_mailbox(&mut self, file: &Descriptor, index: usize) -> Result<()> {
         let is_open = |index: usize| is_closed(index, &self.sockets[index]) != Ok(true);
         self.mailboxes.retain(|index, _| is_open(*index));
-        self.sockets[index].take_name(file, index)?;
+        self.sockets[index].bind_unix_name(file, index)?;
         self.mailboxes.insert(index, Mailbox::connect(file, index)?);
         Ok(())
     }
@@ -127,7 +127,7 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &Call,
-        on: &Descriptor,
+        descriptor: &Descriptor,
         index: usize,
     ) -> Answer {
         let [family] = call.thread.read(call.args[1], 1)?[..] else {
@@ -138,14 +138,15 @@ impl Network {
         }
         // Linux chooses a port before it looks at the destination.
         if self.behaviours.has_udp_states {
-            self.choose_port(on, index)?;
+            self.choose_port(descriptor, index)?;
         }
         let asked = address::read(call, call.args[1], call.int(2))?;
-        let Addressing { from, to, .. } = self.resolve_addresses(machine, on, index, asked)?;
+        let Addressing { from, to, .. } =
+            self.resolve_addresses(machine, descriptor, index, asked)?;
         let bound = self.sockets[index].local.replace(from);
         let mailbox = self.mailbox(index)?;
         mailbox.unconnected = mailbox.unconnected.or(bound);
-        mailbox.partner = Some(to);
+        mailbox.connected_to = Some(to);
         Reply::DONE
     }
 
@@ -153,7 +154,7 @@ impl Network {
     /// chosen for the socket; see `__udp_disconnect` in net/ipv4/udp.c. glibc's `getaddrinfo`
     /// connects one socket to both families in turn, and aborts if the source keeps its family.
     fn disconnect(&mut self, index: usize) -> Result<()> {
-        self.mailbox(index)?.partner = None;
+        self.mailbox(index)?.connected_to = None;
         if !self.behaviours.has_udp_states {
             return Ok(());
         }
@@ -167,40 +168,40 @@ impl Network {
     }
 
     /// Binds a socket that has no port to a free one.
-    fn choose_port(&mut self, on: &Descriptor, index: usize) -> Result<()> {
+    fn choose_port(&mut self, descriptor: &Descriptor, index: usize) -> Result<()> {
         let socket = &mut self.sockets[index];
         if socket.local.is_some() {
             return Ok(());
         }
         socket.has_chosen_port = true;
         let wildcard = address::unspecified(socket.is_v6);
-        self.bind_to(on, index, wildcard)
+        self.bind_to(descriptor, index, wildcard)
     }
 
     /// Answers a call of the `write` or `send` family on the UDP socket with this index. `sendmmsg`
-    /// sends its first message only, as it may.
+    /// sends only its first message, which its specification allows.
     pub(crate) fn send_datagram(
         &mut self,
         machine: &mut Machine,
         call: &Call,
-        on: &Descriptor,
+        descriptor: &Descriptor,
         index: usize,
     ) -> Answer {
         // Linux chooses a port before it looks at the destination.
         if self.behaviours.has_udp_states {
-            self.choose_port(on, index)?;
+            self.choose_port(descriptor, index)?;
         }
 
-        // A call that names no address sends to the socket's partner.
-        let [address_at, length] = match call.number {
-            SYS_sendto => [call.args[4], call.args[5]],
-            SYS_sendmmsg if call.int(2) == 0 => return Reply::DONE,
-            SYS_sendmsg | SYS_sendmmsg => call.thread.words(call.args[1])?,
-            _ => [0, 0],
-        };
-        let destination = match address_at {
-            0 => self.mailbox(index)?.partner.ok_or(Errno::DESTADDRREQ)?,
-            _ => address::read(call, address_at, crate::kernel::int(length))?,
+        let is_empty_batch = call.number == SYS_sendmmsg && call.int(2) == 0;
+        if is_empty_batch {
+            return Reply::DONE;
+        }
+        let destination = match explicit_destination(call)? {
+            Some(destination) => destination,
+            None => self
+                .mailbox(index)?
+                .connected_to
+                .ok_or(Errno::DESTADDRREQ)?,
         };
 
         let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
@@ -208,8 +209,8 @@ impl Network {
             return Err(Errno::MSGSIZE);
         }
         let Addressing { from, to, host } =
-            self.resolve_addresses(machine, on, index, destination)?;
-        if let Some(error) = self.take_error(index, on) {
+            self.resolve_addresses(machine, descriptor, index, destination)?;
+        if let Some(error) = self.take_error(index, descriptor) {
             return Err(error);
         }
 
@@ -220,53 +221,39 @@ impl Network {
             bytes,
         };
         self.transmit(&packet, host, machine.moment)?;
-        count_message(call, (total as u64).cast_signed())
+        reply_with_length(call, (total as u64).cast_signed())
     }
 
-    /// Answers a call of the `read` or `recv` family on the UDP socket with this index. `recvmmsg`
-    /// takes one message, as it may.
+    /// Answers a call of the `read` or `recv` family on the UDP socket with this index. The kernel
+    /// supplies the payload, and the socket's mailbox the address of the sender.
     pub(crate) fn receive_datagram(
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        on: Rc<Descriptor>,
+        descriptor: Rc<Descriptor>,
         index: usize,
     ) -> Answer {
-        if let Some(error) = self.take_error(index, &on) {
+        if let Some(error) = self.take_error(index, &descriptor) {
             return Err(error);
         }
 
         // The mailbox has a sender for each unread datagram, so without one there is nothing to
         // read.
         let Some(sender) = self.mailbox(index)?.senders.front().copied() else {
-            if !may_block(call, &on)? {
+            if !may_block(call, &descriptor)? {
                 return Err(Errno::AGAIN);
             }
             if self.sockets[index].shut_read {
                 return Reply::DONE;
             }
-            return wait_for(machine, call, on, PollFlags::IN);
+            return wait_for(machine, call, descriptor, PollFlags::IN);
         };
 
         // The kernel would name a Unix socket as the sender. Note where the program wants that
         // address, to overwrite it after the read.
-        let address_slot = match call.number {
-            SYS_recvfrom => Slot::read(call, call.args[4], call.args[5])?,
-            SYS_recvmsg | SYS_recvmmsg => {
-                let [address_at] = call.thread.words(call.args[1])?;
-                Slot::read(call, address_at, call.args[1] + 8)?
-            }
-            _ => None,
-        };
+        let address_buffer = sender_address_buffer(call)?;
 
-        let [number, header, ..] = call.args;
-        let received = match call.number {
-            SYS_recvmmsg => {
-                let flags = register(flags(call) & !libc::MSG_WAITFORONE);
-                machine.execute_as(call, SYS_recvmsg, &[number, header, flags])
-            }
-            _ => machine.execute(call),
-        };
+        let received = receive_one_message(machine, call);
         // The kernel also consumes the datagram if the read fails with `EFAULT`.
         if flags(call) & libc::MSG_PEEK == 0 && matches!(received, Ok(_) | Err(Errno::FAULT)) {
             self.mailbox(index)?.senders.pop_front();
@@ -275,8 +262,8 @@ impl Network {
 
         // An entry without a sender stands for a pending refusal.
         let sender = sender.ok_or(Errno::CONNREFUSED)?;
-        address::write(call, address_slot, sender, self.sockets[index].is_v6)?;
-        count_message(call, received)
+        address::write(call, address_buffer, sender, self.sockets[index].is_v6)?;
+        reply_with_length(call, received)
     }
 
     /// Finds the source and destination of a datagram to `asked`. Binds the socket if it has no
@@ -284,20 +271,20 @@ impl Network {
     fn resolve_addresses(
         &mut self,
         machine: &mut Machine,
-        on: &Descriptor,
+        descriptor: &Descriptor,
         index: usize,
         asked: SocketAddr,
     ) -> Result<Addressing> {
         if asked.ip().is_multicast() || asked.ip() == Ipv4Addr::BROADCAST {
             machine.journal.note_difference(Difference::Multicast);
         }
-        let partner = self.mailbox(index)?.partner;
-        if partner.is_some_and(|partner| partner.is_ipv4() != asked.is_ipv4()) {
+        let connected_to = self.mailbox(index)?.connected_to;
+        if connected_to.is_some_and(|connected_to| connected_to.is_ipv4() != asked.is_ipv4()) {
             machine.journal.note_difference(Difference::OtherFamily);
         }
         let host = self.sockets[index].host;
         let to = self.destination(index, asked)?;
-        self.choose_port(on, index)?;
+        self.choose_port(descriptor, index)?;
         let from = address::source(host, self.sockets[index].local, to, || 0);
         Ok(Addressing {
             from,
@@ -340,8 +327,8 @@ impl Network {
     /// Delivers the datagrams that are due, and drops those on a cut link. Returns when more will
     /// be due.
     pub(super) fn carry_datagrams(&mut self, now: u64) -> Result<u64> {
-        let mut next = NEVER;
-        let mut held_up = Vec::new();
+        let mut next_due = NEVER;
+        let mut blocked_routes = Vec::new();
         for datagram in std::mem::take(&mut self.datagrams) {
             let Datagram { departure, .. } = &datagram;
             let due = self.links.due_after(departure, datagram.lateness);
@@ -349,13 +336,17 @@ impl Network {
             // Drop the datagram if its link cannot carry it in time.
             let conditions = self.links.conditions(departure.route);
             let longest_delay = nanos(conditions.delay + conditions.jitter) + datagram.lateness;
-            if due > departure.at + longest_delay + QUEUE_TIME {
+            if due > departure.at + longest_delay + QUEUE_TIME_MAX {
                 continue;
             }
 
-            if due <= now && !held_up.contains(&departure.route) {
+            if blocked_routes.contains(&departure.route) {
+                self.datagrams.push(datagram);
+                continue;
+            }
+            if due <= now {
                 self.links
-                    .cross(departure, datagram.packet.bytes.len(), now);
+                    .record_crossing(departure, datagram.packet.bytes.len(), now);
                 let (_, receiver) = departure.route;
                 self.deliver_packet(&datagram.packet, receiver)?;
                 continue;
@@ -363,15 +354,13 @@ impl Network {
 
             // A waiting datagram holds up the later ones on its link, unless a fault has chosen it
             // to be reordered.
-            if !held_up.contains(&departure.route) {
-                next = next.min(due);
-                if datagram.lateness == 0 {
-                    held_up.push(departure.route);
-                }
+            if datagram.lateness == 0 {
+                blocked_routes.push(departure.route);
             }
+            next_due = next_due.min(due);
             self.datagrams.push(datagram);
         }
-        Ok(next)
+        Ok(next_due)
     }
 
     /// Delivers a packet to the socket on `host` that matches its addresses most specifically.
@@ -386,18 +375,18 @@ impl Network {
             .filter(|index| {
                 self.sockets[*index].covers(packet.to.ip())
                     && self
-                        .partner(*index)
-                        .is_none_or(|partner| partner == packet.from)
+                        .connected_to(*index)
+                        .is_none_or(|connected_to| connected_to == packet.from)
             })
             .min_by_key(|index| {
                 let local = self.sockets[*index].local;
                 let is_wildcard = local.map(|local| local.ip().is_unspecified());
-                (self.partner(*index).is_none(), is_wildcard)
+                (self.connected_to(*index).is_none(), is_wildcard)
             });
 
         if let Some(index) = receiver {
             self.mailbox(index)?.put(Some(packet.from), &packet.bytes);
-        } else if self.partner(packet.sender) == Some(packet.to) {
+        } else if self.connected_to(packet.sender) == Some(packet.to) {
             // Only a connected socket hears that the port is closed; see udp(7).
             self.refuse(packet.sender)?;
         }
@@ -405,8 +394,8 @@ impl Network {
     }
 
     /// The address to which the UDP socket with this index is connected.
-    fn partner(&self, index: usize) -> Option<SocketAddr> {
-        self.mailboxes.get(&index)?.partner
+    fn connected_to(&self, index: usize) -> Option<SocketAddr> {
+        self.mailboxes.get(&index)?.connected_to
     }
 
     /// Gives a socket the error `ECONNREFUSED`, which its next call returns.
@@ -430,11 +419,51 @@ impl Network {
 
 /// Answers a call that has moved one datagram of length `bytes`. `sendmmsg` and `recvmmsg` return
 /// 1, and get the length in `msg_len`.
-fn count_message(call: &Call, bytes: i64) -> Answer {
+fn reply_with_length(call: &Call, bytes: i64) -> Answer {
     if !matches!(call.number, SYS_recvmmsg | SYS_sendmmsg) {
         return Ok(Reply::Value(bytes));
     }
     let length = &bytes.to_le_bytes()[..4];
     call.thread.write(call.args[1] + LENGTH_AT, length)?;
     Reply::count(1)
+}
+
+/// Reads the address that a sending call names, if it names one.
+fn explicit_destination(call: &Call) -> Result<Option<SocketAddr>> {
+    let [address_at, length] = match call.number {
+        SYS_sendto => [call.args[4], call.args[5]],
+        SYS_sendmsg | SYS_sendmmsg => call.thread.read_words(call.args[1])?,
+        _ => return Ok(None),
+    };
+    if address_at == 0 {
+        return Ok(None);
+    }
+    address::read(call, address_at, crate::kernel::int(length)).map(Some)
+}
+
+/// Finds the buffer in which a receiving call wants the sender's address, if it has one.
+fn sender_address_buffer(call: &Call) -> Result<Option<AddressBuffer>> {
+    match call.number {
+        SYS_recvfrom => AddressBuffer::read(call, call.args[4], call.args[5]),
+        SYS_recvmsg | SYS_recvmmsg => {
+            let header_at = call.args[1];
+            let [address_at] = call.thread.read_words(header_at)?;
+            let length_at = header_at + std::mem::offset_of!(libc::msghdr, msg_namelen) as u64;
+            AddressBuffer::read(call, address_at, length_at)
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Has the kernel execute a receiving call, and returns the message's length. `recvmmsg` takes only
+/// one message, which its specification allows.
+fn receive_one_message(machine: &mut Machine, call: &mut Call) -> Result<i64> {
+    let [number, header, ..] = call.args;
+    match call.number {
+        SYS_recvmmsg => {
+            let flags = register(flags(call) & !libc::MSG_WAITFORONE);
+            machine.execute_as(call, SYS_recvmsg, &[number, header, flags])
+        }
+        _ => machine.execute(call),
+    }
 }

@@ -141,14 +141,14 @@ impl Links {
     }
 
     /// How many bytes may cross at once.
-    pub(super) fn room(&self, route: Route) -> usize {
+    pub(super) fn max_bytes_at_once(&self, route: Route) -> usize {
         let rate = self.conditions(route).bytes_per_second;
         let piece = rate.map(|rate| (rate / PIECES_PER_SECOND).max(PIECE_BYTES_MIN));
         piece.map_or(usize::MAX, crate::kernel::size)
     }
 
     /// Records that `bytes` of a departure have crossed now, and charges them to the throttle.
-    pub(super) fn cross(&mut self, departure: &Departure, bytes: usize, now: u64) {
+    pub(super) fn record_crossing(&mut self, departure: &Departure, bytes: usize, now: u64) {
         self.watcher.crossed(departure, now);
         let link = self.link(departure.route);
         link.crossed += bytes;
@@ -236,7 +236,11 @@ mod tests {
         links.set(ROUTE, throttled);
         let departure = links.depart(ROUTE, &[0; 50_000], 0);
         while links.due(&departure) < SECOND {
-            links.cross(&departure, links.room(ROUTE), links.due(&departure));
+            links.record_crossing(
+                &departure,
+                links.max_bytes_at_once(ROUTE),
+                links.due(&departure),
+            );
         }
         assert_eq!(links.count(Count::Crossed, &[ROUTE]), 10_000);
     }

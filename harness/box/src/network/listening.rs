@@ -21,7 +21,7 @@ const BACKLOG: i32 = 4096;
 
 impl Network {
     pub(crate) fn bind(&mut self, machine: &mut Machine, call: &Call, on: &Descriptor) -> Answer {
-        let Some(index) = self.index(on) else {
+        let Some(index) = self.socket_index(on) else {
             return Ok(Reply::Kernel);
         };
         self.note_reuse(machine, index, on)?;
@@ -66,7 +66,7 @@ impl Network {
         let port = self.port(index, local.port());
         self.bound.entry(port).or_default().push(index);
         self.hosts.claim(port, self.sockets[index].host);
-        self.sockets[index].take_name(on, index)
+        self.sockets[index].bind_unix_name(on, index)
     }
 
     pub(super) fn unbind(&mut self, index: usize) {
@@ -121,7 +121,7 @@ impl Network {
     }
 
     pub(crate) fn listen(&mut self, machine: &mut Machine, on: &Descriptor) -> Answer {
-        let Some(index) = self.tcp(on) else {
+        let Some(index) = self.tcp_index(on) else {
             return Ok(Reply::Kernel);
         };
         self.note_reuse(machine, index, on)?;

@@ -11,7 +11,7 @@ use testimony_engine::plan::virtual_lab::Difference;
 
 use super::Network;
 use super::buffer::BUFFER_BYTES;
-use super::socket::State;
+use super::socket::{Socket, State};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
@@ -58,7 +58,7 @@ impl Options {
 
 /// Whether the kernel can handle the call's socket option, because it means the same on a Unix
 /// socket.
-fn is_passed_on(call: &Call) -> bool {
+fn kernel_handles_option(call: &Call) -> bool {
     let kept = [
         SO_DOMAIN,
         SO_ERROR,
@@ -77,12 +77,12 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &Call,
-        on: &Descriptor,
+        descriptor: &Descriptor,
     ) -> Answer {
-        if is_passed_on(call) {
+        if kernel_handles_option(call) {
             return Ok(Reply::Kernel);
         }
-        let Some(index) = self.index(on) else {
+        let Some(index) = self.socket_index(descriptor) else {
             return Ok(Reply::Kernel);
         };
         let socket = &mut self.sockets[index];
@@ -101,49 +101,46 @@ impl Network {
         Reply::DONE
     }
 
-    /// Answers `getsockopt` as a TCP or UDP socket would, although `on` is a Unix socket.
+    /// Answers `getsockopt` as a TCP or UDP socket would, although `descriptor` is a Unix socket.
     pub(crate) fn getsockopt(
         &mut self,
         machine: &mut Machine,
         call: &Call,
-        on: &Descriptor,
+        descriptor: &Descriptor,
     ) -> Answer {
-        if is_passed_on(call) {
+        if kernel_handles_option(call) {
             return Ok(Reply::Kernel);
         }
-        let Some(index) = self.index(on) else {
+        let Some(index) = self.socket_index(descriptor) else {
             return Ok(Reply::Kernel);
         };
 
         let [_, _, _, value_at, length_at, _] = call.args;
-        let room = usize::try_from(call.thread.int(length_at)?).map_err(|_| Errno::INVAL)?;
+        let capacity = usize::try_from(call.thread.int(length_at)?).map_err(|_| Errno::INVAL)?;
 
-        // The error and the state are read afresh. Any other option has the value that the program
-        // has set, or else a default.
-        let socket = &self.sockets[index];
-        let option = (call.int(1), call.int(2));
-        let mut value = match (socket.options.0.get(&option), option) {
-            (_, (SOL_SOCKET, SO_ERROR)) => {
-                self.poll_socket(index, on)?;
-                int_bytes(self.take_error(index, on).map_or(0, Errno::raw_os_error))
+        let level = call.int(1);
+        let name = call.int(2);
+        let mut value = match (level, name) {
+            (SOL_SOCKET, SO_ERROR) => {
+                self.poll_socket(index, descriptor)?;
+                int_bytes(
+                    self.take_error(index, descriptor)
+                        .map_or(0, Errno::raw_os_error),
+                )
             }
-            (_, (IPPROTO_TCP, libc::TCP_INFO)) => {
+            (IPPROTO_TCP, libc::TCP_INFO) => {
                 machine.journal.note_difference(Difference::TcpInfo);
-                tcp_info(self.state(index, on)?)
+                tcp_info(self.state(index, descriptor)?)
             }
-            (Some(value), _) => value.clone(),
-            (_, (SOL_SOCKET, SO_DOMAIN)) if socket.is_v6 => int_bytes(libc::AF_INET6),
-            (_, (SOL_SOCKET, SO_DOMAIN)) => int_bytes(libc::AF_INET),
-            (_, (SOL_SOCKET, SO_PROTOCOL)) if socket.is_udp => int_bytes(libc::IPPROTO_UDP),
-            (_, (SOL_SOCKET, SO_PROTOCOL)) => int_bytes(IPPROTO_TCP),
-            (_, (SOL_SOCKET, SO_RCVBUF | SO_SNDBUF)) => BUFFER_BYTES.to_le_bytes()[..4].to_vec(),
-            _ => vec![0; VALUE_BYTES_MAX],
+            _ => stored_or_default_value(&self.sockets[index], level, name),
         };
 
-        value.truncate(room);
+        value.truncate(capacity);
         call.thread.write(value_at, &value)?;
-        call.thread
-            .write(length_at, &value.len().to_le_bytes()[..4])?;
+        call.thread.write(
+            length_at,
+            &value.len().to_le_bytes()[..size_of::<libc::socklen_t>()],
+        )?;
         Reply::DONE
     }
 }
@@ -170,4 +167,19 @@ fn tcp_info(state: State) -> Vec<u8> {
         info[offset..offset + 4].copy_from_slice(&value.to_ne_bytes());
     }
     info
+}
+
+/// Returns the value that the program has set for a socket option, or else its default.
+fn stored_or_default_value(socket: &Socket, level: i32, name: i32) -> Vec<u8> {
+    if let Some(value) = socket.options.0.get(&(level, name)) {
+        return value.clone();
+    }
+    match (level, name) {
+        (SOL_SOCKET, SO_DOMAIN) if socket.is_v6 => int_bytes(libc::AF_INET6),
+        (SOL_SOCKET, SO_DOMAIN) => int_bytes(libc::AF_INET),
+        (SOL_SOCKET, SO_PROTOCOL) if socket.is_udp => int_bytes(libc::IPPROTO_UDP),
+        (SOL_SOCKET, SO_PROTOCOL) => int_bytes(IPPROTO_TCP),
+        (SOL_SOCKET, SO_RCVBUF | SO_SNDBUF) => BUFFER_BYTES.to_le_bytes()[..4].to_vec(),
+        _ => vec![0; VALUE_BYTES_MAX],
+    }
 }

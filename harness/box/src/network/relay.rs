@@ -32,7 +32,7 @@ const QUEUE_BYTES: usize = 256 * 1024;
 const READ_BYTES: usize = 16 * 1024;
 const EVENTS_MAX: usize = 256;
 /// How soon a receiver that took no more is offered its bytes again.
-const RETRY: u64 = MILLISECOND;
+const RETRY_DELAY: u64 = MILLISECOND;
 
 pub(super) struct Relay {
     /// Programs connect to this in place of a listener on another host.
@@ -144,7 +144,7 @@ impl Network {
     ///
     /// Bypassing the socket avoids wake-ups: unlike TCP, a Unix socket wakes its sender's
     /// edge-triggered epoll whenever its peer reads.
-    pub(super) fn queue_at_once(&mut self, index: usize, bytes: &[u8], now: u64) -> bool {
+    pub(super) fn try_queue_in_relay(&mut self, index: usize, bytes: &[u8], now: u64) -> bool {
         let has_room = |end: &End| end.queued_bytes + bytes.len() <= QUEUE_BYTES;
         let takes = |end: &End| end.other.is_some() && !end.has_unread && has_room(end);
         let is_queued = !bytes.is_empty() && self.relay.ends.get(&index).is_some_and(takes);
@@ -241,19 +241,19 @@ impl Network {
         Ok(())
     }
 
-    /// Passes on the queued bytes and closes of one direction of a connection, as far as its link
-    /// allows by `now`. The relay's end `index` has read them, and its other end writes them to the
-    /// receiver. Returns when to try again, or `NEVER` if there is nothing to pass on.
-    fn deliver(&mut self, index: usize, now: u64) -> u64 {
-        let Some(other) = self.relay.ends.get(&index).and_then(|end| end.other) else {
+    /// Forwards the queued segments of one direction of a relayed connection, as far as the delay
+    /// and throttle of its link allow by `now`. `inbound` is the index of the relay's socket that
+    /// has read them. Returns when to try again, or `NEVER` if nothing is left.
+    fn deliver(&mut self, inbound: usize, now: u64) -> u64 {
+        let Some(outbound) = self.relay.ends.get(&inbound).and_then(|end| end.other) else {
             return NEVER;
         };
-        let Some(other_end) = self.relay.ends.get(&other) else {
+        let Some(outbound_end) = self.relay.ends.get(&outbound) else {
             return NEVER;
         };
-        let out = Rc::clone(&other_end.file);
+        let outbound_socket = Rc::clone(&outbound_end.file);
 
-        while let Some(end) = self.relay.ends.get_mut(&index)
+        while let Some(end) = self.relay.ends.get_mut(&inbound)
             && let Some((departure, segment)) = end.queue.front_mut()
         {
             let due = self.links.due(departure);
@@ -263,27 +263,28 @@ impl Network {
 
             match segment {
                 Segment::Bytes(bytes) => {
-                    let offered = bytes.len().min(self.links.room(end.route));
+                    let allowed = bytes.len().min(self.links.max_bytes_at_once(end.route));
                     // Bytes for a closed receiver are dropped. Its close will reach the sender.
-                    let taken = buffer::send(&out, &bytes[..offered]).unwrap_or(offered);
-                    if taken == 0 {
-                        return now + RETRY;
+                    let written =
+                        buffer::send(&outbound_socket, &bytes[..allowed]).unwrap_or(allowed);
+                    if written == 0 {
+                        return now + RETRY_DELAY;
                     }
 
-                    self.links.cross(departure, taken, now);
-                    end.queued_bytes -= taken;
-                    bytes.drain(..taken);
+                    self.links.record_crossing(departure, written, now);
+                    end.queued_bytes -= written;
+                    bytes.drain(..written);
                     if !bytes.is_empty() {
                         continue;
                     }
                 }
                 Segment::Shutdown => {
-                    self.sockets[other].shut_write = true;
-                    let _ = net::shutdown(&out, Shutdown::Write);
+                    self.sockets[outbound].shut_write = true;
+                    let _ = net::shutdown(&outbound_socket, Shutdown::Write);
                 }
                 Segment::Close | Segment::Reset => {
                     let is_reset = matches!(segment, Segment::Reset);
-                    self.hang_up(index, is_reset);
+                    self.hang_up(inbound, is_reset);
                     break;
                 }
             }

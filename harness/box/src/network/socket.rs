@@ -88,7 +88,7 @@ impl Socket {
     }
 
     /// Binds the Unix socket, unless an earlier call has.
-    pub(super) fn take_name(&mut self, file: &Descriptor, index: usize) -> Result<()> {
+    pub(super) fn bind_unix_name(&mut self, file: &Descriptor, index: usize) -> Result<()> {
         if !self.is_named {
             net::bind(file, &name(index)?)?;
             self.is_named = true;

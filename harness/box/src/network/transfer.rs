@@ -22,44 +22,37 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        from: Rc<Descriptor>,
+        descriptor: Rc<Descriptor>,
     ) -> Answer {
-        let Some(index) = self.tcp(&from) else {
-            return streams::read(machine, call, from);
+        let Some(index) = self.tcp_index(&descriptor) else {
+            return streams::read(machine, call, descriptor);
         };
-        self.sockets[index].file = Rc::downgrade(&from);
+        self.sockets[index].file = Rc::downgrade(&descriptor);
         if self.sockets[index].handshake == Handshake::Refused {
-            return match self.take_error(index, &from) {
+            return match self.take_error(index, &descriptor) {
                 Some(error) => Err(error),
                 None => self.end_of_stream(call),
             };
         }
 
-        // The peer may have closed its socket. An error from that shows only once all bytes are
-        // read.
+        // The peer may have closed its socket, unless the supervisor still holds a copy of it.
         let peer = self.sockets[index].peer.ok_or(Errno::NOTCONN)?;
-        if self.sockets[peer].file.strong_count() == 0 {
-            self.poll_socket(index, &from)?;
+        let may_peer_be_closed = self.sockets[peer].file.strong_count() == 0;
+        if may_peer_be_closed {
+            self.poll_socket(index, &descriptor)?;
         }
+
+        // A pending error shows only once all bytes are read.
         let socket = &self.sockets[index];
-        if socket.error.is_some() && ioctl_fionread(&from)? == 0 {
+        if socket.error.is_some() && ioctl_fionread(&descriptor)? == 0 {
             // A FIN that came before the reset still ends the stream in an orderly way.
             return match socket.error {
                 Some(Errno::PIPE) => self.end_of_stream(call),
-                _ => self.take_error(index, &from).map_or(Reply::DONE, Err),
+                _ => self.take_error(index, &descriptor).map_or(Reply::DONE, Err),
             };
         }
 
-        let reply = streams::read(machine, call, from)?;
-        let (Reply::Kernel, Some(length_at)) = (&reply, sender_length(call)?) else {
-            return Ok(reply);
-        };
-
-        // Set the length of the sender's address to 0, as TCP does. The kernel would return the
-        // Unix socket's name.
-        let received = machine.execute(call)?;
-        call.thread.write(length_at, &[0; 4])?;
-        Ok(Reply::Value(received))
+        read_without_sender_address(machine, call, descriptor)
     }
 
     /// Answers a read with no bytes, and with no address of a sender.
@@ -81,52 +74,79 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        to: Rc<Descriptor>,
+        descriptor: Rc<Descriptor>,
     ) -> Answer {
         if flags(call) & libc::MSG_OOB != 0 {
-            return streams::write(machine, call, to);
+            return streams::write(machine, call, descriptor);
         }
-        let Some(index) = self.tcp(&to) else {
-            return streams::write(machine, call, to);
+        let Some(index) = self.tcp_index(&descriptor) else {
+            return streams::write(machine, call, descriptor);
         };
         let Some(peer) = self.sockets[index].peer else {
-            if let Some(error) = self.take_error(index, &to) {
-                return Err(error);
-            }
-            if flags(call) & libc::MSG_FASTOPEN != 0 {
-                return Err(Errno::OPNOTSUPP);
-            }
-            return broken_pipe(call);
+            return self.fail_unconnected_send(call, &descriptor, index);
         };
 
         let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
         if self.sockets[index].handshake == Handshake::AwaitsHeal {
-            if may_block(call, &to)? {
-                return wait_for(machine, call, to, PollFlags::OUT);
+            if may_block(call, &descriptor)? {
+                return wait_for(machine, call, descriptor, PollFlags::OUT);
             }
             return Err(Errno::AGAIN);
         }
 
         // Most sends to another host skip the socket, and go straight into the relay's queue.
-        self.sockets[index].file = Rc::downgrade(&to);
-        let is_whole = bytes.len() == total && !self.sockets[index].shut_write;
-        if is_whole && self.queue_at_once(peer, &bytes, machine.moment) {
+        self.sockets[index].file = Rc::downgrade(&descriptor);
+        let can_send_all = bytes.len() == total && !self.sockets[index].shut_write;
+        if can_send_all && self.try_queue_in_relay(peer, &bytes, machine.moment) {
             return Reply::count(total);
         }
 
         // The kernel is faster at a send that surely succeeds in full. But it must not see an
         // address or control messages, which a Unix socket would not ignore.
         self.expect_unread(peer);
-        if !call.has_waited && self.count_send(machine, &to, index, peer, total)? {
-            let has_address = call.number == SYS_sendto && call.args[4] != 0;
-            if !has_address && call.number != SYS_sendmsg {
+        if !call.has_waited {
+            let surely_succeeds = self.count_send(machine, &descriptor, index, peer, total)?;
+            if surely_succeeds && !may_have_address_or_control(call) {
                 return Ok(Reply::Kernel);
             }
         }
 
-        let sent = match buffer::send(&to, &bytes) {
+        self.send_through_supervisor(machine, call, descriptor, index, &bytes, total)
+    }
+
+    /// Fails a send on a TCP socket that has no connection, with the error that Linux gives.
+    fn fail_unconnected_send(
+        &mut self,
+        call: &Call,
+        descriptor: &Descriptor,
+        index: usize,
+    ) -> Answer {
+        if let Some(error) = self.take_error(index, descriptor) {
+            return Err(error);
+        }
+        if flags(call) & libc::MSG_FASTOPEN != 0 {
+            return Err(Errno::OPNOTSUPP);
+        }
+        broken_pipe(call)
+    }
+
+    /// Writes the next `bytes` of a send of `total` bytes to the socket, in the program's place.
+    /// `call.progress` counts the bytes sent so far. If some remain, a blocking call waits for
+    /// room, and any other returns a short count or `EAGAIN`.
+    fn send_through_supervisor(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        descriptor: Rc<Descriptor>,
+        index: usize,
+        bytes: &[u8],
+        total: usize,
+    ) -> Answer {
+        let sent = match buffer::send(&descriptor, bytes) {
             Err(_) if call.progress > 0 => return Reply::count(call.progress),
-            Err(Errno::PIPE) => return self.send_to_closed_peer(machine, call, &to, index, total),
+            Err(Errno::PIPE) => {
+                return self.send_to_closed_peer(machine, call, &descriptor, index, total);
+            }
             sent => sent?,
         };
         call.progress += sent;
@@ -134,7 +154,7 @@ impl Network {
         // A partial or retried send goes out later than it was counted, so the count no longer
         // shows how full the buffer is.
         if call.progress < total || call.has_waited {
-            self.sockets[index].burst.is_crowded = true;
+            self.sockets[index].burst.may_be_full = true;
         }
         if sent < bytes.len() {
             machine.journal.note_difference(Difference::FullSocket);
@@ -143,8 +163,8 @@ impl Network {
         if call.progress == total {
             return Reply::count(total);
         }
-        if may_block(call, &to)? {
-            return wait_for(machine, call, to, PollFlags::OUT);
+        if may_block(call, &descriptor)? {
+            return wait_for(machine, call, descriptor, PollFlags::OUT);
         }
         if call.progress == 0 {
             return Err(Errno::AGAIN);
@@ -157,7 +177,7 @@ impl Network {
     fn count_send(
         &mut self,
         machine: &mut Machine,
-        to: &Descriptor,
+        descriptor: &Descriptor,
         index: usize,
         peer: usize,
         length: usize,
@@ -169,7 +189,7 @@ impl Network {
             self.sockets[peer].file.upgrade()
         };
         let burst = &mut self.sockets[index].burst;
-        if burst.is_over() && burst.renew(to, receiver.as_deref())? {
+        if burst.is_over() && burst.renew(descriptor, receiver.as_deref())? {
             machine.journal.note_difference(Difference::FullSocket);
         }
         Ok(burst.add(length) && receiver.is_some())
@@ -181,16 +201,16 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &Call,
-        to: &Descriptor,
+        descriptor: &Descriptor,
         index: usize,
         length: usize,
     ) -> Answer {
-        let events = self.check_sendable(call, to, index)?;
+        let events = self.check_sendable(call, descriptor, index)?;
         if length == 0 {
             return Reply::DONE;
         }
         if events.contains(PollFlags::HUP) {
-            self.provoke_reset(index, to)?;
+            self.provoke_reset(index, descriptor)?;
         } else {
             machine.journal.note_difference(Difference::ShutForReading);
         }
@@ -198,9 +218,16 @@ impl Network {
     }
 
     /// Fails as a send does on a socket that is reset or shut. Returns the kernel's events.
-    fn check_sendable(&mut self, call: &Call, to: &Descriptor, index: usize) -> Result<PollFlags> {
-        let events = self.poll_socket(index, to)?;
-        if let Some(error @ (Errno::CONNRESET | Errno::CONNREFUSED)) = self.take_error(index, to) {
+    fn check_sendable(
+        &mut self,
+        call: &Call,
+        descriptor: &Descriptor,
+        index: usize,
+    ) -> Result<PollFlags> {
+        let events = self.poll_socket(index, descriptor)?;
+        if let Some(error @ (Errno::CONNRESET | Errno::CONNREFUSED)) =
+            self.take_error(index, descriptor)
+        {
             return Err(error);
         }
         let socket = &self.sockets[index];
@@ -216,17 +243,17 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &Call,
-        to: &Descriptor,
+        descriptor: &Descriptor,
     ) -> Result<()> {
-        let Some(index) = self.tcp(to) else {
+        let Some(index) = self.tcp_index(descriptor) else {
             return Ok(());
         };
-        self.sockets[index].burst.is_crowded = true;
+        self.sockets[index].burst.may_be_full = true;
         if let Some(peer) = self.sockets[index].peer {
             self.expect_unread(peer);
         }
         if self
-            .check_sendable(call, to, index)?
+            .check_sendable(call, descriptor, index)?
             .contains(PollFlags::HUP)
         {
             machine.journal.note_difference(Difference::EarlyBrokenPipe);
@@ -246,8 +273,35 @@ fn broken_pipe<T>(call: &Call) -> Result<T> {
 fn sender_length(call: &Call) -> Result<Option<u64>> {
     let (address, length) = match call.number {
         SYS_recvfrom => (call.args[4], call.args[5]),
-        SYS_recvmsg => (call.thread.words::<1>(call.args[1])?[0], call.args[1] + 8),
+        SYS_recvmsg => (
+            call.thread.read_words::<1>(call.args[1])?[0],
+            call.args[1] + 8,
+        ),
         _ => (0, 0),
     };
     Ok((address != 0).then_some(length))
+}
+
+/// Reads from a Unix socket, and like TCP reports no address of the sender.
+fn read_without_sender_address(
+    machine: &mut Machine,
+    call: &mut Call,
+    from: Rc<Descriptor>,
+) -> Answer {
+    let reply = streams::read(machine, call, from)?;
+    let (Reply::Kernel, Some(length_at)) = (&reply, sender_length(call)?) else {
+        return Ok(reply);
+    };
+
+    // Set the length of the sender's address to 0, as TCP does. The kernel would return the
+    // Unix socket's name.
+    let received = machine.execute(call)?;
+    call.thread.write(length_at, &[0; 4])?;
+    Ok(Reply::Value(received))
+}
+
+/// Whether a sending call names an address, or may carry one or control messages in a header.
+fn may_have_address_or_control(call: &Call) -> bool {
+    let [.., address_at, _] = call.args;
+    call.number == SYS_sendmsg || (call.number == SYS_sendto && address_at != 0)
 }

@@ -14,7 +14,7 @@ use crate::machine::thread::Change;
 use crate::sandbox::facts::USER;
 
 /// The words of a `struct rusage`.
-pub(crate) const USAGE: [u64; 18] = [0; 18];
+pub(crate) const ZERO_RUSAGE: [u64; 18] = [0; 18];
 /// The wait status for which `WIFCONTINUED` holds.
 const CONTINUED: i32 = 0xffff;
 
@@ -34,14 +34,9 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
     };
 
     let may_wait = options & libc::WNOHANG == 0;
-    if may_wait || options & (libc::WSTOPPED | libc::WCONTINUED) != 0 {
-        let wanted = wanted(machine, call)?;
-        let mut children = children(machine, call.process);
-        children.retain(|child| match wanted {
-            Wanted::Any => true,
-            Wanted::Process(process) => child.0 == process,
-            Wanted::Group(group) => group_of(*child) == Some(group),
-        });
+    let wants_stops_or_continuations = options & (libc::WSTOPPED | libc::WCONTINUED) != 0;
+    if may_wait || wants_stops_or_continuations {
+        let children = matching_children(machine, call)?;
 
         // The box emulates stops and continuations, so the kernel cannot report them.
         for &child in &children {
@@ -54,25 +49,43 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
             if options & libc::WNOWAIT == 0 {
                 machine.process(child)?.change = None;
             }
-            call.thread.put(usage_at, &USAGE)?;
+            call.thread.write_words(usage_at, &ZERO_RUSAGE)?;
             return report(call, child, change);
         }
 
-        // The kernel would block unless a child has ended and the call asks for exits.
-        let alive = children
-            .iter()
-            .filter(|child| machine.processes.contains_key(child))
-            .count();
-        let wants_exits = call.number == libc::SYS_wait4 || options & libc::WEXITED != 0;
-        if may_wait && alive > 0 && (alive == children.len() || !wants_exits) {
+        if may_wait && would_block(machine, call, &children, options) {
             return Ok(Reply::Wait(Wait::on(Cause::Children)));
         }
     }
 
     let result = machine.execute(call)?;
     // The kernel measured the child's resource usage in real time, so it is replaced.
-    call.thread.put(usage_at, &USAGE)?;
+    call.thread.write_words(usage_at, &ZERO_RUSAGE)?;
     Ok(Reply::Value(result))
+}
+
+/// Lists the caller's children that the wait is about, also those that have ended.
+fn matching_children(machine: &mut Machine, call: &Call) -> Result<BTreeSet<Tracee>> {
+    let wanted = wanted(machine, call)?;
+    let mut children = children(machine, call.process);
+    children.retain(|child| match wanted {
+        Wanted::Any => true,
+        Wanted::Process(process) => child.0 == process,
+        Wanted::Group(group) => group_of(*child) == Some(group),
+    });
+    Ok(children)
+}
+
+/// Whether the kernel would block a wait for these children: one still runs, and there is no exit
+/// to report.
+fn would_block(machine: &Machine, call: &Call, children: &BTreeSet<Tracee>, options: i32) -> bool {
+    let alive = children
+        .iter()
+        .filter(|child| machine.processes.contains_key(child))
+        .count();
+    let wants_exits = call.number == libc::SYS_wait4 || options & libc::WEXITED != 0;
+    let has_exit_to_report = wants_exits && alive < children.len();
+    alive > 0 && !has_exit_to_report
 }
 
 /// The wait option that asks for this change. `WSTOPPED` and `WUNTRACED` are the same bit.
@@ -126,7 +139,7 @@ pub(super) fn tell_parent(machine: &mut Machine, child: Tracee, change: Change) 
             machine.journal.note_difference(Difference::AnonymousChild);
         }
         parent.kill(libc::SIGCHLD)?;
-        machine.signalled(parent);
+        machine.wake_signal_receivers(parent);
     }
     Ok(())
 }
@@ -135,7 +148,7 @@ pub(super) fn tell_parent(machine: &mut Machine, child: Tracee, change: Change) 
 /// them later.
 pub(crate) fn sigaction(machine: &mut Machine, call: &Call) -> Answer {
     if call.args[1] != 0 {
-        let [_handler, flags] = call.thread.words(call.args[1])?;
+        let [_handler, flags] = call.thread.read_words(call.args[1])?;
         machine.process(call.process)?.child_signal_flags = int(flags);
     }
     Ok(Reply::Kernel)

@@ -22,7 +22,7 @@ pub(crate) fn prepare(machine: &mut Machine, process: Tracee) -> Result<()> {
     step(machine, process, &mut postponed)?;
     let start = process.registers()?;
     // Replace the first instruction for a moment, so that the process attaches the shared page.
-    let [code] = process.words(start.rip)?;
+    let [code] = process.read_words(start.rip)?;
     process.poke(start.rip, SYSCALL)?;
     let mut attach = start;
     attach.rax = register(libc::SYS_shmat);
@@ -62,16 +62,16 @@ fn step(machine: &mut Machine, process: Tracee, postponed: &mut Vec<i32>) -> Res
 /// Points the auxiliary vector to the box's vDSO, and replaces its random bytes. The stack holds
 /// the number of arguments, two lists that end with null, and then the vector.
 fn rewrite_auxiliary_vector(machine: &mut Machine, process: Tracee, stack: u64) -> Result<()> {
-    let [arguments] = process.words(stack)?;
+    let [arguments] = process.read_words(stack)?;
     let mut at = stack + WORD_BYTES * (arguments + 2);
-    while process.words(at)? != [0] {
+    while process.read_words(at)? != [0] {
         at += WORD_BYTES;
     }
     at += WORD_BYTES;
     loop {
-        match process.words(at)? {
+        match process.read_words(at)? {
             [libc::AT_NULL, _] => return Ok(()),
-            [libc::AT_SYSINFO_EHDR, _] => process.put(at + WORD_BYTES, &[ADDRESS])?,
+            [libc::AT_SYSINFO_EHDR, _] => process.write_words(at + WORD_BYTES, &[ADDRESS])?,
             [libc::AT_RANDOM, bytes] => {
                 process.write(bytes, &machine.random(process, RANDOM_BYTES)?)?;
             }

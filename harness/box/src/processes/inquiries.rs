@@ -2,9 +2,9 @@
 
 use rustix::io::{Errno, Result};
 
-use super::children::{USAGE, family};
-use crate::clocks::day::Day;
-use crate::clocks::{MICROSECOND, MILLISECOND, SECOND, span_words};
+use super::children::{ZERO_RUSAGE, family};
+use crate::clocks::day::WallClock;
+use crate::clocks::{MICROSECOND, MILLISECOND, NANOSECOND, SECOND, encode_duration};
 use crate::kernel::size;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
@@ -21,14 +21,14 @@ const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
 /// The size of each field of a `struct utsname`.
 const UNAME_FIELD_BYTES: usize = 65;
 
-/// The calls that tell the time, for programs that bypass the vDSO.
+/// Answers the calls that tell the time from the virtual clock, for programs that bypass the vDSO.
 pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
-    let day = machine.process(call.process)?.day;
+    let wall_clock = machine.process(call.process)?.wall_clock;
     let now = machine.clock.read();
-    let time_of_day = day.reading(libc::CLOCK_REALTIME, now);
-    let [process_time, thread_time] = machine.clock.busy();
+    let time_of_day = wall_clock.reading(libc::CLOCK_REALTIME, now);
+    let [process_time, thread_time] = machine.clock.processor_times();
 
-    let [first, second, ..] = call.args;
+    let [first_arg, second_arg, ..] = call.args;
     match call.number {
         libc::SYS_clock_gettime => {
             let reading = match call.int(0) {
@@ -36,40 +36,53 @@ pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
                 libc::CLOCK_THREAD_CPUTIME_ID => thread_time,
                 // A negative clock names the process or thread whose time it counts.
                 clock @ ..0 => processor_time(machine, call, clock).ok_or(Errno::INVAL)?,
-                clock => day.reading(clock, now),
+                clock => wall_clock.reading(clock, now),
             };
-            answer_at(call, second, &span_words(reading, 1), 0)
+            call.thread
+                .write_words(second_arg, &encode_duration(reading, NANOSECOND))?;
+            Reply::DONE
         }
-        libc::SYS_clock_getres => answer_at(call, second, &[0, 1], 0),
-        libc::SYS_gettimeofday => answer_at(call, first, &span_words(time_of_day, MICROSECOND), 0),
-        libc::SYS_times => answer_at(call, first, &[process_time / TICK, 0, 0, 0], now / TICK),
+        libc::SYS_clock_getres => {
+            let resolution = encode_duration(NANOSECOND, NANOSECOND);
+            call.thread.write_words(second_arg, &resolution)?;
+            Reply::DONE
+        }
+        libc::SYS_gettimeofday => {
+            call.thread
+                .write_words(first_arg, &encode_duration(time_of_day, MICROSECOND))?;
+            Reply::DONE
+        }
+        libc::SYS_times => {
+            let user_ticks = process_time / TICK;
+            call.thread.write_words(first_arg, &[user_ticks, 0, 0, 0])?;
+            Ok(Reply::Value((now / TICK).cast_signed()))
+        }
         libc::SYS_getrusage => {
-            let busy = match call.int(0) {
+            let user_time = match call.int(0) {
                 libc::RUSAGE_SELF => process_time,
                 libc::RUSAGE_THREAD => thread_time,
                 _ => 0,
             };
             // A `struct rusage` begins with the user time. All else stays zero.
-            let mut usage = USAGE;
-            usage[..2].copy_from_slice(&span_words(busy, MICROSECOND));
-            answer_at(call, second, &usage, 0)
+            let mut usage = ZERO_RUSAGE;
+            usage[..2].copy_from_slice(&encode_duration(user_time, MICROSECOND));
+            call.thread.write_words(second_arg, &usage)?;
+            Reply::DONE
         }
         // Only `time` is left, which both stores and returns the seconds.
-        _ => answer_at(call, first, &[time_of_day / SECOND], time_of_day / SECOND),
+        _ => {
+            let seconds = time_of_day / SECOND;
+            call.thread.write_words(first_arg, &[seconds])?;
+            Ok(Reply::Value(seconds.cast_signed()))
+        }
     }
-}
-
-/// Writes `words` to the caller's `address` unless that is null, and has the call return `result`.
-fn answer_at(call: &Call, address: u64, words: &[u64], result: u64) -> Answer {
-    call.thread.put(address, words)?;
-    Ok(Reply::Value(result.cast_signed()))
 }
 
 /// Reads a clock from `clock_getcpuclockid` or `pthread_getcpuclockid`. It holds the complement of
 /// its owner's number above three bits, of which the highest marks a thread.
 fn processor_time(machine: &Machine, call: &Call, clock: i32) -> Option<u64> {
     let owner = Tracee(!(clock >> 3));
-    let [of_process, of_thread] = machine.clock.busy();
+    let [of_process, of_thread] = machine.clock.processor_times();
     let is_own = owner == Tracee(0);
     let is_thread_clock = clock & 4 != 0;
     if is_thread_clock {
@@ -85,7 +98,7 @@ fn processor_time(machine: &Machine, call: &Call, clock: i32) -> Option<u64> {
 }
 
 /// Answers `rdtsc` or `rdtscp`, if that is what the thread has faulted on.
-pub(crate) fn count_cycles(machine: &Machine, thread: Tracee) -> Result<bool> {
+pub(crate) fn emulate_rdtsc(machine: &Machine, thread: Tracee) -> Result<bool> {
     let mut registers = thread.registers()?;
     let code = thread.read(registers.rip, RDTSCP.len()).unwrap_or_default();
     if code.starts_with(RDTSC) {
@@ -105,14 +118,14 @@ pub(crate) fn count_cycles(machine: &Machine, thread: Tracee) -> Result<bool> {
 
 /// Skews the time of day of a process and its descendants, and answers with their number.
 pub(crate) fn skew(machine: &mut Machine, process: Tracee, jump_ms: i64, drift_ppm: i64) -> Answer {
-    let day = Day {
+    let wall_clock = WallClock {
         jump_ms,
         drift_ppm,
         since: machine.clock.now(),
     };
     let family = family(machine, process);
     for member in &family {
-        machine.process(*member)?.day = day;
+        machine.process(*member)?.wall_clock = wall_clock;
     }
     match family.len() {
         0 => Err(Errno::SRCH),
@@ -142,7 +155,9 @@ pub(crate) fn sysinfo(machine: &Machine, call: &Call) -> Answer {
     let uptime = machine.clock.now() / SECOND;
     let memory = MEMORY_BYTES;
     let info = [uptime, 0, 0, 0, memory, memory, 0, 0, 0, 0, 1, 0, 0, 1];
-    call.thread.put(call.args[0], &info).and(Reply::DONE)
+    call.thread
+        .write_words(call.args[0], &info)
+        .and(Reply::DONE)
 }
 
 pub(crate) fn sched_getaffinity(call: &Call) -> Answer {
@@ -150,7 +165,7 @@ pub(crate) fn sched_getaffinity(call: &Call) -> Answer {
         return Err(Errno::INVAL);
     }
     call.thread
-        .put(call.args[2], &[(1 << PROCESSORS) - 1])
+        .write_words(call.args[2], &[(1 << PROCESSORS) - 1])
         .and(Reply::count(8))
 }
 

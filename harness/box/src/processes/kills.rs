@@ -13,7 +13,8 @@ use crate::machine::descriptor::process_of;
 use crate::machine::signals::{Signals, set_of};
 use crate::machine::thread::Change;
 
-/// `kill` and the other calls that send a signal.
+/// Answers `kill` and the other calls that send a signal, and updates the scheduler for each
+/// receiver. Signal 0 only tests whether a process exists.
 pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
     let signal = match call.number {
         libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo => call.int(2),
@@ -32,23 +33,27 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
     for process in receivers {
         match signal {
             // Each process is reaped before the next is killed, so that sockets close in order.
-            SIGKILL if process.kill(SIGKILL).is_ok() => machine.reap(),
-            SIGKILL => {}
-            SIGSTOP => stop(machine, process, true),
+            SIGKILL => {
+                let was_killed = process.kill(SIGKILL).is_ok();
+                if was_killed {
+                    machine.reap();
+                }
+            }
+            SIGSTOP => set_stopped(machine, process, true),
             SIGCONT => resume(machine, process),
             libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => {
                 if Signals::read(process).has_default_action(signal) {
                     machine.journal.note_difference(Difference::TerminalStop);
                 }
-                machine.signalled(process);
+                machine.wake_signal_receivers(process);
             }
-            _ => machine.signalled(process),
+            _ => machine.wake_signal_receivers(process),
         }
     }
     Reply::DONE
 }
 
-fn stop(machine: &mut Machine, process: Tracee, is_stopped: bool) {
+fn set_stopped(machine: &mut Machine, process: Tracee, is_stopped: bool) {
     if machine.set_stopped(process, is_stopped) {
         let change = if is_stopped {
             Change::Stopped
@@ -61,9 +66,9 @@ fn stop(machine: &mut Machine, process: Tracee, is_stopped: bool) {
 }
 
 fn resume(machine: &mut Machine, process: Tracee) {
-    stop(machine, process, false);
+    set_stopped(machine, process, false);
     if Signals::read(process).caught & set_of(SIGCONT) != 0 && process.kill(SIGCONT).is_ok() {
-        machine.signalled(process);
+        machine.wake_signal_receivers(process);
     }
 }
 

@@ -34,7 +34,7 @@ const EARLY_HITS: u64 = 3;
 pub(crate) struct Holding {
     instructions: Vec<CodeAddress>,
     /// The number of the only hit on each host that holds its thread, if the hits are not drawn.
-    only_hit: Option<u64>,
+    only_hit_to_hold: Option<u64>,
     /// The hits on each host since the run began.
     all_hits: BTreeMap<Host, u64>,
     chance: Moments,
@@ -48,7 +48,7 @@ pub(crate) struct Holding {
 /// What a host has used of its budgets in the present period.
 #[derive(Default)]
 struct Usage {
-    held: u64,
+    held_nanos: u64,
     /// The hits of each breakpoint, by its index.
     hits: BTreeMap<usize, u64>,
 }
@@ -63,7 +63,7 @@ impl Holding {
         let name = format!("breakpoints of interleaving {}", order.interleaving);
         Holding {
             instructions: order.breakpoints.clone(),
-            only_hit: order.hit,
+            only_hit_to_hold: order.hit,
             all_hits: BTreeMap::new(),
             chance: Moments::new(order.seed, &name),
             period: 0,
@@ -74,10 +74,10 @@ impl Holding {
     }
 
     /// The indexes of the breakpoints whose turn it is.
-    fn of_the_period(&self) -> impl Iterator<Item = usize> + use<> {
+    fn active_breakpoints(&self) -> impl Iterator<Item = usize> + use<> {
         let count = self.instructions.len();
         let first = size(self.period) * BREAKPOINTS_MAX;
-        (first..first + count.min(BREAKPOINTS_MAX)).map(move |place| place % count)
+        (first..first + count.min(BREAKPOINTS_MAX)).map(move |index| index % count)
     }
 
     pub(super) fn breakpoints(
@@ -94,59 +94,68 @@ impl Holding {
             self.period = searched_for / PERIOD;
             self.usage.clear();
         }
-        let indexes = self.of_the_period();
+        let indexes = self.active_breakpoints();
         let usage = self.usage.entry(machine.thread(thread)?.host).or_default();
         let mappings = machine.mappings(thread)?;
         for index in indexes {
             let hits = usage.hits.get(&index).copied().unwrap_or(0);
-            if hits < HITS_MAX && usage.held < HELD_MAX {
+            if hits < HITS_MAX && usage.held_nanos < HELD_MAX {
                 addresses.extend(mappings.address_of(&self.instructions[index]));
             }
         }
         Ok(addresses)
     }
 
-    /// A thread has reached a breakpoint. Returns for how long to hold it, if at all.
-    pub(crate) fn draw(
+    /// Decides whether to hold (pause) a thread that has hit the breakpoint at `address`, so that
+    /// other threads can race with it. Returns the nanoseconds of the hold, or `None` if the thread
+    /// runs on.
+    pub(crate) fn draw_hold_duration(
         &mut self,
         machine: &mut Machine,
         thread: Tracee,
         address: u64,
     ) -> Result<Option<u64>> {
-        let reached = machine.mappings(thread)?.instruction_at(address);
-        let mut indexes = self.of_the_period();
-        let Some(index) = indexes.find(|index| self.instructions[*index] == reached) else {
+        let instruction = machine.mappings(thread)?.instruction_at(address);
+        let Some(breakpoint) = self.active_breakpoint_at(&instruction) else {
             return Ok(None);
         };
 
         let moment = machine.moment;
-        let record = machine.thread(thread)?;
-        let usage = self.usage.entry(record.host).or_default();
-        let hits = usage.hits.entry(index).or_default();
-        *hits += 1;
-        let all_hits = self.all_hits.entry(record.host).or_default();
-        *all_hits += 1;
+        let thread_state = machine.thread(thread)?;
+
+        // Count the hit for this breakpoint, and for the thread's host as a whole.
+        let usage = self.usage.entry(thread_state.host).or_default();
+        let breakpoint_hits = usage.hits.entry(breakpoint).or_default();
+        *breakpoint_hits += 1;
+        let host_hits = self.all_hits.entry(thread_state.host).or_default();
+        *host_hits += 1;
 
         // The draw does not depend on the other breakpoints, so that shrinking can take those away.
-        let place = record.place.key ^ reached.offset;
-        let mut chance = self.chance.at(place, Nanos(moment + *hits));
-        let is_held = match self.only_hit {
-            Some(only_hit) => *all_hits == only_hit,
+        let rng_key = thread_state.stable_id.key ^ instruction.offset;
+        let mut rng = self.chance.at(rng_key, Nanos(moment + *breakpoint_hits));
+        let is_held = match self.only_hit_to_hold {
+            Some(only_hit_to_hold) => *host_hits == only_hit_to_hold,
             // The chance falls with each hit, so that a rare instruction gets nearly as many holds
             // as a frequent one.
-            None => chance.below(EARLY_HITS + *hits) < EARLY_HITS,
+            None => rng.below(EARLY_HITS + *breakpoint_hits) < EARLY_HITS,
         };
         if !is_held {
             return Ok(None);
         }
 
-        let duration = chance.between(MILLISECOND, HOLD_MAX);
-        usage.held += duration;
+        let duration = rng.between(MILLISECOND, HOLD_MAX);
+        usage.held_nanos += duration;
         Ok(Some(duration))
     }
 
+    /// The index of the breakpoint at this instruction, if it is set in the present period.
+    fn active_breakpoint_at(&self, instruction: &CodeAddress) -> Option<usize> {
+        self.active_breakpoints()
+            .find(|index| self.instructions[*index] == *instruction)
+    }
+
     /// Records that a thread is held at `address` from this point on.
-    pub(crate) fn note(
+    pub(crate) fn record_hold(
         &mut self,
         machine: &mut Machine,
         thread: Tracee,

@@ -39,13 +39,16 @@ pub(super) fn read(thread: Tracee, address: u64) -> Instruction {
     decode(&code.unwrap_or_default(), address)
 }
 
+/// Decodes the x86-64 instruction in `code`, and classifies its access to memory that other threads
+/// may share. An instruction without such an access is `Other`.
 fn decode(code: &[u8], address: u64) -> Instruction {
     let instruction = Decoder::with_ip(64, code, address, DecoderOptions::NONE).decode();
     let mut operands = 0..instruction.op_count();
     let Some(index) = operands.find(|index| instruction.op_kind(*index) == OpKind::Memory) else {
         return Instruction::Other;
     };
-    if matches!(instruction.memory_segment(), Register::FS | Register::GS) {
+    let is_thread_local = matches!(instruction.memory_segment(), Register::FS | Register::GS);
+    if is_thread_local {
         return Instruction::Other;
     }
 

@@ -27,7 +27,7 @@ const TURN_STEPS_MAX: u64 = 20_000;
 /// Once the steps are used up, the next burst waits until this many are due, or a third of all.
 const BURST_STEPS: u64 = 40_000;
 /// After this many turns from one place have shown no new instruction, no more are sampled.
-const FRUITLESS_TURNS_MAX: u32 = 40;
+const TURNS_WITHOUT_NEW_CODE_MAX: u32 = 40;
 /// A store is a candidate if its word was among this many loads before it.
 const LOADS_REMEMBERED: usize = 64;
 /// Memory this close to the stack pointer is taken for local variables.
@@ -42,21 +42,40 @@ pub(super) struct Sampler {
     time: Duration,
     steps: u64,
     generated_steps: u64,
-    is_in_burst: bool,
+    is_in_sampling_burst: bool,
     /// Whether a breakpoint has fired, once one was tried.
     has_debug_registers: Option<bool>,
     turns: u64,
     turn: Option<Turn>,
     /// How many turns in a row from each place have shown no new instruction.
-    fruitless_turns: BTreeMap<TurnStart, u32>,
-    code: BTreeMap<Location, Decoded>,
+    turns_without_new_code: BTreeMap<TurnStart, u32>,
+    decode_cache: BTreeMap<Location, Decoded>,
     /// Every instruction that was seen in any process.
-    seen: BTreeSet<CodeAddress>,
-    /// The number of the first turn that used each word. `None` once another turn has used it too.
-    users: BTreeMap<Location, Option<u64>>,
+    seen_instructions: BTreeSet<CodeAddress>,
+    word_usage: WordUsage,
     atomics: BTreeSet<CodeAddress>,
     /// The stores that followed a load of the same word, with these words.
     updates: BTreeMap<CodeAddress, BTreeSet<Location>>,
+}
+
+/// Tracks which words of memory more than one turn has used.
+#[derive(Default)]
+struct WordUsage {
+    /// The number of the first turn that used each word. `None` once another turn has used it too.
+    sole_user_turn: BTreeMap<Location, Option<u64>>,
+}
+
+impl WordUsage {
+    fn record(&mut self, word: Location, turn: u64) {
+        let user = self.sole_user_turn.entry(word).or_insert(Some(turn));
+        if *user != Some(turn) {
+            *user = None;
+        }
+    }
+
+    fn is_shared(&self, word: &Location) -> bool {
+        self.sole_user_turn.get(word) == Some(&None)
+    }
 }
 
 /// An address in a process.
@@ -80,11 +99,11 @@ struct Turn {
     process: Tracee,
     steps: u64,
     /// The words that the thread has loaded last.
-    loads: VecDeque<u64>,
+    recent_loads: VecDeque<u64>,
 }
 
 struct Decoded {
-    at: CodeAddress,
+    code_address: CodeAddress,
     instruction: Instruction,
 }
 
@@ -96,64 +115,77 @@ impl Sampler {
             time: Duration::ZERO,
             steps: 0,
             generated_steps: 0,
-            is_in_burst: true,
+            is_in_sampling_burst: true,
             has_debug_registers: None,
             turns: 0,
             turn: None,
-            fruitless_turns: BTreeMap::new(),
-            code: BTreeMap::new(),
-            seen: BTreeSet::new(),
-            users: BTreeMap::new(),
+            turns_without_new_code: BTreeMap::new(),
+            decode_cache: BTreeMap::new(),
+            seen_instructions: BTreeSet::new(),
+            word_usage: WordUsage::default(),
             atomics: BTreeSet::new(),
             updates: BTreeMap::new(),
         }
     }
 
-    /// Decides whether this turn is sampled. `searched_for` is absent if no turn may be.
+    /// Decides whether to single-step the thread during the turn (time slice) that it now begins,
+    /// to find instructions that may race. If so, sets `self.turn`.
+    ///
+    /// `search_time` is how long the run has searched for races, or `None` if this thread is
+    /// exempt.
     pub(super) fn begin_turn(
         &mut self,
         machine: &Machine,
         thread: Tracee,
-        searched_for: Option<u64>,
+        search_time: Option<u64>,
     ) -> Result<()> {
         self.turn = None;
-        let (Some(time), Some(record)) = (searched_for, machine.threads.get(&thread)) else {
+        let (Some(search_time), Some(thread_state)) = (search_time, machine.threads.get(&thread))
+        else {
             return Ok(());
         };
 
-        // Steps are spent in bursts that are long enough for a whole request. A burst lasts until
-        // no step is left.
-        let steps_left = self.steps_due(time).saturating_sub(self.steps);
-        let burst = BURST_STEPS.min(self.affordable_steps() / 3);
-        self.is_in_burst = steps_left > burst || (self.is_in_burst && steps_left > 0);
-        if !self.is_in_burst
+        self.update_burst(search_time);
+        if !self.is_in_sampling_burst
             || self.has_debug_registers == Some(false)
-            || !can_race(machine, thread, record.process)
+            || !can_race(machine, thread, thread_state.process)
         {
             return Ok(());
         }
 
-        // A place from which many turns have shown no new code is probably an idle loop. A turn
-        // counts as fruitless until it shows some.
+        // Many turns from one place without new code are probably an idle loop, so skip them.
+        // Finding a new instruction resets the count.
         let registers = thread.registers()?;
         let start = TurnStart {
             address: registers.rip,
             stack_in_page: registers.rsp % PAGE_BYTES,
         };
-        let fruitless = self.fruitless_turns.entry(start).or_default();
-        if *fruitless >= FRUITLESS_TURNS_MAX {
+        let turn_count = self.turns_without_new_code.entry(start).or_default();
+        if *turn_count >= TURNS_WITHOUT_NEW_CODE_MAX {
             return Ok(());
         }
-        *fruitless += 1;
+        *turn_count += 1;
 
         self.turns += 1;
         self.turn = Some(Turn {
             start,
-            process: record.process,
+            process: thread_state.process,
             steps: 0,
-            loads: VecDeque::new(),
+            recent_loads: VecDeque::new(),
         });
         Ok(())
+    }
+
+    /// Starts or ends a burst of sampling. Steps are saved up until they suffice for a whole
+    /// request, and the burst then lasts until none is left.
+    fn update_burst(&mut self, search_time: u64) {
+        let steps_left = self.steps_due(search_time).saturating_sub(self.steps);
+        let burst_steps = BURST_STEPS.min(self.affordable_steps() / 3);
+        if steps_left > burst_steps {
+            self.is_in_sampling_burst = true;
+        } else if steps_left == 0 {
+            self.is_in_sampling_burst = false;
+        }
     }
 
     /// How many steps the whole sample can make in its time, at the pace so far.
@@ -178,6 +210,11 @@ impl Sampler {
         u64::try_from(due).unwrap_or(u64::MAX)
     }
 
+    /// Single-steps the thread and records each instruction, if its turn (time slice) was chosen
+    /// for sampling. `on_step` is called before each step, and returns the real time.
+    ///
+    /// Returns the ptrace stop that ended the stepping, such as a system call. `None` means that
+    /// the thread is to run on at full speed.
     pub(super) fn step(
         &mut self,
         machine: &mut Machine,
@@ -188,13 +225,15 @@ impl Sampler {
             return Ok(None);
         };
 
-        let mut last_step = None;
+        let mut last_step_at = None;
         while turn.steps < TURN_STEPS_MAX {
             turn.steps += 1;
             self.steps += 1;
             let now = on_step();
-            self.time += now - last_step.unwrap_or(now);
-            last_step = Some(now);
+            if let Some(last_step_at) = last_step_at {
+                self.time += now - last_step_at;
+            }
+            last_step_at = Some(now);
 
             let registers = match machine.step_instruction(thread)? {
                 Stepped::To(registers) => registers,
@@ -207,10 +246,11 @@ impl Sampler {
 
             // The first step also finds out whether breakpoints fire on this machine.
             if self.has_debug_registers.is_none() {
-                let missed = machine.try_breakpoint(thread, registers.rip)?;
-                self.has_debug_registers = Some(missed.is_none());
-                if missed.is_some() {
-                    return Ok(missed);
+                let other_stop = machine.try_breakpoint(thread, registers.rip)?;
+                let has_fired = other_stop.is_none();
+                self.has_debug_registers = Some(has_fired);
+                if !has_fired {
+                    return Ok(other_stop);
                 }
             }
 
@@ -219,7 +259,8 @@ impl Sampler {
         Ok(None)
     }
 
-    /// Notes the instruction that the thread is about to execute.
+    /// Records the instruction that the thread is about to execute, if it may be part of a race: an
+    /// atomic instruction, or a store to a word that the thread has just loaded.
     fn note_instruction(
         &mut self,
         machine: &mut Machine,
@@ -227,8 +268,8 @@ impl Sampler {
         turn: &mut Turn,
         registers: &Registers,
     ) -> Result<()> {
-        if (page::ADDRESS..page::ADDRESS + PAGE_BYTES).contains(&registers.rip) {
-            // This is the box's own code for reading the clock.
+        let virtual_clock_code = page::ADDRESS..page::ADDRESS + PAGE_BYTES;
+        if virtual_clock_code.contains(&registers.rip) {
             return Ok(());
         }
 
@@ -236,67 +277,55 @@ impl Sampler {
             process: turn.process,
             address: registers.rip,
         };
-        let Decoded { at, instruction } = match self.code.entry(location) {
+        let Decoded {
+            code_address,
+            instruction,
+        } = match self.decode_cache.entry(location) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(unknown) => {
                 let decoded = decode_at(machine, thread, registers.rip)?;
-                if self.seen.insert(decoded.at.clone()) {
-                    self.fruitless_turns.insert(turn.start, 0);
+                let is_new = self.seen_instructions.insert(decoded.code_address.clone());
+                if is_new {
+                    self.turns_without_new_code.insert(turn.start, 0);
                 }
                 unknown.insert(decoded)
             }
         };
         // Code without a file was compiled at run time.
-        if at.file.is_empty() {
+        if code_address.file.is_empty() {
             self.generated_steps += 1;
             return Ok(());
         }
 
-        let address = match instruction {
-            Instruction::Load(operand)
-            | Instruction::Store(operand)
-            | Instruction::Update(operand) => operand.address(registers),
-            Instruction::Atomic => {
-                self.atomics.insert(at.clone());
-                return Ok(());
-            }
-            Instruction::Other => return Ok(()),
-        };
-        let Some(address) = address else {
-            return Ok(());
-        };
-        // Memory close to the stack pointer is taken for local variables.
-        if address.abs_diff(registers.rsp) < FRAME_BYTES {
+        if matches!(instruction, Instruction::Atomic) {
+            self.atomics.insert(code_address.clone());
             return Ok(());
         }
-
-        // A word that a second turn uses is shared, and has no single user any more.
-        let word = Location {
-            process: turn.process,
-            address: address - address % WORD_BYTES,
+        let Some(word) = accessed_word(instruction, registers, turn.process) else {
+            return Ok(());
         };
-        let user = self.users.entry(word).or_insert(Some(self.turns));
-        if *user != Some(self.turns) {
-            *user = None;
-        }
+        self.word_usage.record(word, self.turns);
 
         // A store after a load of the same word is an update, which a race could lose.
         if matches!(instruction, Instruction::Load(_)) {
-            turn.loads.push_front(word.address);
-            turn.loads.truncate(LOADS_REMEMBERED);
+            turn.recent_loads.push_front(word.address);
+            turn.recent_loads.truncate(LOADS_REMEMBERED);
             return Ok(());
         }
-        let has_loaded =
-            matches!(instruction, Instruction::Update(_)) || turn.loads.contains(&word.address);
-        if has_loaded && !is_of_libc(at) {
-            self.updates.entry(at.clone()).or_default().insert(word);
+        let has_loaded = matches!(instruction, Instruction::Update(_))
+            || turn.recent_loads.contains(&word.address);
+        if has_loaded && !is_of_libc(code_address) {
+            self.updates
+                .entry(code_address.clone())
+                .or_default()
+                .insert(word);
         }
         Ok(())
     }
 
     pub(super) fn finish(self) -> CodeSample {
         // A word that only one turn has used is no state that two requests share.
-        let is_shared = |word: &Location| self.users.get(word) == Some(&None);
+        let is_shared = |word: &Location| self.word_usage.is_shared(word);
         let mut candidates = self.atomics.clone();
         for (store, words) in &self.updates {
             if words.iter().any(is_shared) {
@@ -337,8 +366,30 @@ fn decode_at(machine: &mut Machine, thread: Tracee, address: u64) -> Result<Deco
         instruction => instruction,
     };
     Ok(Decoded {
-        at: machine.mappings(thread)?.instruction_at(address),
+        code_address: machine.mappings(thread)?.instruction_at(address),
         instruction,
+    })
+}
+
+/// The word that a plain load, store or update accesses. `None` for any other instruction, and for
+/// memory close to the stack pointer, which is taken for local variables.
+fn accessed_word(
+    instruction: &Instruction,
+    registers: &Registers,
+    process: Tracee,
+) -> Option<Location> {
+    let address = match instruction {
+        Instruction::Load(operand) | Instruction::Store(operand) | Instruction::Update(operand) => {
+            operand.address(registers)?
+        }
+        Instruction::Atomic | Instruction::Other => return None,
+    };
+    if address.abs_diff(registers.rsp) < FRAME_BYTES {
+        return None;
+    }
+    Some(Location {
+        process,
+        address: address - address % WORD_BYTES,
     })
 }
 

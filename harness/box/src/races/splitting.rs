@@ -15,55 +15,60 @@ use crate::machine::stepping::Stepped;
 /// An instruction that has loaded its word, and has yet to store the result.
 pub(super) struct PendingStore {
     address: u64,
-    loaded: Vec<u8>,
-    result: Vec<u8>,
-    before: Registers,
-    after: Registers,
+    old_value: Vec<u8>,
+    new_value: Vec<u8>,
+    registers_before: Registers,
+    registers_after: Registers,
 }
 
 pub(super) enum Split {
     /// The thread is held before its whole instruction.
-    Whole,
+    Undivided,
     Pending(Box<PendingStore>),
     /// The thread has stopped instead of executing the instruction, as for a signal.
     Stopped(Stop),
 }
 
-/// Makes the load of the instruction at which a thread stands, if other cores could come between
-/// that and its store. The thread and its memory are left as they were.
-pub(super) fn begin(machine: &mut Machine, thread: Tracee) -> Result<Split> {
+/// Splits the thread's next instruction into a load now and a store later, if it is an unlocked
+/// read-modify-write such as `add [count], rax`. Other threads can then run in between, as on
+/// another core.
+///
+/// The instruction is executed to learn its result, and then undone. Returns the store that remains
+/// to be made, or `Split::Undivided` for any other instruction.
+pub(super) fn split_next_instruction(machine: &mut Machine, thread: Tracee) -> Result<Split> {
     if !may_split(machine, thread)? {
-        return Ok(Split::Whole);
+        return Ok(Split::Undivided);
     }
-    let before = thread.registers()?;
-    let Instruction::Update(operand) = instruction::read(thread, before.rip) else {
-        return Ok(Split::Whole);
+    let registers_before = thread.registers()?;
+    let Instruction::Update(operand) = instruction::read(thread, registers_before.rip) else {
+        return Ok(Split::Undivided);
     };
-    let Some(address) = operand.address(&before) else {
-        return Ok(Split::Whole);
+    let Some(address) = operand.address(&registers_before) else {
+        return Ok(Split::Undivided);
     };
-    let Ok(loaded) = thread.read(address, operand.bytes()) else {
-        return Ok(Split::Whole);
+    let Ok(old_value) = thread.read(address, operand.bytes()) else {
+        return Ok(Split::Undivided);
     };
 
-    let after = match machine.step_instruction(thread)? {
-        Stepped::To(after) => *after,
+    // Execute the instruction, and then restore the registers and the memory.
+    let registers_after = match machine.step_instruction(thread)? {
+        Stepped::To(registers_after) => *registers_after,
         Stepped::Stopped(stop) => return Ok(Split::Stopped(stop)),
     };
-    let result = thread.read(address, loaded.len())?;
-    thread.set_registers(&before)?;
+    let new_value = thread.read(address, old_value.len())?;
+    thread.set_registers(&registers_before)?;
 
     // An instruction that changes nothing, such as a shift by zero, may have stored nothing.
-    if result == loaded {
-        return Ok(Split::Whole);
+    if new_value == old_value {
+        return Ok(Split::Undivided);
     }
-    thread.write(address, &loaded)?;
+    thread.write(address, &old_value)?;
     Ok(Split::Pending(Box::new(PendingStore {
         address,
-        loaded,
-        result,
-        before,
-        after,
+        old_value,
+        new_value,
+        registers_before,
+        registers_after,
     })))
 }
 
@@ -80,16 +85,16 @@ impl PendingStore {
     pub(super) fn finish(&self, thread: Tracee) -> Result<()> {
         // The held thread may have died, and another may have its number now.
         let now = thread.registers()?;
-        if now.rip != self.before.rip || now.rsp != self.before.rsp {
+        if now.rip != self.registers_before.rip || now.rsp != self.registers_before.rsp {
             return Ok(());
         }
 
         // If the word is as it was, or its page has been protected meanwhile, the thread executes
         // the whole instruction itself.
-        let word = thread.read(self.address, self.loaded.len());
-        let is_overtaken = word.is_ok_and(|word| word != self.loaded);
-        if is_overtaken && thread.write(self.address, &self.result).is_ok() {
-            thread.set_registers(&self.after)?;
+        let word = thread.read(self.address, self.old_value.len());
+        let is_overtaken = word.is_ok_and(|word| word != self.old_value);
+        if is_overtaken && thread.write(self.address, &self.new_value).is_ok() {
+            thread.set_registers(&self.registers_after)?;
         }
         Ok(())
     }

@@ -67,23 +67,23 @@ const GO_POLL: [(usize, u32); 5] = [
     (offset_of!(seccomp_data, args) + 4 * 8, 0),
 ];
 
-/// Starts the first process, and returns it stopped. It will stop at every call except the `free`
-/// ones.
-pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
-    // The child waits at the gate until the supervisor traces it.
-    let (mut gate, mut opener) = io::pipe()?;
-    let Some(first) = fork()? else {
-        drop(opener);
-        if gate.read_exact(&mut [0]).is_ok() {
-            let error = become_command(order, free);
+/// Forks the process that runs the order's command, attaches to it with ptrace, and returns it
+/// stopped. It will stop at every system call except the `untraced_calls`.
+pub(crate) fn start(order: &Order, untraced_calls: &[i64]) -> io::Result<Tracee> {
+    // The child waits for a byte on this pipe until the supervisor traces it.
+    let (mut start_reader, mut start_writer) = io::pipe()?;
+    let Some(child) = fork()? else {
+        drop(start_writer);
+        if start_reader.read_exact(&mut [0]).is_ok() {
+            let error = become_command(order, untraced_calls);
             let _ = writeln!(io::stderr(), "cannot start {:?}: {error}", order.command);
         }
         std::process::exit(CANNOT_START);
     };
 
     // A container may allow ptrace itself, and forbid the call that copies descriptors.
-    let process = Pid::from_raw(first.0).ok_or(io::ErrorKind::InvalidData)?;
-    first
+    let process = Pid::from_raw(child.0).ok_or(io::ErrorKind::InvalidData)?;
+    child
         .seize()
         .and_then(|()| pidfd_open(process, PidfdFlags::empty()))
         .and_then(|handle| pidfd_getfd(handle, 0, PidfdGetfdFlags::empty()))
@@ -99,10 +99,14 @@ pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
     }
 
     next_stop(None)?;
-    opener.write_all(b"!")?;
+    start_writer.write_all(b"!")?;
 
-    // Raise the limit of open files, because the supervisor holds a copy of every descriptor that a
-    // thread waits for.
+    // The supervisor holds a copy of every descriptor that a thread waits for.
+    raise_open_file_limit()?;
+    Ok(child)
+}
+
+fn raise_open_file_limit() -> rustix::io::Result<()> {
     let most = getrlimit(Resource::Nofile).maximum;
     setrlimit(
         Resource::Nofile,
@@ -110,19 +114,18 @@ pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
             current: most,
             maximum: most,
         },
-    )?;
-    Ok(first)
+    )
 }
 
-fn become_command(order: &Order, free: &[i64]) -> io::Error {
-    match prepare_command(order, free) {
+fn become_command(order: &Order, untraced_calls: &[i64]) -> io::Error {
+    match prepare_command(order, untraced_calls) {
         Ok(mut command) => command.exec(),
         Err(error) => error,
     }
 }
 
 /// Gives this process the streams, folder, limits and filter that the order's command inherits.
-fn prepare_command(order: &Order, free: &[i64]) -> io::Result<Command> {
+fn prepare_command(order: &Order, untraced_calls: &[i64]) -> io::Result<Command> {
     let output = Path::new(paths::FOLDER).join(paths::OUTPUT);
     let output = File::options().create(true).append(true).open(output)?;
     rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
@@ -157,43 +160,50 @@ fn prepare_command(order: &Order, free: &[i64]) -> io::Result<Command> {
         .env(INSIDE, "1");
 
     reset_inherited_state()?;
-    install_filter(&filter(free, order.behaviours().is_lean))?;
+    install_filter(&filter(untraced_calls, order.behaviours().is_lean))?;
     Ok(command)
 }
 
-/// Lets the free calls pass and stops all others. Numbers of another architecture mean other calls,
-/// so 32-bit code ends its process with `SIGSYS`.
-fn filter(free: &[i64], is_lean: bool) -> Vec<sock_filter> {
+/// Builds the seccomp filter that allows the `untraced_calls`, and stops all others for the
+/// supervisor. Another architecture numbers its calls differently, so 32-bit code is killed with
+/// `SIGSYS`.
+fn filter(untraced_calls: &[i64], allows_go_poll: bool) -> Vec<sock_filter> {
     let mut filter = vec![
         load(offset_of!(seccomp_data, arch)),
-        compare(ARCHITECTURE, 1, 0),
-        end(libc::SECCOMP_RET_KILL_PROCESS),
+        skip_if_equal(ARCHITECTURE, 1),
+        return_verdict(libc::SECCOMP_RET_KILL_PROCESS),
         load(offset_of!(seccomp_data, nr)),
     ];
 
-    for number in free.iter().filter_map(|number| u32::try_from(*number).ok()) {
-        filter.extend([compare(number, 0, 1), end(libc::SECCOMP_RET_ALLOW)]);
+    for number in untraced_calls
+        .iter()
+        .filter_map(|number| u32::try_from(*number).ok())
+    {
+        filter.extend([
+            skip_unless_equal(number, 1),
+            return_verdict(libc::SECCOMP_RET_ALLOW),
+        ]);
     }
 
     // These calls stop only with a certain argument. Any other call skips the four instructions
     // that test it.
-    let stop = end(libc::SECCOMP_RET_TRACE);
+    let stop = return_verdict(libc::SECCOMP_RET_TRACE);
     for rule in STOPPED_FORMS {
         filter.extend([
-            compare(u32::try_from(rule.number).unwrap_or(u32::MAX), 0, 4),
-            load(offset_of!(seccomp_data, args) + 8 * rule.argument),
-            compare(rule.value, 0, 1),
+            skip_unless_equal(u32::try_from(rule.number).unwrap_or(u32::MAX), 4),
+            load(offset_of!(seccomp_data, args) + size_of::<u64>() * rule.argument),
+            skip_unless_equal(rule.value, 1),
             stop,
-            end(libc::SECCOMP_RET_ALLOW),
+            return_verdict(libc::SECCOMP_RET_ALLOW),
         ]);
     }
 
     // The idle poll of Go passes if all its words match.
-    if is_lean {
+    if allows_go_poll {
         for (offset, word) in GO_POLL {
-            filter.extend([load(offset), compare(word, 1, 0), stop]);
+            filter.extend([load(offset), skip_if_equal(word, 1), stop]);
         }
-        filter.push(end(libc::SECCOMP_RET_ALLOW));
+        filter.push(return_verdict(libc::SECCOMP_RET_ALLOW));
     }
 
     filter.push(stop);
@@ -206,12 +216,17 @@ fn load(offset: usize) -> sock_filter {
     instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0)
 }
 
-/// Skips `equal` instructions if the loaded value equals this one, and `other` if not.
-fn compare(value: u32, equal: u8, other: u8) -> sock_filter {
-    instruction(BPF_JMP | BPF_JEQ | BPF_K, value, equal, other)
+/// Skips `count` instructions if the loaded word equals `value`.
+fn skip_if_equal(value: u32, count: u8) -> sock_filter {
+    instruction(BPF_JMP | BPF_JEQ | BPF_K, value, count, 0)
 }
 
-fn end(verdict: u32) -> sock_filter {
+/// Skips `count` instructions if the loaded word differs from `value`.
+fn skip_unless_equal(value: u32, count: u8) -> sock_filter {
+    instruction(BPF_JMP | BPF_JEQ | BPF_K, value, 0, count)
+}
+
+fn return_verdict(verdict: u32) -> sock_filter {
     instruction(BPF_RET | BPF_K, verdict, 0, 0)
 }
 

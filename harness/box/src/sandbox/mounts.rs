@@ -28,14 +28,16 @@ pub(crate) const SUPERVISOR_FOLDER: &str = "/box/.supervisor";
 /// The parent of the folders that are kept in memory.
 const KEPT: &str = "/box/.supervisor/kept";
 /// Where the host's root folder is mounted while the sandbox is set up.
-const OLD: &str = "/.outside";
+const OLD_ROOT: &str = "/.outside";
 const DEVICES: [&str; 5] = ["full", "null", "random", "urandom", "zero"];
 
+/// Builds the sandbox's file system: a new root with a few devices, empty temporary folders, the
+/// host's files read-only, the project and the run's folder.
 pub(super) fn build(order: &Order) -> io::Result<()> {
     // Links are resolved first, while they still lead to the machine's files.
-    let folder = resolve_outside(&order.folder)?;
+    let run_folder = resolve_outside(&order.folder)?;
     let program = order.program.as_deref().map(resolve_outside).transpose()?;
-    let source = match &order.project {
+    let project_source = match &order.project {
         Some(project) => Some(resolve_outside(&project.source)?),
         None => None,
     };
@@ -44,57 +46,67 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
         refusal("no mounts in user namespaces", error, advice)
     })?;
 
-    for name in DEVICES {
-        let device = Path::new("/dev").join(name);
-        bind(&outside(&device), &device)?;
-    }
-    symlink("/proc/self/fd", "/dev/fd")?;
-    for (name, number) in ["stdin", "stdout", "stderr"].into_iter().zip(0..) {
-        symlink(format!("/proc/self/fd/{number}"), format!("/dev/{name}"))?;
-    }
+    populate_dev()?;
 
     // Every run finds the same empty folders, and the same files about the machine.
-    for own in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
-        fs::create_dir_all(own)?;
+    for path in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
+        fs::create_dir_all(path)?;
     }
     if order.behaviours().hides_jvm_counters {
         fs::write(JVM_COUNTERS, "")?;
     }
     if Path::new("/var/tmp").is_dir() {
-        in_memory(Path::new("/var/tmp"))?;
+        mount_tmpfs(Path::new("/var/tmp"))?;
     }
     for (path, text) in FILES {
         replace(Path::new(path), text)?;
     }
 
     // A run can read these files of the machine, but cannot change them.
-    for path in order.shown.iter().filter(|path| outside(path).exists()) {
-        bind_read_only(&outside(path), path)?;
+    for path in order
+        .shown
+        .iter()
+        .filter(|path| under_old_root(path).exists())
+    {
+        bind_read_only(&under_old_root(path), path)?;
     }
     if let Some(program) = program {
         bind_read_only(&program, Path::new(paths::PROGRAM))?;
     }
     fs::create_dir_all(paths::PROJECT)?;
-    if let Some((project, source)) = order.project.as_ref().zip(source) {
-        mount_project(project, &source)?;
+    if let Some((project, project_source)) = order.project.as_ref().zip(project_source) {
+        mount_project(project, &project_source)?;
     }
 
-    bind(&folder, Path::new(paths::FOLDER))?;
-    for (own, kept) in kept_in_memory(order) {
-        fs::create_dir_all(&kept)?;
-        in_memory(&kept)?;
-        bind(&kept, &own)?;
+    bind(&run_folder, Path::new(paths::FOLDER))?;
+    for (mount_point, tmpfs) in kept_in_memory(order) {
+        fs::create_dir_all(&tmpfs)?;
+        mount_tmpfs(&tmpfs)?;
+        bind(&tmpfs, &mount_point)?;
     }
 
     // Without the old root, programs reach only what was mounted above.
-    unmount(OLD, UnmountFlags::DETACH)?;
-    fs::remove_dir(OLD)
+    unmount(OLD_ROOT, UnmountFlags::DETACH)?;
+    fs::remove_dir(OLD_ROOT)
+}
+
+/// Fills `/dev` with a few of the host's devices, and with links to the standard streams.
+fn populate_dev() -> io::Result<()> {
+    for name in DEVICES {
+        let device = Path::new("/dev").join(name);
+        bind(&under_old_root(&device), &device)?;
+    }
+    symlink("/proc/self/fd", "/dev/fd")?;
+    for (name, number) in ["stdin", "stdout", "stderr"].into_iter().zip(0..) {
+        symlink(format!("/proc/self/fd/{number}"), format!("/dev/{name}"))?;
+    }
+    Ok(())
 }
 
 /// Resolves the links in a path of the machine, and returns where it is after [`change_root`].
 fn resolve_outside(path: &Path) -> io::Result<PathBuf> {
     let real = fs::canonicalize(path).map_err(error_at(path))?;
-    Ok(outside(&real))
+    Ok(under_old_root(&real))
 }
 
 /// Writes what was kept in memory to the order's folder.
@@ -171,7 +183,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes a root in memory, with the machine's folders in it and the old root at [`OLD`].
+/// Makes a root in memory, with the machine's folders in it and the old root at [`OLD_ROOT`].
 fn change_root() -> io::Result<()> {
     mount_change(
         "/",
@@ -180,8 +192,8 @@ fn change_root() -> io::Result<()> {
 
     // Mount the new root on `/dev`. Any folder would do, because `pivot_root` moves the mount away
     // again.
-    in_memory(Path::new("/dev"))?;
-    let old = format!("/dev{OLD}");
+    mount_tmpfs(Path::new("/dev"))?;
+    let old = format!("/dev{OLD_ROOT}");
     fs::create_dir(&old)?;
     rustix::process::pivot_root("/dev", old)?;
     std::env::set_current_dir("/")?;
@@ -191,7 +203,7 @@ fn change_root() -> io::Result<()> {
     mount("proc", "/proc", "proc", flags, None::<&CStr>)?;
 
     // The machine's folders are shown read-only, except those that the box makes itself.
-    for entry in fs::read_dir(OLD)? {
+    for entry in fs::read_dir(OLD_ROOT)? {
         let entry = entry?;
         let path = Path::new("/").join(entry.file_name());
         if OWN_FOLDERS
@@ -274,7 +286,7 @@ fn bind(source: &Path, place: &Path) -> io::Result<()> {
     mount_bind_recursive(source, place).map_err(error_at(place))
 }
 
-fn in_memory(place: &Path) -> io::Result<()> {
+fn mount_tmpfs(place: &Path) -> io::Result<()> {
     Ok(mount(
         "box",
         place,
@@ -285,8 +297,8 @@ fn in_memory(place: &Path) -> io::Result<()> {
 }
 
 /// Where a path of the machine is found while the box is built.
-fn outside(path: &Path) -> PathBuf {
-    Path::new(OLD).join(path.strip_prefix("/").unwrap_or(path))
+fn under_old_root(path: &Path) -> PathBuf {
+    Path::new(OLD_ROOT).join(path.strip_prefix("/").unwrap_or(path))
 }
 
 fn error_at<E: Into<io::Error>>(path: &Path) -> impl FnOnce(E) -> io::Error {

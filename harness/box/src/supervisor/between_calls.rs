@@ -139,24 +139,41 @@ impl Supervisor {
         Ok(state.map(|[address, ..]| address))
     }
 
+    /// Handles a thread that has hit a hardware breakpoint. The breakpoint marks a loop in which
+    /// threads wait for each other, or else an instruction that may race.
     fn at_breakpoint(&mut self, thread: Tracee, process: Tracee, address: u64) -> Result<Course> {
         if self.spin_address(process)? == Some(address) {
             return self.at_spin_loop(thread, process);
         }
         if self.counting_addresses(thread)?.contains(&address) {
-            self.loops.hits.counting += 1;
-            if self.loops.hits.counting < COUNTED_ROUNDS {
-                return Ok(Course::GoesOn);
-            }
-            return self.defer(thread, |yields| {
-                MILLISECOND * u64::from(1 + yields.min(128) / 4)
-            });
+            return self.at_counting_loop(thread);
         }
+        self.at_race_candidate(thread, address)
+    }
+
+    /// Counts a round of a busy-wait loop. After many rounds, lets the other threads run, with a
+    /// linear backoff.
+    fn at_counting_loop(&mut self, thread: Tracee) -> Result<Course> {
+        const YIELDS_MAX: u32 = 128;
+        const YIELDS_PER_MILLISECOND: u32 = 4;
+
+        self.loops.hits.counting += 1;
+        if self.loops.hits.counting < COUNTED_ROUNDS {
+            return Ok(Course::GoesOn);
+        }
+        self.defer(thread, |yields| {
+            MILLISECOND * u64::from(1 + yields.min(YIELDS_MAX) / YIELDS_PER_MILLISECOND)
+        })
+    }
+
+    /// Decides at random whether to hold the thread at this instruction, so that others can race
+    /// with it, and schedules the end of the hold.
+    fn at_race_candidate(&mut self, thread: Tracee, address: u64) -> Result<Course> {
         let holding = &mut self.races.holding;
-        let Some(duration) = holding.draw(&mut self.machine, thread, address)? else {
+        let Some(duration) = holding.draw_hold_duration(&mut self.machine, thread, address)? else {
             return Ok(Course::GoesOn);
         };
-        if self.survey.stops_before(&self.machine, thread) {
+        if self.survey.check_breakpoint_before(&self.machine, thread) {
             return Ok(Course::TurnEnds);
         }
         if let Some(stop) = self.races.split(&mut self.machine, thread)? {
@@ -164,7 +181,7 @@ impl Supervisor {
         }
 
         let holding = &mut self.races.holding;
-        holding.note(&mut self.machine, thread, address, self.survey.point)?;
+        holding.record_hold(&mut self.machine, thread, address, self.survey.point)?;
         let due = self.machine.clock.now() + duration;
         self.machine.schedule(thread, due);
         Ok(Course::TurnEnds)

@@ -20,7 +20,7 @@ const NICE_ZERO: i64 = 20;
 
 /// The calls that never block and give the same answer in every run. The filter lets them pass.
 #[rustfmt::skip]
-pub(super) const FREE: &[i64] = &[
+pub(super) const UNTRACED: &[i64] = &[
     SYS_mmap, SYS_munmap, SYS_mprotect, SYS_mremap, SYS_madvise, SYS_brk, SYS_mincore,
     SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_sigaltstack,
     SYS_getpid, SYS_gettid, SYS_getppid, SYS_getpgid, SYS_getpgrp, SYS_getsid, SYS_setpgid,
@@ -36,14 +36,14 @@ pub(super) const FREE: &[i64] = &[
 
 /// The calls that fail with `ENOSYS`. Programs then use an older call, or do without.
 #[rustfmt::skip]
-const ABSENT: &[i64] = &[
+const UNIMPLEMENTED: &[i64] = &[
     SYS_clone3, SYS_statx, SYS_openat2, SYS_rseq, SYS_membarrier, SYS_copy_file_range,
     SYS_get_mempolicy, SYS_set_mempolicy, SYS_mbind, SYS_pkey_alloc,
 ];
 
 /// The calls that only tune the machine. They succeed and do nothing.
 #[rustfmt::skip]
-const IDLE: &[i64] = &[
+const NO_OPS: &[i64] = &[
     SYS_sched_setscheduler, SYS_sched_setparam, SYS_sched_getscheduler,
     SYS_setpriority, SYS_ioprio_set, SYS_mlock, SYS_mlock2, SYS_mlockall, SYS_munlock,
     SYS_munlockall, SYS_getgroups, SYS_sync, SYS_syncfs,
@@ -61,14 +61,14 @@ const TIMELESS: &[i64] = &[
 
 /// The calls that change the names in a folder.
 #[rustfmt::skip]
-const RENAMING: &[i64] = &[
+const FOLDER_CHANGES: &[i64] = &[
     SYS_rename, SYS_renameat, SYS_renameat2, SYS_unlink, SYS_unlinkat, SYS_mkdir, SYS_mkdirat,
     SYS_rmdir, SYS_link, SYS_linkat, SYS_symlink, SYS_symlinkat, SYS_mknod, SYS_mknodat,
 ];
 
 /// The calls that the kernel executes unchanged in the thread's turn. None blocks.
 #[rustfmt::skip]
-const PLAIN: &[i64] = &[
+const PASSED_TO_KERNEL: &[i64] = &[
     SYS_clone, SYS_fork, SYS_vfork, SYS_execve, SYS_execveat, SYS_exit, SYS_exit_group,
     SYS_access, SYS_faccessat, SYS_faccessat2, SYS_readlink, SYS_readlinkat,
     SYS_chmod, SYS_fchmod, SYS_fchmodat, SYS_chown, SYS_fchown, SYS_lchown, SYS_fchownat,
@@ -78,7 +78,7 @@ const PLAIN: &[i64] = &[
 
 /// The system calls for extended attributes. They are refused, because not every file system has
 /// them.
-const ATTRIBUTES: std::ops::RangeInclusive<i64> = SYS_setxattr..=SYS_fremovexattr;
+const EXTENDED_ATTRIBUTES: std::ops::RangeInclusive<i64> = SYS_setxattr..=SYS_fremovexattr;
 
 impl Supervisor {
     /// Whether the call takes no virtual time, and no other thread may run before it.
@@ -86,33 +86,36 @@ impl Supervisor {
         let process = self.machine.process(call.process);
         match call.number {
             SYS_read | SYS_pread64 | SYS_readv | SYS_fstat | SYS_getdents64 | SYS_close => {
-                process.is_ok_and(|process| process.unchanging.contains(&call.int(0)))
+                process.is_ok_and(|process| process.unchanging_descriptors.contains(&call.int(0)))
             }
             SYS_open | SYS_openat | SYS_stat | SYS_lstat | SYS_newfstatat | SYS_access
             | SYS_faccessat | SYS_faccessat2 | SYS_readlink | SYS_readlinkat => {
                 self.files.reads_unchanging_file(call)
             }
             SYS_fcntl => !matches!(call.int(1), F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW),
-            number => [TIMELESS, ABSENT, IDLE]
+            number => [TIMELESS, UNIMPLEMENTED, NO_OPS]
                 .iter()
                 .any(|calls| calls.contains(&number)),
         }
     }
 
+    /// Dispatches an intercepted system call to its emulation. The answer is a result, a wait, or
+    /// `Reply::Kernel` if the kernel is to execute the call.
     pub(super) fn decide(&mut self, call: &mut Call) -> Answer {
         let machine = &mut self.machine;
+        // The lab may have asked to decide on this call first, as it does for syncs.
         if let Some(reply) = interceptions::hold(machine, call)? {
             return Ok(reply);
         }
 
-        let translate = &mut |file, found| self.network.translate_hang_up(file, found);
+        let translate_hang_up = &mut |file, found| self.network.translate_hang_up(file, found);
         match call.number {
             // Waits and locks
             SYS_futex => futex::futex(machine, call),
             SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => {
-                polls::epoll_wait(machine, call, translate)
+                polls::epoll_wait(machine, call, translate_hang_up)
             }
-            SYS_poll | SYS_ppoll => polls::poll(machine, call, translate),
+            SYS_poll | SYS_ppoll => polls::poll(machine, call, translate_hang_up),
             SYS_select | SYS_pselect6 => polls::select(machine, call),
             SYS_nanosleep | SYS_clock_nanosleep => sleeps::sleep(machine, call),
             SYS_sched_yield => sleeps::sched_yield(machine, call),
@@ -170,68 +173,77 @@ impl Supervisor {
                 let descriptor = machine.descriptor(call, call.int(0))?;
                 self.survey
                     .note_call(machine, &self.network, call, &descriptor);
-                self.decide_on(call, descriptor)
+                self.decide_descriptor_call(call, descriptor)
             }
 
-            _ => self.decide_the_rest(call),
+            _ => self.decide_simple_call(call),
         }
     }
 
-    /// The calls whose first argument is a descriptor.
-    fn decide_on(&mut self, call: &mut Call, on: Rc<Descriptor>) -> Answer {
+    /// Dispatches a system call whose first argument is `descriptor`: a read, a write or an
+    /// operation on a socket.
+    fn decide_descriptor_call(&mut self, call: &mut Call, descriptor: Rc<Descriptor>) -> Answer {
         let machine = &mut self.machine;
         let network = &mut self.network;
         match call.number {
             // An eventfd stands in for a signalfd or a timerfd, so the kernel cannot answer these.
-            SYS_read if let Some(set) = signalfd::set_of(machine, call) => {
-                signalfd::read(machine, call, &on, set)
+            SYS_read if let Some(signal_set) = signalfd::set_of(machine, call) => {
+                signalfd::read(machine, call, &descriptor, signal_set)
             }
             SYS_write | SYS_writev if machine.is_read_only(call, call.int(0)) => Err(Errno::INVAL),
 
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg
-                if let Some(index) = network.udp(&on) =>
+                if let Some(index) = network.udp_index(&descriptor) =>
             {
-                network.receive_datagram(machine, call, on, index)
+                network.receive_datagram(machine, call, descriptor, index)
             }
             SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
-                if let Some(index) = network.udp(&on) =>
+                if let Some(index) = network.udp_index(&descriptor) =>
             {
-                network.send_datagram(machine, call, &on, index)
+                network.send_datagram(machine, call, &descriptor, index)
             }
 
-            SYS_recvmmsg => streams::messages(machine, call, on),
-            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => network.receive(machine, call, on),
-            SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, on),
+            SYS_recvmmsg => streams::messages(machine, call, descriptor),
+            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => {
+                network.receive(machine, call, descriptor)
+            }
+            SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, descriptor),
 
-            SYS_bind => network.bind(machine, call, &on),
-            SYS_listen => network.listen(machine, &on),
-            SYS_connect => network.connect(machine, call, on),
-            SYS_accept | SYS_accept4 => network.accept(machine, call, on),
-            SYS_shutdown => network.shutdown(call, &on),
-            SYS_getsockname | SYS_getpeername => network.name(call, &on),
-            SYS_setsockopt => network.setsockopt(machine, call, &on),
-            SYS_getsockopt => network.getsockopt(machine, call, &on),
+            SYS_bind => network.bind(machine, call, &descriptor),
+            SYS_listen => network.listen(machine, &descriptor),
+            SYS_connect => network.connect(machine, call, descriptor),
+            SYS_accept | SYS_accept4 => network.accept(machine, call, descriptor),
+            SYS_shutdown => network.shutdown(call, &descriptor),
+            SYS_getsockname | SYS_getpeername => network.name(call, &descriptor),
+            SYS_setsockopt => network.setsockopt(machine, call, &descriptor),
+            SYS_getsockopt => network.getsockopt(machine, call, &descriptor),
 
             // All remaining calls write. To a file, that sets its time of modification.
-            writing => {
-                if !on.may_wait() {
-                    self.files.inodes.modify(&on.stat, machine.clock.now());
-                } else if matches!(writing, SYS_sendfile | SYS_sendmmsg) {
-                    network.prepare_send(machine, call, &on)?;
+            write_call => {
+                if !descriptor.may_wait() {
+                    self.files
+                        .inodes
+                        .modify(&descriptor.stat, machine.clock.now());
+                } else if matches!(write_call, SYS_sendfile | SYS_sendmmsg) {
+                    network.prepare_send(machine, call, &descriptor)?;
                 }
-                match writing {
+                match write_call {
                     SYS_ftruncate => Ok(Reply::Kernel),
-                    SYS_fallocate => files::fallocate(machine, call, &on),
-                    SYS_sendfile => streams::sendfile(machine, call, on),
-                    SYS_sendmmsg => streams::messages(machine, call, on),
-                    SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => streams::write(machine, call, on),
-                    _ => network.send(machine, call, on),
+                    SYS_fallocate => files::fallocate(machine, call, &descriptor),
+                    SYS_sendfile => streams::sendfile(machine, call, descriptor),
+                    SYS_sendmmsg => streams::messages(machine, call, descriptor),
+                    SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => {
+                        streams::write(machine, call, descriptor)
+                    }
+                    _ => network.send(machine, call, descriptor),
                 }
             }
         }
     }
 
-    fn decide_the_rest(&mut self, call: &Call) -> Answer {
+    /// Answers the system calls that neither wait nor transfer data. `Reply::Kernel` lets the
+    /// kernel execute the call, and `Reply::Unknown` reports one that the box does not support.
+    fn decide_simple_call(&mut self, call: &Call) -> Answer {
         let machine = &mut self.machine;
         match call.number {
             // The kernel closes descriptors, but the process's record has to forget them too.
@@ -276,18 +288,18 @@ impl Supervisor {
             // Fail `splice` as for a file that does not support it. Go and Rust then fall back to
             // `read` and `write`.
             SYS_splice => Err(Errno::INVAL),
-            SYS_clone if escapes(call.int(0)) => Ok(Reply::Unknown(
+            SYS_clone if escapes_supervision(call.int(0)) => Ok(Reply::Unknown(
                 "clone out of the supervisor's sight".to_owned(),
             )),
 
-            number if RENAMING.contains(&number) => {
-                self.files.inodes.renamed = machine.clock.now();
+            number if FOLDER_CHANGES.contains(&number) => {
+                self.files.inodes.last_folder_change = machine.clock.now();
                 Ok(Reply::Kernel)
             }
-            number if PLAIN.contains(&number) => Ok(Reply::Kernel),
-            number if IDLE.contains(&number) => Reply::DONE,
-            number if ABSENT.contains(&number) => Err(Errno::NOSYS),
-            number if ATTRIBUTES.contains(&number) => Err(Errno::NOTSUP),
+            number if PASSED_TO_KERNEL.contains(&number) => Ok(Reply::Kernel),
+            number if NO_OPS.contains(&number) => Reply::DONE,
+            number if UNIMPLEMENTED.contains(&number) => Err(Errno::NOSYS),
+            number if EXTENDED_ATTRIBUTES.contains(&number) => Err(Errno::NOTSUP),
             number => Ok(Reply::Unknown(names::of_call(number))),
         }
     }
@@ -295,7 +307,7 @@ impl Supervisor {
 
 /// Whether a clone with these flags would not be traced, would have other numbers for processes, or
 /// could close the descriptors of another process.
-fn escapes(flags: i32) -> bool {
+fn escapes_supervision(flags: i32) -> bool {
     flags & (CLONE_UNTRACED | CLONE_NEWPID) != 0
         || flags & (CLONE_FILES | CLONE_THREAD) == CLONE_FILES
 }

@@ -11,7 +11,8 @@ use crate::terms::landmarks::{Breakpoint, Standstill, StoppedProcess};
 use crate::terms::requests::Host;
 
 impl Supervisor {
-    /// Detaches from the programs on the hosts, and lists them. Their ids are those inside the box,
+    /// Detaches from the programs under test and leaves them stopped, so that a debugger can
+    /// attach. Lists their processes, the most relevant first. The ids are those inside the box,
     /// which only the caller can translate.
     pub(super) fn hand_over(&mut self) -> Result<Standstill> {
         // A debugger sets breakpoints of its own.
@@ -20,10 +21,41 @@ impl Supervisor {
             self.machine.set_breakpoints(thread, &[])?;
         }
 
+        // Each process is listed once, with its most relevant thread.
+        let mut processes = Vec::<StoppedProcess>::new();
+        let mut stopped = Vec::new();
+        for (thread_id, thread) in self.threads_by_relevance() {
+            let is_listed = processes
+                .iter()
+                .any(|listed| listed.process == thread.process.0);
+            if !is_listed {
+                processes.push(StoppedProcess {
+                    host: thread.host,
+                    process: thread.process.0,
+                    thread: thread_id.0,
+                    command: thread_id.proc("cmdline").replace('\0', " "),
+                });
+            }
+            if can_stop(thread) {
+                let has_stopped_sibling = stopped.contains(&thread.process);
+                detach_stopped(*thread_id, has_stopped_sibling)?;
+                stopped.push(thread.process);
+            }
+        }
+
+        Ok(Standstill {
+            point: self.survey.point,
+            landmarks: std::mem::take(&mut self.survey.landmarks),
+            processes,
+        })
+    }
+
+    /// Lists the threads of the programs under test, which excludes those of the harness.
+    fn threads_by_relevance(&self) -> Vec<(&Tracee, &Thread)> {
         let machine = &self.machine;
-        let survey = &mut self.survey;
+        let survey = &self.survey;
         let focus = match survey.breakpoint {
-            Some(Breakpoint::Point(_)) => survey.reached_by,
+            Some(Breakpoint::Point(_)) => survey.thread_at_breakpoint,
             _ => None,
         };
         let mut threads: Vec<_> = machine
@@ -38,34 +70,7 @@ impl Supervisor {
             let serves = survey.servers.contains(&thread.process);
             (Some(**number) != focus, !serves, thread.host)
         });
-
-        // Each process is listed once, with its first thread in that order.
-        let mut processes = Vec::<StoppedProcess>::new();
-        let mut stopped = Vec::new();
-        for (number, thread) in threads {
-            let is_listed = processes
-                .iter()
-                .any(|listed| listed.process == thread.process.0);
-            if !is_listed {
-                processes.push(StoppedProcess {
-                    host: thread.host,
-                    process: thread.process.0,
-                    thread: number.0,
-                    command: number.proc("cmdline").replace('\0', " "),
-                });
-            }
-            if can_stop(thread) {
-                let has_stopped_sibling = stopped.contains(&thread.process);
-                release(*number, has_stopped_sibling)?;
-                stopped.push(thread.process);
-            }
-        }
-
-        Ok(Standstill {
-            point: survey.point,
-            landmarks: std::mem::take(&mut survey.landmarks),
-            processes,
-        })
+        threads
     }
 }
 
@@ -77,7 +82,7 @@ fn can_stop(thread: &Thread) -> bool {
 }
 
 /// Detaches from a thread, which then stops before its next instruction.
-fn release(thread: Tracee, has_stopped_sibling: bool) -> Result<()> {
+fn detach_stopped(thread: Tracee, has_stopped_sibling: bool) -> Result<()> {
     // Cancel the thread's pending system call and block its signals. The kernel would otherwise
     // carry out both at the detach.
     let mut registers = thread.call_registers()?;

@@ -33,10 +33,10 @@ struct Source {
 #[derive(Default)]
 pub(super) struct Survey {
     /// Whether the nodes' answers and log lines are recorded. Exits cost nothing, and always are.
-    is_full: bool,
+    records_answers_and_logs: bool,
     pub(super) breakpoint: Option<Breakpoint>,
     /// The thread that has reached the breakpoint.
-    pub(super) reached_by: Option<Tracee>,
+    pub(super) thread_at_breakpoint: Option<Tracee>,
     /// The reading of the clock from which the command counts its time.
     origin: Option<u64>,
     pub(super) point: Point,
@@ -46,19 +46,19 @@ pub(super) struct Survey {
     /// The logs of the hosts, each with its unfinished line.
     logs: BTreeMap<FileId, Vec<u8>>,
     /// The latest send from one address to another.
-    sent: BTreeMap<[SocketAddr; 2], Source>,
+    last_send: BTreeMap<[SocketAddr; 2], Source>,
     /// Where the bytes that each thread read last were sent. It is kept until the thread writes to
     /// a pipe, to follow an answer through a client program.
-    received: BTreeMap<Tracee, Source>,
+    last_read: BTreeMap<Tracee, Source>,
     /// For each pipe, where the answers were first sent that threads have forwarded into it.
     /// Reading the pipe clears them.
-    piped: BTreeMap<FileId, Vec<Source>>,
+    answers_in_pipe: BTreeMap<FileId, Vec<Source>>,
 }
 
 impl Survey {
     pub(super) fn new(order: &Order) -> Self {
         Survey {
-            is_full: order.survey,
+            records_answers_and_logs: order.survey,
             breakpoint: order.breakpoint,
             ..Survey::default()
         }
@@ -71,7 +71,7 @@ impl Survey {
     }
 
     /// The thread is about to take a turn or a signal. Returns whether the run stops before that.
-    pub(super) fn stops_before(&mut self, machine: &Machine, thread: Tracee) -> bool {
+    pub(super) fn check_breakpoint_before(&mut self, machine: &Machine, thread: Tracee) -> bool {
         let now = machine.clock.now();
         self.point = Point {
             time: Duration::from_nanos(now.saturating_sub(self.origin.unwrap_or(now))),
@@ -82,7 +82,7 @@ impl Survey {
             Breakpoint::Time(time) => self.point.time >= time,
             Breakpoint::Point(point) => self.point.step == point.step,
         });
-        self.reached_by = stops.then_some(thread);
+        self.thread_at_breakpoint = stops.then_some(thread);
         stops
     }
 
@@ -109,61 +109,93 @@ impl Survey {
         }
     }
 
-    /// Notes listeners, log lines and answers before a call on a descriptor is tried. An answer is
-    /// followed from a node's send to the command's read, also through a client program's pipe.
+    /// Observes a system call on a descriptor before it runs, to record where a debugger can later
+    /// stop the run: at a node's log line, or at its answer to a client. Also notes which processes
+    /// are servers.
     pub(super) fn note_call(
         &mut self,
         machine: &Machine,
         network: &Network,
         call: &Call,
-        on: &Descriptor,
+        descriptor: &Descriptor,
     ) {
-        if !self.is_full {
+        if !self.records_answers_and_logs {
             return;
         }
 
-        let is_command = call.process == machine.first_process;
-        let ends = network.ends(on);
+        let is_harness = call.process == machine.first_process;
         match call.number {
             SYS_listen => {
                 self.servers.insert(call.process);
             }
 
-            // An answer has arrived when the command reads it. Any other reader may be a client
-            // program, which has yet to pass it on.
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg
-                if rustix::io::ioctl_fionread(on).is_ok_and(|bytes| bytes > 0) =>
+                if rustix::io::ioctl_fionread(descriptor).is_ok_and(|bytes| bytes > 0) =>
             {
-                let sent = ends.and_then(|[own, peer]| self.sent.get(&[peer, own]).copied());
-                let piped = self.piped.remove(&on.id()).unwrap_or_default();
-                for source in piped.into_iter().chain(sent) {
-                    if is_command {
-                        self.note(source, Act::Answer(self.point.time));
-                    } else {
-                        self.received.insert(call.thread, source);
-                    }
-                }
+                let ends = network.ends(descriptor);
+                self.note_read(machine, call, descriptor, ends);
             }
 
             // A write that has made progress was noted at its first try.
             SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendfile
-                if !is_command && call.progress == 0 =>
+                if !is_harness && call.progress == 0 =>
             {
-                let host = machine.threads.get(&call.thread).map(|thread| thread.host);
-                let source = Source {
-                    point: self.point,
-                    host: host.unwrap_or_default(),
-                };
-                if let Some(ends) = ends {
-                    self.sent.insert(ends, source);
-                } else if self.logs.contains_key(&on.id()) {
-                    self.note_lines(source, call, on.id());
-                } else if on.kind() == FileType::Fifo {
-                    let received = self.received.remove(&call.thread);
-                    self.piped.entry(on.id()).or_default().extend(received);
-                }
+                let ends = network.ends(descriptor);
+                self.note_write(machine, call, descriptor, ends);
             }
             _ => {}
+        }
+    }
+
+    /// Follows answers through a read from a pipe, or from the TCP connection with these `ends`. An
+    /// answer has arrived when the harness reads it. Any other reader may be a client program,
+    /// which has yet to pass it on.
+    fn note_read(
+        &mut self,
+        machine: &Machine,
+        call: &Call,
+        descriptor: &Descriptor,
+        ends: Option<[SocketAddr; 2]>,
+    ) {
+        let is_harness = call.process == machine.first_process;
+        let last_send = ends.and_then(|[own, peer]| self.last_send.get(&[peer, own]).copied());
+        let answers_in_pipe = self
+            .answers_in_pipe
+            .remove(&descriptor.id())
+            .unwrap_or_default();
+        for source in answers_in_pipe.into_iter().chain(last_send) {
+            if is_harness {
+                self.note(source, Act::Answer(self.point.time));
+            } else {
+                self.last_read.insert(call.thread, source);
+            }
+        }
+    }
+
+    /// Records a write: a send on the TCP connection with these `ends`, lines of a log, or an
+    /// answer that a client program forwards into a pipe.
+    fn note_write(
+        &mut self,
+        machine: &Machine,
+        call: &Call,
+        descriptor: &Descriptor,
+        ends: Option<[SocketAddr; 2]>,
+    ) {
+        let host = machine.threads.get(&call.thread).map(|thread| thread.host);
+        let source = Source {
+            point: self.point,
+            host: host.unwrap_or_default(),
+        };
+        if let Some(ends) = ends {
+            self.last_send.insert(ends, source);
+        } else if self.logs.contains_key(&descriptor.id()) {
+            self.note_lines(source, call, descriptor.id());
+        } else if descriptor.kind() == FileType::Fifo {
+            let last_read = self.last_read.remove(&call.thread);
+            self.answers_in_pipe
+                .entry(descriptor.id())
+                .or_default()
+                .extend(last_read);
         }
     }
 

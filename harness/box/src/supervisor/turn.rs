@@ -1,11 +1,12 @@
 //! One turn of a thread: its call is carried out, and it runs until it reaches the next one.
 
 use std::io;
+use std::path::Path;
 
 use rustix::io::{Errno, Result};
 
 use super::Supervisor;
-use crate::clocks::{MICROSECOND, NANOSECOND, span_words};
+use crate::clocks::{MICROSECOND, NANOSECOND, encode_duration};
 use crate::files;
 use crate::kernel::page::SCRATCH;
 use crate::kernel::tracee::{Stop, Tracee};
@@ -22,17 +23,26 @@ const TIMELESS_MAX: u32 = 100_000;
 /// clock.
 const TURN_NANOS: u64 = MICROSECOND;
 
+/// When a system call is carried out.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CallTiming {
+    /// The call takes no virtual time, and is carried out as soon as the thread makes it.
+    Immediate,
+    /// The call has waited for its thread's turn, and may be followed by a delay.
+    Scheduled,
+}
+
 /// Whether a thread keeps its turn.
 enum Next {
     /// The thread runs on, in the kernel if its call is not yet carried out.
-    Runs,
+    KeepsRunning,
     /// The thread's turn is over.
-    Rests,
+    TurnEnds,
 }
 
 impl Supervisor {
     pub(super) fn turn(&mut self, thread: Tracee) -> io::Result<()> {
-        if self.survey.stops_before(&self.machine, thread) {
+        if self.survey.check_breakpoint_before(&self.machine, thread) {
             return Ok(());
         }
         let began = self.machine.clock.now();
@@ -70,36 +80,42 @@ impl Supervisor {
             self.machine
                 .journal
                 .call(self.machine.clock.now(), &ordered);
-            call = self.carry_out(ordered, true)?;
+            call = self.carry_out(ordered, CallTiming::Scheduled)?;
             if call.is_none() {
                 return Ok(());
             }
         }
-        let day = self.machine.process(process)?.day;
-        self.machine.clock.show(&day);
+        let wall_clock = self.machine.process(process)?.wall_clock;
+        self.machine.clock.show(&wall_clock);
         self.begin_running(thread, was_preempted)?;
         self.run_on(thread, process, call)
     }
 
-    /// Resumes the thread after its `last_call` call, and handles its stops until its turn is over.
+    /// Resumes the thread, and handles its ptrace stops until its turn (time slice) is over.
+    /// `last_call` is the system call at which the thread stands, if any.
     fn run_on(
         &mut self,
         mut thread: Tracee,
         process: Tracee,
         mut last_call: Option<Box<Call>>,
     ) -> Result<()> {
+        const NO_SIGNAL: i32 = 0;
+
         let began = self.machine.clock.now();
-        let mut signal_to_deliver = 0;
+        let mut signal_to_deliver = NO_SIGNAL;
         let mut timeless_calls = 0;
         let mut exec_path = None;
 
         loop {
-            let stop = if let Some(call) = last_call.as_ref().filter(|call| is_exec(call)) {
+            let signal = std::mem::replace(&mut signal_to_deliver, NO_SIGNAL);
+            let stop = if let Some(call) = &last_call
+                && is_exec(call)
+            {
                 // The path is read now, because the exec replaces the memory that holds it.
                 exec_path = files::path_of(call).ok();
-                self.execute_program(thread, std::mem::take(&mut signal_to_deliver))?
+                self.execute_program(thread, signal)?
             } else {
-                match self.run_code(thread, process, std::mem::take(&mut signal_to_deliver))? {
+                match self.run_code(thread, process, signal)? {
                     Some(stop) => stop,
                     None => return Ok(()),
                 }
@@ -115,36 +131,43 @@ impl Supervisor {
                     if timeless_calls > TIMELESS_MAX || !self.is_timeless(&call) {
                         return self.queue_call(call, self.machine.clock.now() - began);
                     }
-                    last_call = self.carry_out(call, false)?;
-                    if last_call.is_none() {
-                        return Ok(());
+                    match self.carry_out(call, CallTiming::Immediate)? {
+                        Some(call) => last_call = Some(call),
+                        None => return Ok(()),
                     }
                 }
                 Stop::Spawn => {
-                    return self
-                        .machine
-                        .register_child(&*last_call.ok_or(Errno::INVAL)?);
+                    let spawning_call = last_call.ok_or(Errno::INVAL)?;
+                    return self.machine.register_child(&spawning_call);
                 }
                 Stop::Exec => {
-                    // A thread that execs takes the number of its process.
-                    self.machine.register_exec(thread, process)?;
+                    let path = exec_path.take().unwrap_or_default();
+                    self.finish_exec(thread, process, &path)?;
+                    // A thread that execs takes the id of its process.
                     thread = process;
                     last_call = None;
-                    self.watchdog.watch(thread, false);
-                    let path = exec_path.take().unwrap_or_default();
-                    self.files.note_program(&mut self.machine, process, &path);
-                    exec::prepare(&mut self.machine, process)?;
                 }
-                Stop::Gone(code) => return self.end(thread, code),
+                Stop::Gone(code) => return self.handle_exit(thread, code),
                 // `rdtsc` faults in the box, and is answered from the virtual clock.
-                Stop::Signal(libc::SIGSEGV) if inquiries::count_cycles(&self.machine, thread)? => {}
+                Stop::Signal(libc::SIGSEGV) if inquiries::emulate_rdtsc(&self.machine, thread)? => {
+                }
                 Stop::Step | Stop::Notice => {}
                 // The watchdog has interrupted a thread whose exec has failed.
                 Stop::Signal(libc::SIGSTOP) => last_call = None,
-                Stop::Signal(_) if self.survey.stops_before(&self.machine, thread) => return Ok(()),
+                Stop::Signal(_) if self.survey.check_breakpoint_before(&self.machine, thread) => {
+                    return Ok(());
+                }
                 Stop::Signal(received) => signal_to_deliver = received,
             }
         }
+    }
+
+    /// Updates the supervisor's records after a successful exec, and prepares the new program.
+    fn finish_exec(&mut self, thread: Tracee, process: Tracee, path: &Path) -> Result<()> {
+        self.machine.register_exec(thread, process)?;
+        self.watchdog.watch(process, false);
+        self.files.note_program(&mut self.machine, process, path);
+        exec::prepare(&mut self.machine, process)
     }
 
     /// Lets the kernel carry out a thread's `execve`, and returns the thread's next stop.
@@ -166,9 +189,9 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Answers a call or parks it. Returns the call if its thread keeps running. `is_ordered` says
-    /// that the call has waited for its turn, and so may be followed by a delay.
-    fn carry_out(&mut self, mut call: Box<Call>, is_ordered: bool) -> Result<Option<Box<Call>>> {
+    /// Answers a system call, or parks its thread if the call has to wait. Returns the call if the
+    /// thread keeps running, and `None` if its turn is over.
+    fn carry_out(&mut self, mut call: Box<Call>, timing: CallTiming) -> Result<Option<Box<Call>>> {
         // A pending signal ends a wait before it begins.
         let mut answer = self.decide(&mut call);
         if let Ok(Reply::Wait(wait)) = &answer
@@ -177,15 +200,17 @@ impl Supervisor {
             answer = self.interrupt(&mut call, wait);
         }
 
-        // The scheduler may hold the thread after its call. The call then has to be executed now,
-        // and not when the thread goes on.
-        let place = self.machine.thread(call.thread)?.place;
-        let hold = if is_ordered && may_be_held(&call) {
-            self.machine.scheduler.hold(place, self.machine.moment)
+        // The scheduler may delay the thread after its call, to vary the order of threads. The call
+        // then has to be executed now, and not when the thread goes on.
+        let stable_id = self.machine.thread(call.thread)?.stable_id;
+        let delayed_until = if timing == CallTiming::Scheduled && may_be_delayed_after(&call) {
+            self.machine
+                .scheduler
+                .delay_after_call(stable_id, self.machine.moment)
         } else {
             None
         };
-        if hold.is_some() && matches!(answer, Ok(Reply::Kernel)) {
+        if delayed_until.is_some() && matches!(answer, Ok(Reply::Kernel)) {
             answer = self.machine.execute(&mut call).map(Reply::Value);
         }
 
@@ -203,9 +228,9 @@ impl Supervisor {
             Err(error) => call.answer(-i64::from(error.raw_os_error()))?,
         }
 
-        Ok(match self.finish_call(&call, hold)? {
-            Next::Runs => Some(call),
-            Next::Rests => None,
+        Ok(match self.finish_call(&call, delayed_until)? {
+            Next::KeepsRunning => Some(call),
+            Next::TurnEnds => None,
         })
     }
 
@@ -216,16 +241,16 @@ impl Supervisor {
             .values()
             .filter(|thread| thread.process == call.process);
         if call.number == libc::SYS_exit && call.thread == call.process && siblings.count() > 1 {
-            return self.end_first_thread(call.thread).map(|()| Next::Rests);
+            return self.end_first_thread(call.thread).map(|()| Next::TurnEnds);
         }
         if let Some(due) = hold {
             self.machine.schedule(call.thread, due);
         }
         let thread = self.machine.thread(call.thread)?;
         Ok(if hold.is_some() || thread.is_stopped {
-            Next::Rests
+            Next::TurnEnds
         } else {
-            Next::Runs
+            Next::KeepsRunning
         })
     }
 
@@ -253,7 +278,7 @@ impl Supervisor {
             OnSignal::FailWithRest(address) => {
                 let rest = wait.until.saturating_sub(self.machine.clock.now());
                 call.thread
-                    .put(address, &span_words(rest, NANOSECOND))
+                    .write_words(address, &encode_duration(rest, NANOSECOND))
                     .and(Err(Errno::INTR))
             }
             OnSignal::FailUnderMask(mask) => {
@@ -266,7 +291,7 @@ impl Supervisor {
         }
     }
 
-    fn end(&mut self, thread: Tracee, code: i32) -> Result<()> {
+    fn handle_exit(&mut self, thread: Tracee, code: i32) -> Result<()> {
         let record = self.machine.thread(thread)?;
         let process = record.process;
         let address = record.exit_futex;
@@ -300,7 +325,7 @@ fn is_exec(call: &Call) -> bool {
 
 /// Whether the thread can stand still between the call and its next instruction. Older kernels
 /// finish a close only on the way there.
-fn may_be_held(call: &Call) -> bool {
+fn may_be_delayed_after(call: &Call) -> bool {
     use libc::{SYS_clone, SYS_close, SYS_dup2, SYS_dup3, SYS_exit, SYS_exit_group};
     let is_birth = matches!(call.number, SYS_clone | libc::SYS_fork | libc::SYS_vfork);
     let is_end = matches!(

@@ -47,19 +47,27 @@ pub(super) struct Watchdog {
     elapsed_nanos: AtomicU64,
     real_nanos: AtomicU64,
     is_interrupted: AtomicBool,
-    is_resting: AtomicBool,
+    has_stopped_watching: AtomicBool,
     ending: OnceLock<Ending>,
 }
 
 /// How much processor time the running thread has used since its last ptrace stop.
 #[derive(Default)]
-struct Quiet {
+struct SpinCheck {
     stops: u64,
     /// The thread's user time, in ticks, when the watchdog first saw it without a new ptrace stop.
     first_ticks: Option<u64>,
     /// How many ticks the thread had run without a ptrace stop when it was last checked for a spin
     /// loop.
     examined_after: u64,
+}
+
+/// The start of the watchdog's measurement of one turn.
+#[derive(Default)]
+struct TurnUsage {
+    turn: u64,
+    /// The thread's processor time when the watchdog first read it in this turn.
+    first_nanos: Option<u64>,
 }
 
 impl Watchdog {
@@ -103,12 +111,12 @@ impl Watchdog {
     }
 
     /// Stops watching threads, because the run is over.
-    pub(super) fn rest(&self) {
-        self.is_resting.store(true, Relaxed);
+    pub(super) fn stop_watching(&self) {
+        self.has_stopped_watching.store(true, Relaxed);
     }
 
     /// Whether the caller has asked for an interrupt since the last question.
-    pub(super) fn is_interrupted(&self) -> bool {
+    pub(super) fn take_interrupt_request(&self) -> bool {
         self.is_interrupted.swap(false, Relaxed)
     }
 
@@ -117,25 +125,26 @@ impl Watchdog {
         self.ending.get().cloned()
     }
 
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "a stall is measured in real time"
-    )]
+    /// Runs the watchdog's thread, which interrupts threads that spin or compute for too long. It
+    /// ends the run if virtual time stalls or lags for `patience`, or if the command still runs
+    /// `grace` after an interrupt.
+    #[expect(clippy::disallowed_methods, reason = "a stall is in real time")]
     fn keep_watch(&self, patience: Duration, grace: Duration) {
-        let mut turn = 0;
-        let mut spent_before = None;
-        let mut elapsed = 0;
-        let mut advanced = Instant::now();
-        let mut end_at: Option<Instant> = None;
-        let mut quiet = Quiet::default();
+        const ROUNDS_PER_REPORT: u64 = 4;
+
+        let mut turn_usage = TurnUsage::default();
+        let mut last_virtual_nanos = 0;
+        let mut last_advanced_at = Instant::now();
+        let mut grace_deadline: Option<Instant> = None;
+        let mut spin_check = SpinCheck::default();
         let mut lag = Lag::default();
         let began = Instant::now();
 
         for round in 0_u64.. {
-            // Listening paces the loop. After an interrupt the command gets some time to end by
-            // itself, and less after a second one.
-            if self.listen() {
-                end_at = Some(match end_at {
+            // This wait paces the loop. A second interrupt shortens the grace period.
+            let is_interrupted = self.wait_for_interrupt();
+            if is_interrupted {
+                grace_deadline = Some(match grace_deadline {
                     Some(earlier) => earlier.min(Instant::now() + LAST_GRACE),
                     None => Instant::now() + grace,
                 });
@@ -143,95 +152,109 @@ impl Watchdog {
 
             let real_nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
             self.real_nanos.store(real_nanos, Relaxed);
-            let now = self.elapsed_nanos.load(Relaxed);
-            if round % 4 == 0 {
-                Note::Elapsed(Duration::from_nanos(now)).send();
+            let virtual_nanos = self.elapsed_nanos.load(Relaxed);
+            if round % ROUNDS_PER_REPORT == 0 {
+                Note::Elapsed(Duration::from_nanos(virtual_nanos)).send();
             }
             let thread = Tracee(self.thread.load(Relaxed));
-            if self.is_resting.load(Relaxed) {
+            if self.has_stopped_watching.load(Relaxed) {
                 continue;
             }
 
             // End the run if an interrupted command is late, or if virtual time stands still.
-            if end_at.is_some_and(|time| Instant::now() >= time) {
-                self.end(thread, Ending::Interrupted);
-            } else if now != elapsed {
-                elapsed = now;
-                advanced = Instant::now();
-            } else if advanced.elapsed() >= patience {
-                self.end(thread, Ending::Stalled(stalled(thread, patience)));
+            if grace_deadline.is_some_and(|time| Instant::now() >= time) {
+                self.end_run(thread, Ending::Interrupted);
+            } else if virtual_nanos != last_virtual_nanos {
+                last_virtual_nanos = virtual_nanos;
+                last_advanced_at = Instant::now();
+            } else if last_advanced_at.elapsed() >= patience {
+                self.end_run(thread, Ending::Stalled(stalled(thread, patience)));
             }
 
-            // Also end it if virtual time passes, but too slowly.
-            let running = (thread, Host(self.host.load(Relaxed)));
             let progress = Progress {
                 real: began.elapsed(),
-                simulated: Duration::from_nanos(now),
+                simulated: Duration::from_nanos(virtual_nanos),
                 stops: self.stops.load(Relaxed),
             };
-            if let Some((busy, host)) = lag.note(progress, running, patience) {
-                let overrun = Ending::Overrun {
-                    host,
-                    thread: describe(busy),
-                };
-                self.end(thread, overrun);
-            }
+            self.end_if_too_slow(thread, &mut lag, progress, patience);
+            self.interrupt_possible_spin(thread, &mut spin_check);
+            self.interrupt_if_overdue(thread, &mut turn_usage);
+        }
+    }
 
-            self.look_for_a_loop(thread, &mut quiet);
-
-            // Only one thread runs at a time, so a turn that uses up its processor time is
-            // interrupted.
-            let latest = self.turn.load(Relaxed);
-            if latest != turn {
-                turn = latest;
-                spent_before = None;
-                continue;
-            }
-            let allowed = if self.was_preempted.load(Relaxed) {
-                SLICE_NANOS
-            } else {
-                TURN_NANOS
+    /// Ends the run if virtual time passes, but has fallen behind by more than `patience`.
+    fn end_if_too_slow(
+        &self,
+        thread: Tracee,
+        lag: &mut Lag,
+        progress: Progress,
+        patience: Duration,
+    ) {
+        let running = (thread, Host(self.host.load(Relaxed)));
+        if let Some((busy, host)) = lag.note(progress, running, patience) {
+            let overrun = Ending::Overrun {
+                host,
+                thread: describe(busy),
             };
-            let spent = processor_nanos(thread);
-            if spent.saturating_sub(*spent_before.get_or_insert(spent)) >= allowed {
-                spent_before = None;
-                self.is_overdue.store(true, Relaxed);
-                let _ = thread.interrupt(libc::SIGSTOP);
-            }
+            self.end_run(thread, overrun);
+        }
+    }
+
+    /// Interrupts a turn that has used up its processor time, since only one thread runs at a time.
+    fn interrupt_if_overdue(&self, thread: Tracee, usage: &mut TurnUsage) {
+        let turn = self.turn.load(Relaxed);
+        if turn != usage.turn {
+            usage.turn = turn;
+            usage.first_nanos = None;
+            return;
+        }
+
+        let allowed = if self.was_preempted.load(Relaxed) {
+            SLICE_NANOS
+        } else {
+            TURN_NANOS
+        };
+        let spent = processor_nanos(thread);
+        let spent_before = *usage.first_nanos.get_or_insert(spent);
+        if spent.saturating_sub(spent_before) >= allowed {
+            usage.first_nanos = None;
+            self.is_overdue.store(true, Relaxed);
+            let _ = thread.interrupt(libc::SIGSTOP);
         }
     }
 
     /// Interrupts a thread that has run its own code for a while without a stop, so that the
     /// supervisor can see whether it spins. A thread that computes is interrupted ever more rarely.
-    fn look_for_a_loop(&self, thread: Tracee, quiet: &mut Quiet) {
+    fn interrupt_possible_spin(&self, thread: Tracee, spin_check: &mut SpinCheck) {
         let stops = self.stops.load(Relaxed);
-        if stops != quiet.stops {
-            *quiet = Quiet {
+        if stops != spin_check.stops {
+            *spin_check = SpinCheck {
                 stops,
-                ..Quiet::default()
+                ..SpinCheck::default()
             };
             return;
         }
         let ticks = ticks(thread, USER_TIME);
-        let spent = ticks.saturating_sub(*quiet.first_ticks.get_or_insert(ticks));
+        let spent = ticks.saturating_sub(*spin_check.first_ticks.get_or_insert(ticks));
         // Signal the thread only if it really runs: a signal at a system call would change the run.
         // The thread may have stopped before the supervisor could count that stop.
         let runs = || thread.stat_field(STATE).is_some_and(|state| state == "R");
-        if spent > 2 * quiet.examined_after + 1 && runs() && self.stops.load(Relaxed) == stops {
-            quiet.examined_after = spent;
+        if spent > 2 * spin_check.examined_after + 1 && runs() && self.stops.load(Relaxed) == stops
+        {
+            spin_check.examined_after = spent;
             let _ = thread.interrupt(libc::SIGSTOP);
         }
     }
 
     /// Ends the run. The running thread is killed, because it may never stop by itself.
-    fn end(&self, thread: Tracee, ending: Ending) {
+    fn end_run(&self, thread: Tracee, ending: Ending) {
         self.ending.get_or_init(|| ending);
         let _ = thread.kill(libc::SIGKILL);
     }
 
     /// Waits briefly for a byte from the caller, and returns whether it asks for an interrupt. If
     /// the caller is gone, exits, which ends every process in the box.
-    fn listen(&self) -> bool {
+    fn wait_for_interrupt(&self) -> bool {
         let input = io::stdin();
         if poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&INTERVAL)) != Ok(1) {
             return false;

@@ -3,45 +3,63 @@
 use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
 use rustix::io::{Errno, Result};
 
-use crate::clocks::{NANOSECOND, NEVER, read_span};
+use crate::clocks::{NANOSECOND, NEVER, read_duration};
 use crate::kernel::int;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, FutexKey, OnSignal, Reply, Wait};
 
-const ANY: u32 = u32::MAX;
+const ALL_BITS: u32 = u32::MAX;
+
+/// Whether the timeout of a wait is a duration or a point in time.
+#[derive(Clone, Copy)]
+enum FutexTimeout {
+    Relative,
+    Absolute,
+}
 
 /// Emulates futex(2), so that the supervisor and not the kernel decides which thread wakes.
 pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
     let operation = call.int(1) & libc::FUTEX_CMD_MASK;
+    // The last argument is a bit set or an expected value, depending on the operation.
     let bits = call.int(5).cast_unsigned();
+    let expected = call.int(5);
     let wake_max = usize::try_from(call.int(2)).unwrap_or(usize::MAX);
-    // The futex is in argument 0. Some operations name a second one in argument 4, and limit its
-    // waiters in argument 3.
+    // Some operations involve a second futex, with its own limit of waiters.
+    let [address, _, _, _, second_address, _] = call.args;
     let second_max = usize::try_from(call.int(3)).unwrap_or(usize::MAX);
 
     match operation {
         libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET if bits == 0 => Err(Errno::INVAL),
-        libc::FUTEX_WAIT => wait(machine, call, ANY, false),
-        libc::FUTEX_WAIT_BITSET => wait(machine, call, bits, true),
-        libc::FUTEX_WAKE => Reply::count(wake(machine, &key(call, 0), ANY, wake_max.max(1))),
+        libc::FUTEX_WAIT => wait(machine, call, ALL_BITS, FutexTimeout::Relative),
+        libc::FUTEX_WAIT_BITSET => wait(machine, call, bits, FutexTimeout::Absolute),
+        libc::FUTEX_WAKE => Reply::count(wake(
+            machine,
+            &key(call, address),
+            ALL_BITS,
+            wake_max.max(1),
+        )),
         libc::FUTEX_WAKE_BITSET => {
-            Reply::count(wake(machine, &key(call, 0), bits, wake_max.max(1)))
+            Reply::count(wake(machine, &key(call, address), bits, wake_max.max(1)))
         }
-        libc::FUTEX_CMP_REQUEUE if call.thread.int(call.args[0])? != call.int(5) => {
-            Err(Errno::AGAIN)
-        }
+        libc::FUTEX_CMP_REQUEUE if call.thread.int(address)? != expected => Err(Errno::AGAIN),
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-            let woken = wake(machine, &key(call, 0), ANY, wake_max);
-            let moved = requeue(machine, &key(call, 0), &key(call, 4), second_max);
+            let woken = wake(machine, &key(call, address), ALL_BITS, wake_max);
+            let moved = requeue(
+                machine,
+                &key(call, address),
+                &key(call, second_address),
+                second_max,
+            );
             Reply::count(woken + moved)
         }
         libc::FUTEX_WAKE_OP => {
             let mut woken = 0;
-            if operate(call)? {
-                woken += wake(machine, &key(call, 4), ANY, second_max);
+            let comparison_holds = apply_wake_op(call)?;
+            if comparison_holds {
+                woken += wake(machine, &key(call, second_address), ALL_BITS, second_max);
             }
-            woken += wake(machine, &key(call, 0), ANY, wake_max);
+            woken += wake(machine, &key(call, address), ALL_BITS, wake_max);
             Reply::count(woken)
         }
         _ => Ok(Reply::Unknown(format!("futex operation {operation}"))),
@@ -50,21 +68,21 @@ pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
 
 /// Wakes a waiter on the word that the kernel cleared when a thread of the process ended.
 pub(crate) fn wake_exit_futex(machine: &mut Machine, process: Tracee, address: u64) {
-    wake(machine, &FutexKey::Private(process, address), ANY, 1);
+    wake(machine, &FutexKey::Private(process, address), ALL_BITS, 1);
 }
 
-/// Has the thread sleep on a futex until it is woken with one of `bits`, or its timeout is up. That
-/// is a point in time if it `is_absolute`, and otherwise a duration.
-fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) -> Answer {
-    // A call that has waited is tried again from here. Its progress says that it was woken.
-    if call.progress > 0 {
+/// Has the thread sleep on a futex until it is woken with one of `bits`, or times out. After the
+/// sleep the call comes here again, and gets its result.
+fn wait(machine: &mut Machine, call: &mut Call, bits: u32, timeout_kind: FutexTimeout) -> Answer {
+    let was_woken = call.progress > 0;
+    if was_woken {
         return Reply::DONE;
     }
 
-    let timeout_at = call.args[3];
+    let [address, _, expected, timeout_at, ..] = call.args;
     let now = machine.clock.now();
-    let day = machine.process(call.process)?.day;
-    let until = call.deadline(|call| {
+    let wall_clock = machine.process(call.process)?.wall_clock;
+    let deadline = call.deadline(|call| {
         let clock = match call.int(1) & libc::FUTEX_CLOCK_REALTIME {
             0 => CLOCK_MONOTONIC,
             _ => CLOCK_REALTIME,
@@ -72,29 +90,28 @@ fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) ->
         if timeout_at == 0 {
             return Ok(NEVER);
         }
-        let timeout = read_span(call.thread, timeout_at, NANOSECOND)?;
-        if is_absolute {
-            Ok(day.instant(clock, timeout, now))
-        } else {
-            Ok(now.saturating_add(timeout))
+        let timeout = read_duration(call.thread, timeout_at, NANOSECOND)?;
+        match timeout_kind {
+            FutexTimeout::Absolute => Ok(wall_clock.instant(clock, timeout, now)),
+            FutexTimeout::Relative => Ok(now.saturating_add(timeout)),
         }
     })?;
-    if call.has_waited && now >= until {
+    if call.has_waited && now >= deadline {
         return Err(Errno::TIMEDOUT);
     }
 
     // The thread sleeps only if the word still has the value that it expects.
-    if call.thread.int(call.args[0])? != call.int(2) {
+    if call.thread.int(address)? != int(expected) {
         return Err(Errno::AGAIN);
     }
 
-    let key = key(call, 0);
+    let key = key(call, address);
     let since = machine.moment;
     let on_signal = match timeout_at {
         0 => OnSignal::Kernel,
         _ => OnSignal::Fail,
     };
-    Wait::until(Cause::Futex { key, bits, since }, until, on_signal)
+    Wait::until(Cause::Futex { key, bits, since }, deadline, on_signal)
 }
 
 /// The threads that wait on a futex, the longest first.
@@ -133,7 +150,7 @@ fn wake(machine: &mut Machine, key: &FutexKey, bits: u32, count: usize) -> usize
 }
 
 fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) -> usize {
-    let moved = waiters(machine, from, ANY, count);
+    let moved = waiters(machine, from, ALL_BITS, count);
     for thread in &moved {
         let wait = machine
             .thread(*thread)
@@ -146,12 +163,15 @@ fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) 
     moved.len()
 }
 
-/// Changes the second word of `FUTEX_WAKE_OP`. Whether its old value passes the comparison.
-fn operate(call: &Call) -> Result<bool> {
+/// Applies the operation that a `FUTEX_WAKE_OP` call encodes to its second futex word. Returns
+/// whether the word's old value passes the encoded comparison.
+fn apply_wake_op(call: &Call) -> Result<bool> {
     let code = call.int(5);
-    let old = call.thread.int(call.args[4])?;
+    let address = call.args[4];
+    let old = call.thread.int(address)?;
 
-    // The fields of the code, from the highest bit down; see futex(2). The operands have a sign.
+    // The fields of the code, from the highest bit down; see futex(2). The last two are signed and
+    // have 12 bits, so each is shifted to the top and back to extend its sign.
     let operation = code >> 28 & 0xf;
     let comparison = code >> 24 & 0xf;
     let mut operand = code << 8 >> 20;
@@ -168,7 +188,7 @@ fn operate(call: &Call) -> Result<bool> {
         libc::FUTEX_OP_XOR => old ^ operand,
         _ => return Err(Errno::NOSYS),
     };
-    call.thread.write(call.args[4], &new.to_ne_bytes())?;
+    call.thread.write(address, &new.to_ne_bytes())?;
 
     match comparison {
         libc::FUTEX_OP_CMP_EQ => Ok(old == compared),
@@ -181,9 +201,8 @@ fn operate(call: &Call) -> Result<bool> {
     }
 }
 
-/// The futex at the address in an argument.
-fn key(call: &Call, index: usize) -> FutexKey {
-    let address = call.args[index];
+/// The futex at this address of the caller.
+fn key(call: &Call, address: u64) -> FutexKey {
     let may_be_shared = int(call.args[1]) & libc::FUTEX_PRIVATE_FLAG == 0;
     if may_be_shared && let Some(shared) = shared_key(&call.thread.proc("maps"), address) {
         return shared;

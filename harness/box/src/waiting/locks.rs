@@ -80,38 +80,50 @@ fn waits_for(machine: &mut Machine, waiter: Tracee, process: Tracee) -> bool {
     false
 }
 
-/// The owner of a lock that is in the call's way. The lock of an open file has the owner -1.
+/// Finds the owner of a lock that conflicts with the one that a blocking `fcntl` asks for. Returns
+/// `None` if the call would not block. The lock of an open file description has the owner -1.
 fn holder(machine: &mut Machine, call: &Call) -> Result<Option<Tracee>> {
-    let question = match call.int(1) {
+    let test_command = match call.int(1) {
         F_SETLKW => libc::F_GETLK,
         _ => libc::F_OFD_GETLK,
     };
     let file = machine.descriptor(call, call.int(0))?;
-    let wanted: Lock = call.thread.words(call.args[2])?;
+    let wanted: Lock = call.thread.read_words(call.args[2])?;
 
     // The kernel overwrites `found` with a lock that is in the way, or else marks it as unlocked.
     let mut found = wanted;
     if kind(&wanted) == F_UNLCK
-        || test_lock(&file.file, question, &mut found).is_err()
+        || test_lock(&file.file, test_command, &mut found).is_err()
         || kind(&found) == F_UNLCK
     {
         return Ok(None);
     }
     let [.., owner] = found;
     let owner = Tracee(int(owner));
-    if question == libc::F_OFD_GETLK || owner != call.process {
+    if test_command == libc::F_OFD_GETLK || owner != call.process {
         return Ok(Some(owner));
     }
 
     // The lock that the supervisor found is the caller's own. It may hide another process's lock,
     // as when two readers both want to write, so search `/proc`.
-    let (first, last) = range(&file, &wanted)?;
+    conflicting_owner_in_proc(machine, call, &file, &wanted)
+}
+
+/// Searches `/proc` for locks of other processes that conflict with `wanted`, and returns the owner
+/// with the lowest id.
+fn conflicting_owner_in_proc(
+    machine: &Machine,
+    call: &Call,
+    file: &Descriptor,
+    wanted: &Lock,
+) -> Result<Option<Tracee>> {
+    let (first, last) = range(file, wanted)?;
     let conflicting = machine
         .processes
         .keys()
-        .flat_map(|process| held(*process, &file))
+        .flat_map(|process| held(*process, file))
         .filter(|lock| {
-            let excludes = lock.is_exclusive || kind(&wanted) == F_WRLCK;
+            let excludes = lock.is_exclusive || kind(wanted) == F_WRLCK;
             lock.owner != call.process && excludes && lock.first <= last && first <= lock.last
         });
     Ok(conflicting.map(|lock| lock.owner).min())

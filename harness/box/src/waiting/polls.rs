@@ -10,8 +10,8 @@ use rustix::io::{Errno, Result};
 
 use super::interests::{self, Interest};
 use super::locks::next_try;
-use crate::clocks::{MICROSECOND, MILLISECOND, NANOSECOND, NEVER, read_span, span_words};
-use crate::kernel::size;
+use crate::clocks::{MICROSECOND, MILLISECOND, NANOSECOND, NEVER, encode_duration, read_duration};
+use crate::kernel::{int, size};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
 use crate::machine::descriptor::{Descriptor, FileId, poll_now};
@@ -23,6 +23,8 @@ const DESCRIPTORS_MAX: usize = 4096;
 const EVENTS_MAX: usize = 256;
 /// The size of a `struct epoll_event`.
 const EVENT_BYTES: usize = 12;
+/// The null address, with which a call keeps its thread's signal mask.
+const NO_SIGNAL_MASK: u64 = 0;
 
 /// The events that a program gets without asking for them.
 const ALWAYS_REPORTED: PollFlags = PollFlags::HUP.union(PollFlags::ERR);
@@ -40,45 +42,80 @@ pub(crate) fn epoll_wait(
     call: &mut Call,
     translate: Translate<'_>,
 ) -> Answer {
-    let max_events = match usize::try_from(call.int(2)) {
+    const TIMEOUT_ARG: usize = 3;
+
+    let [epoll_fd, events_at, max_events, _, signal_mask_at, _] = call.args;
+    let max_events = match usize::try_from(int(max_events)) {
         Ok(max_events @ 1..) => max_events.min(EVENTS_MAX),
         _ => return Err(Errno::INVAL),
     };
     let deadline = match call.number {
-        SYS_epoll_pwait2 => after_span(machine, call, 3, NANOSECOND)?,
-        _ => after_milliseconds(machine, call, 3)?,
+        SYS_epoll_pwait2 => deadline_from_duration_arg(machine, call, TIMEOUT_ARG, NANOSECOND)?,
+        _ => deadline_from_millis_arg(machine, call, TIMEOUT_ARG)?,
     };
-    let file = machine.descriptor(call, call.int(0))?;
+    let file = machine.descriptor(call, int(epoll_fd))?;
 
-    // Poll the supervisor's copy of the epoll without blocking. Events that the program would not
-    // get outside the box are hidden, and the others are encoded for it.
+    let EpollEvents {
+        bytes,
+        has_hidden_events,
+    } = collect_epoll_events(machine, call, &file, max_events, translate)?;
+
+    if bytes.is_empty() && machine.clock.now() < deadline {
+        let signal_mask = match call.number {
+            SYS_epoll_wait => NO_SIGNAL_MASK,
+            _ => signal_mask_at,
+        };
+        // A hidden event would wake the thread again and again, so in that case retry on a timer.
+        return if has_hidden_events {
+            wait(Vec::new(), deadline.min(next_try(machine)), signal_mask)
+        } else {
+            wait(vec![(file, PollFlags::IN)], deadline, signal_mask)
+        };
+    }
+
+    call.thread.write(events_at, &bytes)?;
+    Reply::count(bytes.len() / EVENT_BYTES)
+}
+
+/// The events that are ready in an epoll.
+struct EpollEvents {
+    /// The events for the program, as an array of `struct epoll_event`.
+    bytes: Vec<u8>,
+    /// Whether the kernel has also reported events that the program would not get outside the box.
+    has_hidden_events: bool,
+}
+
+/// Polls an epoll without blocking, and encodes the ready events for the program. Events that only
+/// the box's emulation of a descriptor causes are hidden.
+fn collect_epoll_events(
+    machine: &mut Machine,
+    call: &Call,
+    epoll_file: &Descriptor,
+    max_events: usize,
+    translate: Translate<'_>,
+) -> Result<EpollEvents> {
     let mut buffer = [MaybeUninit::uninit(); EVENTS_MAX];
     let mut bytes = Vec::new();
     let mut hidden = BTreeSet::new();
-    let mut epoll_info = None;
-    loop {
-        let (events, _) =
-            epoll::wait(&file, &mut buffer[..max_events], Some(&Timespec::default()))?;
-        let hidden_before = hidden.len();
-        for epoll::Event { flags, data } in events.iter().copied() {
-            let mut flags = PollFlags::from_bits_retain(u16::try_from(flags.bits()).unwrap_or(0));
-            // A Unix socket hangs up earlier than TCP, so translate a plain hang-up. One with an
-            // error is a reset, which TCP reports alike.
-            if flags & (PollFlags::HUP | PollFlags::ERR) == PollFlags::HUP {
-                let epoll_info = epoll_info.get_or_insert_with(|| file.info());
-                let hung_up = hung_up(machine, call, interests::with_data(epoll_info, data.u64()));
-                let shown = hung_up.into_iter().map(|interest| {
-                    translate(interest.file, flags) & (interest.events | ALWAYS_REPORTED)
-                });
-                flags = shown.reduce(PollFlags::union).unwrap_or(flags);
-            } else if flags.contains(PollFlags::OUT) && has_unwritable(machine, call) {
-                // A signalfd or a timerfd is never writable, but the eventfd in its place is.
-                let epoll_info = epoll_info.get_or_insert_with(|| file.info());
-                if let [interest] = interests::with_data(epoll_info, data.u64())[..] {
-                    flags &= possible_events(machine, call, interest.number);
-                }
-            }
+    let mut cached_fdinfo = None;
 
+    loop {
+        let (events, _) = epoll::wait(
+            epoll_file,
+            &mut buffer[..max_events],
+            Some(&Timespec::default()),
+        )?;
+        let hidden_before = hidden.len();
+        for event in events.iter().copied() {
+            let epoll::Event { data, .. } = event;
+            let flags = visible_flags(
+                machine,
+                call,
+                event,
+                epoll_file,
+                &mut cached_fdinfo,
+                translate,
+            );
             if flags.is_empty() {
                 hidden.insert(data.u64());
             } else {
@@ -87,28 +124,51 @@ pub(crate) fn epoll_wait(
             }
         }
 
-        // Poll again if suppressed hang-ups have filled the whole buffer. The kernel then returns
-        // the other events.
-        if !bytes.is_empty() || events.len() < max_events || hidden.len() == hidden_before {
-            break;
+        // If hidden events have filled the whole buffer, another poll returns the other events.
+        let is_full_of_hidden = bytes.is_empty() && events.len() >= max_events;
+        let may_find_more = is_full_of_hidden && hidden.len() > hidden_before;
+        if !may_find_more {
+            return Ok(EpollEvents {
+                bytes,
+                has_hidden_events: !hidden.is_empty(),
+            });
         }
     }
+}
 
-    if bytes.is_empty() && machine.clock.now() < deadline {
-        let signal_mask = match call.number {
-            SYS_epoll_wait => 0,
-            _ => call.args[4],
-        };
-        // A hidden event would wake the thread again and again, so in that case retry on a timer.
-        return if hidden.is_empty() {
-            wait(vec![(file, PollFlags::IN)], deadline, signal_mask)
-        } else {
-            wait(Vec::new(), deadline.min(next_try(machine)), signal_mask)
-        };
+/// Returns the flags that an epoll event would have outside the box, where no descriptor is
+/// emulated. The epoll's `fdinfo` tells which descriptors are registered with the event's data.
+fn visible_flags(
+    machine: &mut Machine,
+    call: &Call,
+    event: epoll::Event,
+    epoll_file: &Descriptor,
+    cached_fdinfo: &mut Option<String>,
+    translate: Translate<'_>,
+) -> PollFlags {
+    let epoll::Event { flags, data } = event;
+    let flags = PollFlags::from_bits_retain(u16::try_from(flags.bits()).unwrap_or(0));
+
+    // TCP is emulated by Unix sockets, which hang up earlier. A hang-up with an error is a reset,
+    // which both report alike.
+    if flags.contains(PollFlags::HUP) && !flags.contains(PollFlags::ERR) {
+        let fdinfo = cached_fdinfo.get_or_insert_with(|| epoll_file.info());
+        let registered = interests::with_data(fdinfo, data.u64());
+        return hung_up(machine, call, registered)
+            .into_iter()
+            .map(|interest| translate(interest.file, flags) & (interest.events | ALWAYS_REPORTED))
+            .reduce(PollFlags::union)
+            .unwrap_or(flags);
     }
 
-    call.thread.write(call.args[1], &bytes)?;
-    Reply::count(bytes.len() / EVENT_BYTES)
+    // A signalfd or a timerfd is never writable, but the eventfd in its place is.
+    if flags.contains(PollFlags::OUT) && has_unwritable(machine, call) {
+        let fdinfo = cached_fdinfo.get_or_insert_with(|| epoll_file.info());
+        if let [interest] = interests::with_data(fdinfo, data.u64())[..] {
+            return flags & possible_events(machine, call, interest.number);
+        }
+    }
+    flags
 }
 
 /// Which of the files that are registered with an epoll event's user data may have caused its
@@ -141,81 +201,98 @@ fn possible_events(machine: &Machine, call: &Call, number: i32) -> PollFlags {
 /// Answers `poll` and `ppoll`: returns the ready descriptors, or has the thread wait in virtual
 /// time.
 pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<'_>) -> Answer {
-    let count = size(call.args[1]);
+    const TIMEOUT_ARG: usize = 2;
+
+    let [entries_at, count, _, signal_mask_at, ..] = call.args;
+    let count = size(count);
     if count > DESCRIPTORS_MAX {
         return Err(Errno::INVAL);
     }
-    let mut bytes = call.thread.read(call.args[0], 8 * count)?;
+    let mut bytes = call.thread.read(entries_at, pollfd::BYTES * count)?;
     let (deadline, signal_mask) = match call.number {
-        SYS_poll => (after_milliseconds(machine, call, 2)?, 0),
-        _ => (after_span(machine, call, 2, NANOSECOND)?, call.args[3]),
+        SYS_poll => (
+            deadline_from_millis_arg(machine, call, TIMEOUT_ARG)?,
+            NO_SIGNAL_MASK,
+        ),
+        _ => (
+            deadline_from_duration_arg(machine, call, TIMEOUT_ARG, NANOSECOND)?,
+            signal_mask_at,
+        ),
     };
 
-    // `struct pollfd`: the descriptor, the events asked for, the events found.
-    let (entries, _) = bytes.as_chunks_mut::<8>();
+    // Look up the supervisor's copy of each descriptor.
+    let (entries, _) = bytes.as_chunks_mut::<{ pollfd::BYTES }>();
     let mut watched = Vec::new();
     let mut entry_indexes = Vec::new();
     for (index, entry) in entries.iter_mut().enumerate() {
-        let [number @ .., asked_low, asked_high, _, _] = *entry;
-        let number = i32::from_ne_bytes(number);
-        let [_, _, _, _, _, _, found @ ..] = entry;
-        *found = [0; 2];
-        match machine.descriptor(call, number) {
+        let fd = pollfd::fd(entry);
+        pollfd::set_revents(entry, PollFlags::empty());
+        match machine.descriptor(call, fd) {
             Ok(file) => {
-                let asked =
-                    PollFlags::from_bits_retain(u16::from_ne_bytes([asked_low, asked_high]));
-                watched.push((file, asked & possible_events(machine, call, number)));
+                let requested = pollfd::events(entry) & possible_events(machine, call, fd);
+                watched.push((file, requested));
                 entry_indexes.push(index);
             }
             // `poll` ignores a negative descriptor.
-            Err(_) if number < 0 => {}
-            Err(_) => *found = PollFlags::NVAL.bits().to_ne_bytes(),
+            Err(_) if fd < 0 => {}
+            Err(_) => pollfd::set_revents(entry, PollFlags::NVAL),
         }
     }
 
     // A Unix socket hangs up earlier than the TCP socket that it stands for, so a hang-up is
     // translated.
-    let all_found = events(&watched)?;
-    for ((index, found), (file, asked)) in entry_indexes.into_iter().zip(&all_found).zip(&watched) {
-        let shown = if found.contains(PollFlags::HUP) {
-            translate(file.id(), *found) & (*asked | ALWAYS_REPORTED)
+    let kernel_events = ready_events(&watched)?;
+    for ((index, revents), (file, requested)) in
+        entry_indexes.into_iter().zip(&kernel_events).zip(&watched)
+    {
+        let visible = if revents.contains(PollFlags::HUP) {
+            translate(file.id(), *revents) & (*requested | ALWAYS_REPORTED)
         } else {
-            *found
+            *revents
         };
-        entries[index][6..].copy_from_slice(&shown.bits().to_ne_bytes());
+        pollfd::set_revents(&mut entries[index], visible);
     }
 
-    let ready = entries.iter().filter(|entry| entry[6..] != [0, 0]).count();
+    let ready = entries
+        .iter()
+        .filter(|entry| pollfd::has_revents(entry))
+        .count();
     if ready == 0 && machine.clock.now() < deadline {
         // A hang-up that is hidden from the program would wake it again and again, so in that case
         // retry on a timer.
-        return if all_found.iter().all(PollFlags::is_empty) {
+        return if kernel_events.iter().all(PollFlags::is_empty) {
             wait(watched, deadline, signal_mask)
         } else {
             wait(Vec::new(), deadline.min(next_try(machine)), signal_mask)
         };
     }
 
-    call.thread.write(call.args[0], &bytes)?;
+    call.thread.write(entries_at, &bytes)?;
     Reply::count(ready)
 }
 
 /// Answers `select` and `pselect6`: returns the ready descriptors, or has the thread wait in
 /// virtual time.
 pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
-    let count = usize::try_from(call.int(0))
+    const TIMEOUT_ARG: usize = 4;
+
+    let [count, set_addresses @ .., timeout_at, mask_pointer_at] = call.args;
+    let count = usize::try_from(int(count))
         .map_err(|_| Errno::INVAL)?
         .min(DESCRIPTORS_MAX);
     // `pselect6` counts in nanoseconds, and may point to the address of a signal mask.
-    let (unit, signal_mask) = match (call.number, call.args[5]) {
-        (SYS_select, _) => (MICROSECOND, 0),
-        (_, 0) => (NANOSECOND, 0),
-        (_, pair) => (NANOSECOND, call.thread.words::<1>(pair)?[0]),
+    let (unit, signal_mask) = if call.number == SYS_select {
+        (MICROSECOND, NO_SIGNAL_MASK)
+    } else if mask_pointer_at == 0 {
+        (NANOSECOND, NO_SIGNAL_MASK)
+    } else {
+        let [signal_mask] = call.thread.read_words(mask_pointer_at)?;
+        (NANOSECOND, signal_mask)
     };
-    let deadline = after_span(machine, call, 4, unit)?;
+    let deadline = deadline_from_duration_arg(machine, call, TIMEOUT_ARG, unit)?;
 
     // The event that each of the three sets polls for, and those that also count; see fs/select.c.
-    let kinds = [
+    let events_by_set = [
         (PollFlags::IN, PollFlags::HUP | PollFlags::ERR),
         (PollFlags::OUT, PollFlags::ERR),
         (PollFlags::PRI, PollFlags::empty()),
@@ -223,25 +300,25 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
 
     // Each set has a bit for each descriptor. Its answer keeps the bits of those that are ready.
     let mut watched = Vec::new();
-    let mut answers = Vec::new();
+    let mut result_sets = Vec::new();
     let mut ready = 0;
-    for (address, (asked, besides)) in call.args[1..4].iter().zip(kinds) {
+    for (address, (requested, also_reported)) in set_addresses.iter().zip(events_by_set) {
         if *address == 0 {
             continue;
         }
         let mut set = call.thread.read(*address, count.div_ceil(8))?;
-        for number in 0..count {
-            let byte = &mut set[number / 8];
-            let bit = 1 << (number % 8);
+        for fd in 0..count {
+            let byte = &mut set[fd / 8];
+            let bit = 1 << (fd % 8);
             if *byte & bit == 0 {
                 continue;
             }
 
-            let number = crate::kernel::int(number as u64);
-            let file = machine.descriptor(call, number)?;
-            let polled = vec![(file, asked & possible_events(machine, call, number))];
-            let found = events(&polled)?[0];
-            if found.intersects(asked | besides) {
+            let fd = int(fd as u64);
+            let file = machine.descriptor(call, fd)?;
+            let polled = vec![(file, requested & possible_events(machine, call, fd))];
+            let found = ready_events(&polled)?[0];
+            if found.intersects(requested | also_reported) {
                 ready += 1;
                 continue;
             }
@@ -253,23 +330,24 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
                 watched.extend(polled);
             }
         }
-        answers.push((*address, set));
+        result_sets.push((*address, set));
     }
 
     // Linux writes the remaining time back into the timeout.
-    let left = deadline.saturating_sub(machine.clock.now());
-    call.thread.put(call.args[4], &span_words(left, unit))?;
-    if ready == 0 && left > 0 {
+    let time_left = deadline.saturating_sub(machine.clock.now());
+    call.thread
+        .write_words(timeout_at, &encode_duration(time_left, unit))?;
+    if ready == 0 && time_left > 0 {
         return wait(watched, deadline, signal_mask);
     }
 
-    for (address, set) in answers {
+    for (address, set) in result_sets {
         call.thread.write(address, &set)?;
     }
     Reply::count(ready)
 }
 
-fn events(watched: &Watched) -> Result<Vec<PollFlags>> {
+fn ready_events(watched: &Watched) -> Result<Vec<PollFlags>> {
     let mut all = Vec::from_iter(
         watched
             .iter()
@@ -281,7 +359,7 @@ fn events(watched: &Watched) -> Result<Vec<PollFlags>> {
 
 fn wait(watched: Watched, until: u64, mask: u64) -> Answer {
     let on_signal = match mask {
-        0 => OnSignal::Fail,
+        NO_SIGNAL_MASK => OnSignal::Fail,
         mask => OnSignal::FailUnderMask(mask),
     };
     Wait::until(Cause::Descriptors(watched), until, on_signal)
@@ -289,7 +367,7 @@ fn wait(watched: Watched, until: u64, mask: u64) -> Answer {
 
 /// The deadline of a call whose argument `index` is a timeout in milliseconds, or negative for
 /// none.
-fn after_milliseconds(machine: &Machine, call: &mut Call, index: usize) -> Result<u64> {
+fn deadline_from_millis_arg(machine: &Machine, call: &mut Call, index: usize) -> Result<u64> {
     // Go rounds a timeout down to milliseconds, wakes too early, and waits again. With `is_lean`,
     // an extra millisecond saves that second wait.
     let is_late =
@@ -300,7 +378,7 @@ fn after_milliseconds(machine: &Machine, call: &mut Call, index: usize) -> Resul
 }
 
 /// The deadline of a call whose argument points to a span, or is null.
-pub(super) fn after_span(
+pub(super) fn deadline_from_duration_arg(
     machine: &Machine,
     call: &mut Call,
     index: usize,
@@ -308,6 +386,32 @@ pub(super) fn after_span(
 ) -> Result<u64> {
     call.deadline(|call| match call.args[index] {
         0 => Ok(NEVER),
-        at => Ok(read_span(call.thread, at, unit)?.saturating_add(machine.clock.now())),
+        at => Ok(read_duration(call.thread, at, unit)?.saturating_add(machine.clock.now())),
     })
+}
+
+/// Accesses the fields in the bytes of a `struct pollfd`.
+mod pollfd {
+    use rustix::event::PollFlags;
+
+    pub(super) const BYTES: usize = size_of::<libc::pollfd>();
+    const REVENTS_AT: usize = std::mem::offset_of!(libc::pollfd, revents);
+
+    pub(super) fn fd(entry: &[u8; BYTES]) -> i32 {
+        let [fd @ .., _, _, _, _] = *entry;
+        i32::from_ne_bytes(fd)
+    }
+
+    pub(super) fn events(entry: &[u8; BYTES]) -> PollFlags {
+        let [_, _, _, _, events @ .., _, _] = *entry;
+        PollFlags::from_bits_retain(u16::from_ne_bytes(events))
+    }
+
+    pub(super) fn has_revents(entry: &[u8; BYTES]) -> bool {
+        entry[REVENTS_AT..] != [0, 0]
+    }
+
+    pub(super) fn set_revents(entry: &mut [u8; BYTES], revents: PollFlags) {
+        entry[REVENTS_AT..].copy_from_slice(&revents.bits().to_ne_bytes());
+    }
 }

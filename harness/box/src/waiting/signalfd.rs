@@ -27,7 +27,7 @@ const INFO_BYTES: usize = 128;
 
 /// `signalfd` and `signalfd4`.
 pub(crate) fn signalfd(machine: &mut Machine, call: &mut Call) -> Answer {
-    let [set] = call.thread.words(call.args[1])?;
+    let [set] = call.thread.read_words(call.args[1])?;
     let flags = if call.number == libc::SYS_signalfd4 {
         call.args[3]
     } else {
@@ -48,7 +48,7 @@ pub(crate) fn signalfd(machine: &mut Machine, call: &mut Call) -> Answer {
         .process(call.process)?
         .signal_files
         .insert(number, SignalFile { set, file });
-    machine.signalled(call.process);
+    machine.wake_signal_receivers(call.process);
     Ok(Reply::Value(number.into()))
 }
 
@@ -60,7 +60,8 @@ pub(crate) fn set_of(machine: &Machine, call: &Call) -> Option<u64> {
 
 /// Answers a read of a signalfd with one pending signal of `set`.
 pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, set: u64) -> Answer {
-    if call.args[2] < INFO_BYTES as u64 {
+    let [_, buffer_at, buffer_size, ..] = call.args;
+    if buffer_size < INFO_BYTES as u64 {
         return Err(Errno::INVAL);
     }
     if Signals::read(call.thread).pending() & set == 0 {
@@ -74,13 +75,19 @@ pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, se
     // The thread itself has to take the signal from the kernel. The scratch space holds the set,
     // and behind it the `siginfo_t` that the kernel fills in.
     let set_at = machine.clock.page.fill(SCRATCH, &set.to_ne_bytes());
-    let taken_at = set_at + WORD_BYTES;
-    let args = [set_at, taken_at, 0, WORD_BYTES];
+    let siginfo_at = set_at + WORD_BYTES;
+    let args = [set_at, siginfo_at, 0, WORD_BYTES];
     machine.execute_as(call, libc::SYS_rt_sigtimedwait, &args)?;
-    machine.signalled(call.process);
-    let taken = call.thread.read(taken_at, VALUE.end)?;
+    machine.wake_signal_receivers(call.process);
+    let siginfo = call.thread.read(siginfo_at, VALUE.end)?;
 
-    // A `signalfd_siginfo` has the same fields at other offsets.
+    call.thread
+        .write(buffer_at, &to_signalfd_siginfo(&siginfo))?;
+    Reply::count(INFO_BYTES)
+}
+
+/// Converts a `siginfo_t` to a `signalfd_siginfo`, which has the same fields at other offsets.
+fn to_signalfd_siginfo(siginfo: &[u8]) -> [u8; INFO_BYTES] {
     let mut info = [0; INFO_BYTES];
     for (to, from) in [
         (
@@ -92,8 +99,7 @@ pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, se
         (offset_of!(signalfd_siginfo, ssi_int), SHORT_VALUE),
         (offset_of!(signalfd_siginfo, ssi_ptr), VALUE),
     ] {
-        info[to..to + from.len()].copy_from_slice(&taken[from]);
+        info[to..to + from.len()].copy_from_slice(&siginfo[from]);
     }
-    call.thread.write(call.args[1], &info)?;
-    Reply::count(INFO_BYTES)
+    info
 }

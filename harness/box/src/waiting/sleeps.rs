@@ -2,8 +2,8 @@
 
 use rustix::io::Errno;
 
-use super::polls::after_span;
-use crate::clocks::{MICROSECOND, NANOSECOND, NEVER, read_span};
+use super::polls::deadline_from_duration_arg;
+use crate::clocks::{MICROSECOND, NANOSECOND, NEVER, read_duration};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
 use crate::machine::signals::Signals;
@@ -28,11 +28,11 @@ pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
         ),
     };
     let now = machine.clock.now();
-    let day = machine.process(call.process)?.day;
+    let wall_clock = machine.process(call.process)?.wall_clock;
     let until = call.deadline(|call| {
-        let span = read_span(call.thread, span, NANOSECOND)?;
+        let span = read_duration(call.thread, span, NANOSECOND)?;
         let asked = if is_absolute {
-            day.instant(call.int(0), span, now)
+            wall_clock.instant(call.int(0), span, now)
         } else if machine.behaviours.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP
         {
             now + LEAN_GO_NAP
@@ -64,8 +64,8 @@ pub(crate) fn sync(machine: &mut Machine, call: &mut Call) -> Answer {
     if call.has_waited {
         return Ok(Reply::Kernel);
     }
-    let place = machine.thread(call.thread)?.place;
-    let until = machine.moment + machine.scheduler.sync(place, machine.moment);
+    let stable_id = machine.thread(call.thread)?.stable_id;
+    let until = machine.moment + machine.scheduler.sync(stable_id, machine.moment);
     Wait::until(Cause::Time, until, OnSignal::Kernel)
 }
 
@@ -79,8 +79,8 @@ pub(crate) fn suspend(call: &Call) -> Answer {
 }
 
 pub(crate) fn rt_sigtimedwait(machine: &mut Machine, call: &mut Call) -> Answer {
-    let [set] = call.thread.words(call.args[0])?;
-    let until = after_span(machine, call, 2, NANOSECOND)?;
+    let [set] = call.thread.read_words(call.args[0])?;
+    let until = deadline_from_duration_arg(machine, call, 2, NANOSECOND)?;
     if Signals::read(call.thread).pending() & set != 0 {
         return Ok(Reply::Kernel);
     }

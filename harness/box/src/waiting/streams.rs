@@ -87,7 +87,8 @@ pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) 
     if !may_block(call, &to)? {
         return Ok(Reply::Kernel);
     }
-    let has_control = call.number == SYS_sendmsg && call.thread.words::<6>(call.args[1])?[5] > 0;
+    let has_control =
+        call.number == SYS_sendmsg && call.thread.read_words::<6>(call.args[1])?[5] > 0;
     if has_control || !is_stream(&to) {
         return if to.events(PollFlags::OUT)?.is_empty() {
             wait_for(machine, call, to, PollFlags::OUT)
@@ -218,7 +219,7 @@ fn buffers(call: &Call) -> Result<Vec<Buffer>> {
             }]);
         }
         SYS_recvmsg | SYS_sendmsg | libc::SYS_sendmmsg => {
-            let [_, _, list, count] = call.thread.words(call.args[1])?;
+            let [_, _, list, count] = call.thread.read_words(call.args[1])?;
             (list, count)
         }
         _ => (call.args[1], call.args[2]),

@@ -8,7 +8,7 @@ use libc::CLOCK_MONOTONIC;
 use rustix::io::{Errno, Result};
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
-use crate::clocks::{MICROSECOND, NANOSECOND, NEVER, SECOND, read_span, span_words};
+use crate::clocks::{MICROSECOND, NANOSECOND, NEVER, SECOND, encode_duration, read_duration};
 use crate::kernel::tracee::Tracee;
 use crate::kernel::{int, register, upper_int};
 use crate::machine::Machine;
@@ -17,10 +17,10 @@ use crate::machine::descriptor::Descriptor;
 use crate::machine::signals::{Signals, set_of};
 use crate::machine::thread::{Notice, Timer, TimerId};
 
-const IDLE: Timer = Timer {
+const DISARMED: Timer = Timer {
     clock: CLOCK_MONOTONIC,
     due: NEVER,
-    every: 0,
+    interval: 0,
     has_expired: false,
     notice: None,
 };
@@ -55,9 +55,9 @@ pub(crate) fn expire(machine: &mut Machine, process: Tracee, timer_id: TimerId) 
     let cell = owner.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();
     timer.has_expired = true;
-    timer.due = match timer.every {
+    timer.due = match timer.interval {
         0 => NEVER,
-        every => timer.due.saturating_add(every.max(MICROSECOND)),
+        interval => timer.due.saturating_add(interval.max(MICROSECOND)),
     };
     cell.set(timer);
 
@@ -73,10 +73,11 @@ pub(crate) fn expire(machine: &mut Machine, process: Tracee, timer_id: TimerId) 
         }
         (TimerId::Posix(_), None) => {}
     }
-    machine.signalled(process);
+    machine.wake_signal_receivers(process);
     Ok(())
 }
 
+/// Answers `timer_create`: registers a disarmed timer in virtual time, under the lowest free id.
 pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
     let clock = call.int(0);
     if !matches!(
@@ -87,38 +88,40 @@ pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
     }
 
     let timers = &mut machine.process(call.process)?.timers;
-    let number = (0..i32::MAX)
-        .find(|number| !timers.contains_key(&TimerId::Posix(*number)))
+    let id = (0..i32::MAX)
+        .find(|id| !timers.contains_key(&TimerId::Posix(*id)))
         .ok_or(Errno::AGAIN)?;
 
-    // `struct sigevent`: a value, the signal and how to notify, then a thread.
-    let [value, how, thread] = match call.args[1] {
-        0 => [register(number), register(libc::SIGALRM), 0],
-        event => call.thread.words(event)?,
-    };
-    let signal = int(how);
-    let notice = match upper_int(how) {
-        libc::SIGEV_NONE => None,
-        libc::SIGEV_THREAD_ID => Some(Notice {
-            signal,
-            value,
-            thread: Some(Tracee(int(thread))),
-        }),
-        _ => Some(Notice {
-            signal,
-            value,
-            thread: None,
-        }),
-    };
+    let [_, sigevent_at, id_at, ..] = call.args;
+    let notice = read_sigevent(call, sigevent_at, id)?;
 
-    call.thread.write(call.args[2], &number.to_ne_bytes())?;
+    call.thread.write(id_at, &id.to_ne_bytes())?;
     let timer = Timer {
         clock,
         notice,
-        ..IDLE
+        ..DISARMED
     };
-    timers.insert(TimerId::Posix(number), shared(timer));
+    timers.insert(TimerId::Posix(id), shared(timer));
     Reply::DONE
+}
+
+/// Reads how a timer notifies its process from the `struct sigevent` at `address`. A null address
+/// asks for `SIGALRM` with the timer's id. Returns `None` for a timer that sends no signal.
+fn read_sigevent(call: &Call, address: u64, timer_id: i32) -> Result<Option<Notice>> {
+    let [value, signal_and_method, thread_id] = match address {
+        0 => [register(timer_id), register(libc::SIGALRM), 0],
+        _ => call.thread.read_words(address)?,
+    };
+    let thread = match upper_int(signal_and_method) {
+        libc::SIGEV_NONE => return Ok(None),
+        libc::SIGEV_THREAD_ID => Some(Tracee(int(thread_id))),
+        _ => None,
+    };
+    Ok(Some(Notice {
+        signal: int(signal_and_method),
+        value,
+        thread,
+    }))
 }
 
 /// The calls on a POSIX timer. None ever overruns.
@@ -147,9 +150,9 @@ pub(crate) fn alarm(machine: &mut Machine, call: &Call) -> Answer {
     let now = machine.clock.now();
     let due = due(now, u64::from(call.int(0).cast_unsigned()) * SECOND);
     let timers = &mut machine.process(call.process)?.timers;
-    let old = timers.insert(TimerId::Alarm, shared(Timer { due, ..IDLE }));
+    let old = timers.insert(TimerId::Alarm, shared(Timer { due, ..DISARMED }));
     Ok(Reply::Value(
-        time_left(old.map_or(IDLE, |timer| timer.get()), now)
+        time_left(old.map_or(DISARMED, |timer| timer.get()), now)
             .div_ceil(SECOND)
             .cast_signed(),
     ))
@@ -165,7 +168,9 @@ pub(crate) fn itimer(machine: &mut Machine, call: &Call) -> Answer {
         _ => (call.args[1], call.args[2]),
     };
     let timers = &mut machine.process(call.process)?.timers;
-    timers.entry(TimerId::Alarm).or_insert_with(|| shared(IDLE));
+    timers
+        .entry(TimerId::Alarm)
+        .or_insert_with(|| shared(DISARMED));
     set(machine, call, TimerId::Alarm, new, old, false)
 }
 
@@ -175,7 +180,7 @@ pub(crate) fn timerfd_create(machine: &mut Machine, call: &mut Call) -> Answer {
     let timer_id = TimerId::Descriptor(int(register(number)));
     let clock = call.int(0);
     let timers = &mut machine.process(call.process)?.timers;
-    timers.insert(timer_id, shared(Timer { clock, ..IDLE }));
+    timers.insert(timer_id, shared(Timer { clock, ..DISARMED }));
     Ok(Reply::Value(number))
 }
 
@@ -223,39 +228,43 @@ fn set(
         NANOSECOND
     };
     let now = machine.clock.now();
-    let follows_itimer = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
+    let has_itimer_rules = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
     let process = machine.process(call.process)?;
     let cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();
 
-    let mut left = time_left(timer, now);
+    let mut remaining = time_left(timer, now);
     // Linux starts the next period of `setitimer` only when its signal is delivered.
-    if follows_itimer
+    if has_itimer_rules
         && timer.has_expired
         && Signals::read(call.thread).pending() & set_of(libc::SIGALRM) != 0
     {
-        left = 0;
+        remaining = 0;
     }
-    let previous = [timer.every, left].map(|span| span_words(span, unit));
+    let old_setting = [timer.interval, remaining].map(|span| encode_duration(span, unit));
 
     if new_at != 0 {
         timer.has_expired = false;
-        let first_at = new_at.wrapping_add(size_of::<libc::timespec>() as u64);
-        let first_expiry = read_span(call.thread, first_at, unit)?;
-        timer.every = read_span(call.thread, new_at, unit)?;
-        if follows_itimer && first_expiry == 0 {
+        let first_expiry_at = new_at.wrapping_add(size_of::<libc::timespec>() as u64);
+        let first_expiry = read_duration(call.thread, first_expiry_at, unit)?;
+        timer.interval = read_duration(call.thread, new_at, unit)?;
+        if has_itimer_rules && first_expiry == 0 {
             // `do_setitimer` drops the interval of a timer that it switches off.
-            timer.every = 0;
+            timer.interval = 0;
         }
         timer.due = if is_absolute && first_expiry > 0 {
-            process.day.instant(timer.clock, first_expiry, now).max(now)
+            process
+                .wall_clock
+                .instant(timer.clock, first_expiry, now)
+                .max(now)
         } else {
             due(now, first_expiry)
         };
         cell.set(timer);
     }
 
-    call.thread.put(old_at, previous.as_flattened())?;
+    call.thread
+        .write_words(old_at, old_setting.as_flattened())?;
     Reply::DONE
 }
 

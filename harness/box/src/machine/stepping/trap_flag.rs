@@ -27,7 +27,7 @@ pub(super) fn emulate_pop(thread: Tracee, before: &Registers) -> Result<Option<R
     if is_in_call || !has_instruction(thread, before.rip, POP_FLAGS) {
         return Ok(None);
     }
-    let Ok([flags]) = thread.words(before.rsp) else {
+    let Ok([flags]) = thread.read_words(before.rsp) else {
         return Ok(None);
     };
     if (flags ^ before.eflags) & !(PLAIN_FLAGS | RESUME_FLAG) != 0 {
@@ -47,8 +47,8 @@ pub(super) fn emulate_pop(thread: Tracee, before: &Registers) -> Result<Option<R
 pub(super) fn hide(thread: Tracee, before: &Registers, after: &mut Registers) -> Result<()> {
     let has_pushed = after.rip == before.rip + 1 && after.rsp + WORD == before.rsp;
     if has_pushed && has_instruction(thread, before.rip, PUSH_FLAGS) {
-        let [flags] = thread.words(after.rsp)?;
-        thread.put(after.rsp, &[flags & !TRAP_FLAG])?;
+        let [flags] = thread.read_words(after.rsp)?;
+        thread.write_words(after.rsp, &[flags & !TRAP_FLAG])?;
     }
     if after.eflags & TRAP_FLAG != 0 {
         after.eflags &= !TRAP_FLAG;

@@ -16,7 +16,8 @@ const HEADING: &str = "  sl  local_address rem_address   st tx_queue rx_queue tr
                        uid  timeout inode\n";
 
 impl Network {
-    /// The text of the file `name` in `/proc/net`, if that is a table of TCP sockets.
+    /// Generates `/proc/net/tcp` or `/proc/net/tcp6`, with a row for each listener that the
+    /// caller's host can see. Returns `None` for any other file `name`.
     pub(crate) fn table_of_listeners(
         &self,
         machine: &mut Machine,
@@ -40,9 +41,9 @@ impl Network {
             let Some(local) = socket.local else {
                 continue;
             };
-            let is_of_host =
+            let is_visible_to_host =
                 self.port(*index, local.port()) == self.hosts.port(host, local.port(), false);
-            let is_listed = socket.is_listening && socket.is_v6 == is_v6 && is_of_host;
+            let is_listed = socket.is_listening && socket.is_v6 == is_v6 && is_visible_to_host;
             if is_listed && is_closed(*index, socket) == Ok(false) {
                 listeners.push((*index, local, inode));
             }
@@ -52,13 +53,7 @@ impl Network {
 
         let mut text = HEADING.to_owned();
         for (row, (_, local, inode)) in listeners.into_iter().enumerate() {
-            let own = in_hex(local, is_v6);
-            let peer = in_hex(address::unspecified(is_v6), is_v6);
-            let state = State::Listen as u8;
-            text += &format!(
-                "{row:4}: {own} {peer} {state:02X} 00000000:00000000 00:00000000 00000000 {USER:5} \
-                 0 {inode} 1 0000000000000000 100 0 0 10 0\n"
-            );
+            text += &format_row(row, local, *inode, is_v6);
         }
         Some(text)
     }
@@ -76,4 +71,15 @@ fn in_hex(address: SocketAddr, is_v6: bool) -> String {
         .iter()
         .map(|word| format!("{:08X}", u32::from_ne_bytes(*word)));
     format!("{}:{:04X}", String::from_iter(words), address.port())
+}
+
+/// Formats the line of an idle listener.
+fn format_row(row: usize, local: SocketAddr, inode: u64, is_v6: bool) -> String {
+    let own = in_hex(local, is_v6);
+    let peer = in_hex(address::unspecified(is_v6), is_v6);
+    let state = State::Listen as u8;
+    format!(
+        "{row:4}: {own} {peer} {state:02X} 00000000:00000000 00:00000000 00000000 {USER:5} \
+         0 {inode} 1 0000000000000000 100 0 0 10 0\n"
+    )
 }

@@ -12,6 +12,7 @@ use crate::network::Network;
 use crate::network::buffer::{self, BUFFER_BYTES};
 use crate::network::connecting::Attempt;
 use crate::network::socket::{Handshake, Socket};
+use crate::terms::requests::Route;
 
 /// With the smallest send buffer, these unread bytes keep a Unix socket from polling as writable.
 const PLUG: [u8; 2048] = [0; 2048];
@@ -23,57 +24,82 @@ struct ServerSide {
 }
 
 impl Network {
-    /// Connects the socket with this index to a server on another host.
+    /// Connects the socket `client` to a server on another host, through the relay.
+    ///
+    /// The relay is a proxy that applies the faults of links. It has one socket that faces the
+    /// client, and one that faces the server. If the link is cut, only the first is connected now.
     pub(in crate::network) fn connect_by_relay(
         &mut self,
-        on: &Rc<Descriptor>,
-        index: usize,
+        descriptor: &Rc<Descriptor>,
+        client: usize,
         attempt: Attempt,
         chance: impl FnMut() -> u64,
     ) -> Result<()> {
-        let route = (self.sockets[index].host, attempt.server_host);
+        let route = (self.sockets[client].host, attempt.server_host);
         self.links.note_use(route);
 
-        // `near` is the relay's socket that faces the client. The server is dialled first, so that
-        // a refusal leaves the client unconnected.
-        let near = self.sockets.len();
+        // The server is dialled first, so that a refusal leaves the client unconnected.
+        let client_side = self.sockets.len();
         self.sockets.push(Socket::on(attempt.server_host));
         let mut server_side = None;
         if !self.links.is_severed(route) {
-            match self.dial_for(index, attempt, chance) {
+            match self.connect_relay_to_server(client, attempt, chance) {
                 Ok(dialled) => server_side = Some(dialled),
                 Err(error) => {
-                    self.sockets.truncate(near);
+                    self.sockets.truncate(client_side);
                     return Err(error);
                 }
             }
         }
 
-        net::connect(on, &entrance_name()?)?;
-        let file = Rc::new(Descriptor::new(net::accept(&self.relay.entrance)?)?);
-        self.sockets[near].local = Some(attempt.server);
-        self.sockets[near].peer = Some(index);
-        self.sockets[index].local = Some(attempt.client);
-        self.sockets[index].peer = Some(near);
-        self.hold(&file, near)?;
-        self.relay.add(near, End::new(file, route, true, None))?;
+        self.connect_client_to_relay(descriptor, client, client_side, attempt, route)?;
         if let Some(server_side) = server_side {
-            return self.join(near, server_side);
+            return self.start_forwarding(client_side, server_side);
         }
 
-        // The link is cut, so the handshake lasts until the heal. A full send buffer keeps the
-        // client's socket from polling as writable meanwhile.
         if self.behaviours.has_tcp_states {
-            sockopt::set_socket_send_buffer_size(on, 1)?;
-            buffer::send(on, &PLUG)?;
-            self.sockets[index].file = Rc::downgrade(on);
-            self.sockets[index].handshake = Handshake::AwaitsHeal;
+            self.stall_handshake_until_heal(descriptor, client)?;
         }
         Ok(())
     }
 
+    /// Connects the client's socket `index` to the relay, whose socket `client_side` poses as the
+    /// server.
+    fn connect_client_to_relay(
+        &mut self,
+        descriptor: &Rc<Descriptor>,
+        index: usize,
+        client_side: usize,
+        attempt: Attempt,
+        route: Route,
+    ) -> Result<()> {
+        net::connect(descriptor, &entrance_name()?)?;
+        let file = Rc::new(Descriptor::new(net::accept(&self.relay.entrance)?)?);
+        self.sockets[client_side].local = Some(attempt.server);
+        self.sockets[client_side].peer = Some(index);
+        self.sockets[index].local = Some(attempt.client);
+        self.sockets[index].peer = Some(client_side);
+        self.attach_file(&file, client_side)?;
+        self.relay
+            .add(client_side, End::new(file, route, true, None))
+    }
+
+    /// Makes a socket look as if it were still connecting. A full send buffer keeps it from polling
+    /// as writable.
+    fn stall_handshake_until_heal(
+        &mut self,
+        descriptor: &Rc<Descriptor>,
+        index: usize,
+    ) -> Result<()> {
+        sockopt::set_socket_send_buffer_size(descriptor, 1)?;
+        buffer::send(descriptor, &PLUG)?;
+        self.sockets[index].file = Rc::downgrade(descriptor);
+        self.sockets[index].handshake = Handshake::AwaitsHeal;
+        Ok(())
+    }
+
     /// Connects a new socket of the relay to the server, in the name of the socket `client`.
-    fn dial_for(
+    fn connect_relay_to_server(
         &mut self,
         client: usize,
         attempt: Attempt,
@@ -82,25 +108,25 @@ impl Network {
         let file = Rc::new(Descriptor::new(stream_socket()?)?);
         let index = self.sockets.len();
         self.sockets.push(Socket::on(self.sockets[client].host));
-        self.sockets[index].take_name(&file, index)?;
+        self.sockets[index].bind_unix_name(&file, index)?;
         self.connect_directly(&file, index, attempt, chance)?;
         Ok(ServerSide { index, file })
     }
 
-    /// Begins to carry bytes between the end `near`, which faces the client, and the server.
-    fn join(&mut self, near: usize, server_side: ServerSide) -> Result<()> {
-        let mut end = self.relay.ends.remove(&near).ok_or(Errno::BADF)?;
+    /// Begins to carry bytes between the end `client_side`, which faces the client, and the server.
+    fn start_forwarding(&mut self, client_side: usize, server_side: ServerSide) -> Result<()> {
+        let mut end = self.relay.ends.remove(&client_side).ok_or(Errno::BADF)?;
         let (from, to) = end.route;
         end.other = Some(server_side.index);
-        self.relay.add(near, end)?;
-        self.hold(&server_side.file, server_side.index)?;
-        let far = End::new(server_side.file, (to, from), false, Some(near));
+        self.relay.add(client_side, end)?;
+        self.attach_file(&server_side.file, server_side.index)?;
+        let far = End::new(server_side.file, (to, from), false, Some(client_side));
         self.relay.add(server_side.index, far)
     }
 
-    /// The socket that waits for a heal at the end `near`, if there is one.
-    pub(super) fn awaiting_client(&self, near: usize) -> Option<usize> {
-        let client = self.sockets[near].peer?;
+    /// The socket that waits for a heal at the end `client_side`, if there is one.
+    pub(super) fn awaiting_client(&self, client_side: usize) -> Option<usize> {
+        let client = self.sockets[client_side].peer?;
         (self.sockets[client].handshake == Handshake::AwaitsHeal).then_some(client)
     }
 
@@ -109,21 +135,21 @@ impl Network {
     pub(in crate::network) fn end_attempts_during_cuts(&mut self) -> Result<()> {
         let is_free = |end: &End| end.other.is_none() && !self.links.is_severed(end.route);
         let free = self.relay.ends.iter().filter(|(_, end)| is_free(end));
-        for near in Vec::from_iter(free.map(|(index, _)| *index)) {
-            match self.awaiting_client(near) {
-                Some(client) => self.complete_handshake(near, client)?,
-                None => self.hang_up(near, true),
+        for client_side in Vec::from_iter(free.map(|(index, _)| *index)) {
+            match self.awaiting_client(client_side) {
+                Some(client) => self.complete_handshake(client_side, client)?,
+                None => self.hang_up(client_side, true),
             }
         }
         Ok(())
     }
 
-    fn complete_handshake(&mut self, near: usize, client: usize) -> Result<()> {
-        let file = Rc::clone(&self.relay.ends.get(&near).ok_or(Errno::BADF)?.file);
+    fn complete_handshake(&mut self, client_side: usize, client: usize) -> Result<()> {
+        let file = Rc::clone(&self.relay.ends.get(&client_side).ok_or(Errno::BADF)?.file);
         self.sockets[client].handshake = Handshake::Completed;
         if file.events(PollFlags::empty())?.contains(PollFlags::HUP) {
             // The client has given up, so the server never hears of it.
-            self.hang_up(near, false);
+            self.hang_up(client_side, false);
             return Ok(());
         }
         net::recv(&file, &mut { PLUG }, RecvFlags::DONTWAIT)?;
@@ -132,17 +158,17 @@ impl Network {
         }
         let attempt = Attempt {
             client: self.sockets[client].local.ok_or(Errno::NOTCONN)?,
-            server: self.sockets[near].local.ok_or(Errno::NOTCONN)?,
-            server_host: self.sockets[near].host,
+            server: self.sockets[client_side].local.ok_or(Errno::NOTCONN)?,
+            server_host: self.sockets[client_side].host,
         };
-        match self.dial_for(client, attempt, || 0) {
-            Ok(server_side) => return self.join(near, server_side),
+        match self.connect_relay_to_server(client, attempt, || 0) {
+            Ok(server_side) => return self.start_forwarding(client_side, server_side),
             Err(Errno::CONNREFUSED | Errno::AGAIN) => {}
             Err(error) => return Err(error),
         }
         self.sockets[client].is_reset = true;
         self.sockets[client].error = Some(Errno::CONNREFUSED);
-        self.hang_up(near, true);
+        self.hang_up(client_side, true);
         Ok(())
     }
 }
