@@ -43,17 +43,20 @@ impl Links {
     /// # Errors
     /// If the kernel has no more ports or descriptors.
     pub async fn open(nodes: &BTreeMap<NodeName, SocketAddr>, seed: u64) -> io::Result<Links> {
-        let mut names = Vec::new();
+        const SEED_SPACING: u64 = 1 << 32;
+
+        let mut directed_links = Vec::new();
         for from in nodes.keys() {
             for to in nodes.keys() {
                 if from != to {
-                    names.push(Link::new(from, to));
+                    directed_links.push(Link::new(from, to));
                 }
             }
         }
 
-        // All ways are made first, because the replies on a connection cross the opposite link.
-        let ways: BTreeMap<Link, Arc<Way>> = names
+        // A `Way` holds the faults and counters of one link. All are made first, because the
+        // replies on a connection cross the opposite link.
+        let ways: BTreeMap<Link, Arc<Way>> = directed_links
             .iter()
             .map(|link| (link.clone(), Way::new()))
             .collect();
@@ -63,13 +66,13 @@ impl Links {
             addresses: BTreeMap::new(),
             _listeners: JoinSet::new(),
         };
-        for (number, link) in names.iter().enumerate() {
+        for (index, link) in directed_links.iter().enumerate() {
             let (listener, address) = proxy::listen().await?;
-            let back = &ways[&Link::new(&link.to, &link.from)];
+            let opposite_way = &ways[&Link::new(&link.to, &link.from)];
             // The proxies' seeds are far apart, because each proxy seeds its connections with the
             // numbers that follow its own seed.
-            let seed = seed.wrapping_add((number as u64) << 32);
-            let proxy = Proxy::new(Arc::clone(&ways[link]), Arc::clone(back), seed);
+            let seed = seed.wrapping_add(index as u64 * SEED_SPACING);
+            let proxy = Proxy::new(Arc::clone(&ways[link]), Arc::clone(opposite_way), seed);
             links
                 ._listeners
                 .spawn(Arc::clone(&proxy).serve(listener, nodes[&link.to]));

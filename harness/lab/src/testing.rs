@@ -60,37 +60,21 @@ pub(crate) fn launcher() -> Launcher {
 /// never returns.
 pub(crate) async fn play_role() {
     let args: Vec<OsString> = std::env::args_os().collect();
-    let after = |word: &str| {
+    let args_after = |word: &str| {
         args.iter()
             .position(|arg| arg == word)
             .map(|at| &args[at + 1..])
     };
 
-    if let Some(words) = after(EXEC_SUBCOMMAND) {
-        let dashes = words.iter().position(|word| word == "--").unwrap();
-        let flag = |name: &str| {
-            let at = words[..dashes].iter().position(|word| word == name)?;
-            Some(words[at + 1].clone())
-        };
-        let entrance = Entrance {
-            parent: flag("--parent").unwrap().to_str().unwrap().parse().unwrap(),
-            net: flag("--net").map(Into::into),
-            unprivileged: flag("--unprivileged").map(Into::into),
-            announce_saves: words[..dashes]
-                .iter()
-                .any(|word| word == "--announce-saves"),
-        };
-        let [program, args @ ..] = &words[dashes + 1..] else {
-            panic!("nothing to start");
-        };
-        panic!("{}", entrance.become_node(program, args));
+    if let Some(words) = args_after(EXEC_SUBCOMMAND) {
+        be_launcher(words);
     }
 
-    if let Some([folder]) = after(HARNESS) {
+    if let Some([folder]) = args_after(HARNESS) {
         crate::run::tests::be_harness(folder.as_ref()).await;
     }
 
-    if let Some([_data, addresses @ ..]) = after(NODE) {
+    if let Some([_data, addresses @ ..]) = args_after(NODE) {
         let addresses: Vec<SocketAddr> = addresses
             .iter()
             .map(|text| text.to_str().unwrap().parse().unwrap())
@@ -98,6 +82,27 @@ pub(crate) async fn play_role() {
         be_node(addresses[0], addresses[1], &addresses[2..]).await;
         std::process::exit(0);
     }
+}
+
+/// Parses the launcher's flags, and replaces this process with the program that follows `--`.
+fn be_launcher(words: &[OsString]) -> ! {
+    let dashes = words.iter().position(|word| word == "--").unwrap();
+    let flag = |name: &str| {
+        let at = words[..dashes].iter().position(|word| word == name)?;
+        Some(words[at + 1].clone())
+    };
+    let entrance = Entrance {
+        parent: flag("--parent").unwrap().to_str().unwrap().parse().unwrap(),
+        net: flag("--net").map(Into::into),
+        unprivileged: flag("--unprivileged").map(Into::into),
+        announce_saves: words[..dashes]
+            .iter()
+            .any(|word| word == "--announce-saves"),
+    };
+    let [program, args @ ..] = &words[dashes + 1..] else {
+        panic!("nothing to start");
+    };
+    panic!("{}", entrance.become_node(program, args));
 }
 
 /// Sends bytes to its peers, answers clients, until it is asked to end.
@@ -194,6 +199,8 @@ impl Target for Fake {
         }
     }
 
+    /// Returns how to start a node: as the test's own program if it has one, and otherwise as this
+    /// test executable in the role of a fake node.
     fn node(&self, cluster: &Cluster, node: &NodeName) -> NodeSpec {
         // Tests find the nodes of their run by this folder in the command line.
         let data = cluster.node(node).unwrap().data.to_str().unwrap();
@@ -344,8 +351,9 @@ impl Client for FakeClient {
 /// Set for a test that is called again inside namespaces of its own.
 const INSIDE: &str = "TESTIMONY_TEST_INSIDE";
 
-/// Whether the test of this name is in namespaces of its own. If not, it is called again there, and
-/// must pass; where this machine does not allow that, it is skipped, and that is said.
+/// Returns whether this process already runs in private namespaces. If not, runs `test` again in
+/// new ones, asserts that it passes there, and returns false. Skips the test with a message if this
+/// machine does not allow that.
 ///
 /// This uses unshare(1), because the lab's own `enter` needs a process with one thread.
 pub(crate) fn is_inside(test: &str) -> bool {
@@ -356,7 +364,7 @@ pub(crate) fn is_inside(test: &str) -> bool {
         return false;
     }
 
-    let own = [
+    let namespace_flags = [
         "--user",
         "--map-root-user",
         "--net",
@@ -368,29 +376,29 @@ pub(crate) fn is_inside(test: &str) -> bool {
         #[expect(clippy::disallowed_methods, reason = "the test starts itself")]
         let mut command = std::process::Command::new("unshare");
         command
-            .args(own)
+            .args(namespace_flags)
             .args(["--kill-child", "--mount-proc", "--"]);
         command.arg(program).args(args).env(INSIDE, "1").output()
     };
 
-    if !unshare("true".as_ref(), &[]).is_ok_and(|tried| tried.status.success()) {
+    if !unshare("true".as_ref(), &[]).is_ok_and(|output| output.status.success()) {
         prerequisites::skip_without("namespaces", "this machine allows no user namespaces");
         return false;
     }
-    if !unshare("nft".as_ref(), &["list", "tables"]).is_ok_and(|tried| tried.status.success()) {
+    if !unshare("nft".as_ref(), &["list", "tables"]).is_ok_and(|output| output.status.success()) {
         prerequisites::skip_without("namespaces", "the package nftables is not installed");
         return false;
     }
 
-    let this = std::env::current_exe().unwrap();
-    let done = unshare(this.as_ref(), &["--exact", test, "--nocapture"]).unwrap();
-    let said = String::from_utf8_lossy(&done.stderr).into_owned();
-    let summary = String::from_utf8_lossy(&done.stdout).into_owned();
-    assert!(done.status.success(), "{said}\n{summary}");
+    let test_executable = std::env::current_exe().unwrap();
+    let output = unshare(test_executable.as_ref(), &["--exact", test, "--nocapture"]).unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success(), "{stderr}\n{stdout}");
     // A name that matches no test would pass too.
     assert!(
-        summary.contains("1 passed"),
-        "{test} is not the name: {summary}"
+        stdout.contains("1 passed"),
+        "{test} is not the name: {stdout}"
     );
     false
 }

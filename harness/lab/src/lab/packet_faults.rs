@@ -9,7 +9,7 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 
 use super::injection::Prepared;
-use super::verification::at;
+use super::verification::prefix_error;
 use crate::link::LinkFault;
 use cut::PacketCut;
 pub(crate) use network::{PacketLinks, PacketNetwork};
@@ -36,7 +36,8 @@ pub(crate) fn reset(
     Prepared::instant(async move {
         let net = &links.net;
         let resets = fault.links.iter();
-        let resets = resets.map(|link| async move { net.reset(link).await.map_err(at(link)) });
+        let resets =
+            resets.map(|link| async move { net.reset(link).await.map_err(prefix_error(link)) });
         match try_join_all(resets).await?.into_iter().sum::<usize>() {
             0 => Err("there was no connection to drop".to_owned()),
             ends => Ok(Some(format!("{ends} ends of connections dropped"))),

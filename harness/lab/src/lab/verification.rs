@@ -25,12 +25,12 @@ where
 }
 
 /// Returns a function that formats an error, with the node or link `place` as a prefix.
-pub(crate) fn at<E: Display>(place: impl Display) -> impl FnOnce(E) -> String {
+pub(crate) fn prefix_error<E: Display>(place: impl Display) -> impl FnOnce(E) -> String {
     move |error| format!("{place}: {error}")
 }
 
 /// Formats an error as the text that a failed fault or heal reports.
-pub(crate) fn text(error: impl Display) -> String {
+pub(crate) fn error_text(error: impl Display) -> String {
     format!("{error}")
 }
 

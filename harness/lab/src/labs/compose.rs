@@ -28,12 +28,13 @@ use testimony_engine::{
 };
 use tokio::time::timeout;
 
-use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
 use crate::lab::sightings::Sighting;
-use crate::os::process::Spawner;
+use crate::lab::{Lab, RunChannels};
+use crate::os::process::{Launcher, Spawner};
+use crate::recording::folder::Folder;
 use crate::run::host::LabHost;
 use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
 use cluster::ContainerCluster;
@@ -81,7 +82,7 @@ pub async fn run(
 
     // Build and pull images before the run's clock starts, because the run's time limits depend on
     // how long the first start takes.
-    let provided = async {
+    let provide_images = async {
         let project = &mut file.project;
         let nodes = &file.nodes;
         images::provide(&commands, project, nodes, file.upgrade.as_deref()).await?;
@@ -89,48 +90,82 @@ pub async fn run(
             .await
     };
     tokio::select! {
-        provided = provided => provided.map_err(LabError::Containers)?,
+        result = provide_images => result.map_err(LabError::Containers)?,
         Some(()) = options.interrupts.recv() => return Err(LabError::Interrupted),
     }
 
-    let deadline = options.start_deadline;
-    let build: BuildLab = Box::new(move |plan, launcher, folder, notes| {
-        Box::pin(async move {
-            // With this, the user's `docker compose exec` finds the run's containers.
-            let named = (plan.clone()).with_variable("COMPOSE_PROJECT_NAME", &file.project.name);
-            let host = LabHost::attach(
-                &named,
-                &*target,
-                launcher,
-                folder,
-                notes.fatal_errors.clone(),
-            )?;
-
-            let system = plan.description();
-            let context = Arc::new(ContainerContext {
-                commands,
-                notes,
-                links: OnceLock::new(),
-                has_served: AtomicBool::new(false),
-                asks_nodes: system.is_some_and(|system| system.ready.is_some() || system.is_led()),
-            });
-            let mut cluster = ContainerCluster::new(plan, target, file.project, context, folder)
-                .map_err(LabError::Network)?;
-            cluster.upgrade = file.upgrade;
-
-            let shell = Arc::clone(&host.shell);
-            Ok(BuiltLab {
-                lab: Arc::new(ComposeLab {
-                    containers: Arc::new(cluster),
-                    host,
-                    deadline,
-                    hits_only_links: plan.fault_kinds().all(FaultKind::is_of_links),
-                }),
-                shell: Some(shell),
-            })
-        })
+    let builder = ComposeLabBuilder {
+        target,
+        file,
+        commands,
+        deadline: options.start_deadline,
+    };
+    let build: BuildLab = Box::new(move |plan, launcher, folder, channels| {
+        Box::pin(async move { builder.build(plan, launcher, folder, channels) })
     });
     perform(plan, build, options).await
+}
+
+/// The parts of a compose lab that exist before the run has its folder and its clock.
+struct ComposeLabBuilder {
+    target: Arc<dyn Target>,
+    file: ResolvedFile,
+    commands: Arc<Commands>,
+    deadline: Duration,
+}
+
+impl ComposeLabBuilder {
+    /// Assembles the lab from the host, which runs the user's commands and client programs, and the
+    /// cluster of containers. No container is started yet.
+    fn build(
+        self,
+        plan: &RunSpec,
+        launcher: Launcher,
+        folder: &Folder,
+        channels: RunChannels,
+    ) -> Result<BuiltLab, LabError> {
+        let ComposeLabBuilder {
+            target,
+            file,
+            commands,
+            deadline,
+        } = self;
+
+        // With this, the user's `docker compose exec` finds the run's containers.
+        let plan_with_project =
+            (plan.clone()).with_variable("COMPOSE_PROJECT_NAME", &file.project.name);
+        let host = LabHost::attach(
+            &plan_with_project,
+            &*target,
+            launcher,
+            folder,
+            channels.fatal_errors.clone(),
+        )?;
+
+        let system = plan.description();
+        let context = Arc::new(ContainerContext {
+            commands,
+            channels,
+            links: OnceLock::new(),
+            has_served: AtomicBool::new(false),
+            has_readiness_check: system
+                .is_some_and(|system| system.ready.is_some() || system.is_led()),
+        });
+        let mut cluster = ContainerCluster::new(plan, target, file.project, context, folder)
+            .map_err(LabError::Network)?;
+        cluster.upgrade = file.upgrade;
+
+        let shell = Arc::clone(&host.shell);
+        Ok(BuiltLab {
+            lab: Arc::new(ComposeLab {
+                containers: Arc::new(cluster),
+                host,
+                deadline,
+                hits_only_links: plan.fault_kinds().all(FaultKind::is_of_links),
+            }),
+            shell: Some(shell),
+        })
+    }
 }
 
 /// The folder with the copies of mounted files. They may hold secrets, so dropping this deletes it.

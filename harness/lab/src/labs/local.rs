@@ -13,17 +13,18 @@ use std::sync::Arc;
 
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
-    Target,
+    RunSpec, Target,
 };
 
-use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
 use crate::lab::sightings::Sighting;
+use crate::lab::{Lab, RunChannels};
 use crate::link::LinkFault;
 use crate::namespaces::netns::ClientThread;
 use crate::os::clock::Clock;
+use crate::os::process::Launcher;
 use crate::recording::folder::Folder;
 use crate::run::host::LabHost;
 use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
@@ -44,59 +45,68 @@ pub async fn run(
     target: Arc<dyn Target>,
     options: LabOptions,
 ) -> Result<Ended, LabError> {
-    let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
-        Box::pin(async move {
-            // The host runs the commands and client programs of a system that the scenario
-            // describes.
-            let host = if plan.system.is_some() {
-                Some(LabHost::attach(
-                    plan,
-                    &*target,
-                    launcher.clone(),
-                    folder,
-                    notes.fatal_errors,
-                )?)
-            } else {
-                None
-            };
-
-            let deaths = notes.deaths;
-            let clock = notes.clock;
-            let local = LocalCluster::build(plan, target, launcher, folder, deaths, clock).await?;
-            if let Some(host) = &host {
-                host.spaces.get_or_init(|| {
-                    local
-                        .nodes
-                        .names()
-                        .map(|node| (node.clone(), local.network.space(node)))
-                        .collect()
-                });
-            }
-
-            let lab = LocalLab::new(Arc::new(local), plan, folder, clock);
-            // These ids tell the scheduled injections from those of triggers.
-            let scheduled_ids = if plan.keys().triggers.is_empty() {
-                None
-            } else {
-                Some(
-                    plan.injections
-                        .iter()
-                        .map(|injection| injection.id)
-                        .collect(),
-                )
-            };
-            let shell = host.as_ref().map(|host| Arc::clone(&host.shell));
-            Ok(BuiltLab {
-                lab: Arc::new(LocalLab {
-                    host,
-                    scheduled_ids,
-                    ..lab
-                }),
-                shell,
-            })
-        })
+    let build: BuildLab = Box::new(|plan, launcher, folder, channels| {
+        Box::pin(build_lab(plan, target, launcher, folder, channels))
     });
     perform(plan, build, options).await
+}
+
+/// Builds a lab of local processes, with its network. No node is started yet.
+async fn build_lab(
+    plan: &RunSpec,
+    target: Arc<dyn Target>,
+    launcher: Launcher,
+    folder: &Folder,
+    channels: RunChannels,
+) -> Result<BuiltLab, LabError> {
+    // The host runs the commands and client programs of a system that the scenario
+    // describes.
+    let host = if plan.system.is_some() {
+        Some(LabHost::attach(
+            plan,
+            &*target,
+            launcher.clone(),
+            folder,
+            channels.fatal_errors,
+        )?)
+    } else {
+        None
+    };
+
+    let deaths = channels.deaths;
+    let clock = channels.clock;
+    let local = LocalCluster::build(plan, target, launcher, folder, deaths, clock).await?;
+    if let Some(host) = &host {
+        host.network_namespaces.get_or_init(|| {
+            local
+                .nodes
+                .names()
+                .map(|node| (node.clone(), local.network.space(node)))
+                .collect()
+        });
+    }
+
+    let lab = LocalLab::new(Arc::new(local), plan, folder, clock);
+    // These ids tell the scheduled injections from those of triggers.
+    let scheduled_ids = if plan.keys().triggers.is_empty() {
+        None
+    } else {
+        Some(
+            plan.injections
+                .iter()
+                .map(|injection| injection.id)
+                .collect(),
+        )
+    };
+    let shell = host.as_ref().map(|host| Arc::clone(&host.shell));
+    Ok(BuiltLab {
+        lab: Arc::new(LocalLab {
+            host,
+            scheduled_ids,
+            ..lab
+        }),
+        shell,
+    })
 }
 
 /// A lab whose nodes are processes on this machine.
@@ -146,7 +156,7 @@ impl Lab for LocalLab {
             self.local.target.set_up(&self.local.cluster).await?;
             // Count all files as synced: few systems survive a power loss during installation.
             self.local.nodes.names().try_for_each(|node| {
-                let settled = self.local.equipment.settle(node);
+                let settled = self.local.equipment.mark_all_synced(node);
                 settled.map_err(|error| format!("cannot follow the fsyncs of {node}: {error}"))
             })
         })

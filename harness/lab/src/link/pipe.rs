@@ -25,7 +25,9 @@ pub(crate) enum PipeEnd {
     Broken,
 }
 
-/// Carries everything from `sender` to `receiver` through the gate.
+/// Forwards one direction of a TCP connection, until the sender's stream has ended or the receiver
+/// has failed. Bytes wait in a queue until the link's gate, which applies cuts, delays and
+/// throttles, lets them pass.
 pub(crate) async fn carry(
     sender: &TcpStream,
     receiver: &TcpStream,
@@ -33,16 +35,16 @@ pub(crate) async fn carry(
     mut rng: ChaCha8Rng,
 ) -> PipeEnd {
     let Direction { gate, counters } = direction;
-    let mut changes = gate.changes();
+    let mut fault_changes = gate.changes();
     let mut queue = Queue::default();
     let mut buffer = vec![0; READ_BYTES];
 
     loop {
         // Mark changes as seen before asking the gate, so that any later change of the link's
         // faults ends the wait below.
-        changes.mark_unchanged();
-        let answer = queue.advance(gate, counters, receiver);
-        if matches!(answer, Some(GateAnswer::Broken)) {
+        fault_changes.mark_unchanged();
+        let blocked_by = queue.write_due_bytes(gate, counters, receiver);
+        if matches!(blocked_by, Some(GateAnswer::Broken)) {
             return PipeEnd::Broken;
         }
         if queue.finished() {
@@ -50,23 +52,23 @@ pub(crate) async fn carry(
         }
 
         tokio::select! {
-            readable = sender.readable(), if queue.takes_more() => {
+            readable = sender.readable(), if queue.has_room() => {
                 if readable.is_ok() {
-                    queue.fill(sender, &mut buffer, counters, &mut rng);
+                    queue.read_from(sender, &mut buffer, counters, &mut rng);
                 } else {
                     queue.close(rng.random());
                 }
             }
-            () = wait(answer, receiver) => {}
+            () = wait_until_unblocked(blocked_by, receiver) => {}
             // This cannot fail, because the gate outlives its connections. So the link's faults
             // have changed.
-            _ = changes.changed() => {}
+            _ = fault_changes.changed() => {}
         }
     }
 }
 
 /// Waits for what the gate asked to wait for; the caller watches for changes and new bytes.
-async fn wait(answer: Option<GateAnswer>, receiver: &TcpStream) {
+async fn wait_until_unblocked(answer: Option<GateAnswer>, receiver: &TcpStream) {
     match answer {
         Some(GateAnswer::Until(time)) => sleep_until(time).await,
         Some(GateAnswer::Full) => drop(receiver.writable().await),
@@ -107,7 +109,7 @@ struct Piece {
 }
 
 impl Queue {
-    fn takes_more(&self) -> bool {
+    fn has_room(&self) -> bool {
         !self.closed && self.bytes < QUEUE_BYTES
     }
 
@@ -116,7 +118,7 @@ impl Queue {
         self.closed && self.pieces.is_empty()
     }
 
-    fn fill(
+    fn read_from(
         &mut self,
         sender: &TcpStream,
         buffer: &mut [u8],
@@ -150,7 +152,7 @@ impl Queue {
     }
 
     /// Passes as much as the gate allows; says what the first piece that stays waits for.
-    fn advance(
+    fn write_due_bytes(
         &mut self,
         gate: &Gate,
         counters: &Counters,

@@ -75,40 +75,41 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
     }
 
     // The search of memory is slow, so it comes before the processes are stopped.
-    let pristine = Vdso::pristine().map_err(error_in(process))?;
+    let original_vdso = Vdso::pristine().map_err(error_in(process))?;
     let vdso_users = match skew {
-        Some(_) => vdso_users(process, &pristine)
+        Some(_) => vdso_users(process, &original_vdso)
             .await
             .map_err(error_in(process))?,
         None => BTreeSet::new(),
     };
 
     // No thread may stand in the code that is about to be patched.
-    let stopped = StoppedProcesses::outside(process, &pristine.patched_ranges())
+    let stopped = StoppedProcesses::stop_outside_ranges(process, &original_vdso.patched_ranges())
         .await
         .map_err(error_in(process))?;
-    for member in stopped.members() {
-        let memory = Memory::open(member).map_err(error_in(member))?;
-        let vdso = match memory.vdso().map_err(error_in(member))? {
-            Some(vdso) if vdso.length == pristine.length() => vdso,
-            _ => return Err(impossible(member, "its vDSO differs from Testimony's")),
+    for pid in stopped.members() {
+        let memory = Memory::open(pid).map_err(error_in(pid))?;
+        let vdso = match memory.vdso().map_err(error_in(pid))? {
+            Some(vdso) if vdso.length == original_vdso.length() => vdso,
+            _ => return Err(impossible(pid, "its vDSO differs from Testimony's")),
         };
 
         // The earlier search for vDSO use misses a process that has only just started, so search
         // its memory now.
         if skew.is_some()
-            && !vdso_users.contains(&member)
-            && !uses_vdso(&memory, &pristine).map_err(error_in(member))?
+            && !vdso_users.contains(&pid)
+            && !uses_vdso(&memory, &original_vdso).map_err(error_in(pid))?
         {
-            return Err(impossible(member, "it does not ask the vDSO for the time"));
+            return Err(impossible(pid, "it does not ask the vDSO for the time"));
         }
 
-        let done = match skew {
-            Some(skew) => install_stub(&memory, vdso.start, &pristine, skew),
-            None => restore_functions(&memory, vdso.start, &pristine),
+        let patch_result = match skew {
+            Some(skew) => install_stub(&memory, vdso.start, &original_vdso, skew),
+            None => restore_functions(&memory, vdso.start, &original_vdso),
         };
-        if let Err(why) = done.map_err(error_in(member))? {
-            return Err(impossible(member, why));
+        // The outer error is one of I/O. The inner one says why this process cannot be patched.
+        if let Err(why) = patch_result.map_err(error_in(pid))? {
+            return Err(impossible(pid, why));
         }
     }
     Ok(stopped.members().count())

@@ -104,8 +104,8 @@ const MACHINE_AT: u32 = 4;
 const ARGUMENTS_AT: u32 = 16;
 /// Instructions of the filter: load a word, compare and jump, return.
 const LOAD: u16 = 0x20;
-const JUMP_IF_EQUAL: u16 = 0x15;
-const JUMP_IF_ANY: u16 = 0x45;
+const EQUALS: u16 = 0x15;
+const HAS_ANY_BIT: u16 = 0x45;
 const RETURN: u16 = 0x06;
 
 /// Installs a seccomp filter that stops the syncs of this process and of the program that it
@@ -209,7 +209,7 @@ fn explained(error: io::Error) -> io::Error {
 }
 
 /// Whether a stopped call is one that a slow or failing disk affects.
-pub(crate) fn is_save(call: &StoppedCall) -> bool {
+pub(crate) fn is_sync_call(call: &StoppedCall) -> bool {
     is_native(call) && SAVING.contains(&call.number.into())
 }
 
@@ -222,40 +222,38 @@ pub(crate) fn is_native(call: &StoppedCall) -> bool {
     Some(call.machine) == MACHINE
 }
 
-/// The seccomp filter that stops a node's syncs for the supervisor, and the further calls that its
-/// `request` asks for. `machine` identifies the architecture.
-///
-/// The two numbers of a jump say how many instructions it skips if its test holds, and if not.
+/// Builds the seccomp filter that stops a node's syncs for the supervisor, and the further calls
+/// that its `request` asks for. `machine` identifies the architecture.
 fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
-    let allow = answer(libc::SECCOMP_RET_ALLOW);
-    let stop = answer(libc::SECCOMP_RET_USER_NOTIF);
+    let allow = return_verdict(libc::SECCOMP_RET_ALLOW);
+    let stop = return_verdict(libc::SECCOMP_RET_USER_NOTIF);
 
     let mut program = vec![
-        instruction(LOAD, 0, 0, MACHINE_AT),
-        instruction(JUMP_IF_EQUAL, 1, 0, machine),
+        load(MACHINE_AT),
+        skip_if(EQUALS, machine, 1),
         // Calls of another architecture have other numbers. Stop them if power losses are
         // simulated, so that the lab reports that it cannot see their syncs.
         if request == WANTS_SHADOW { stop } else { allow },
-        instruction(LOAD, 0, 0, NUMBER_AT),
+        load(NUMBER_AT),
     ];
 
     // Each rule compares the call's number, and skips its body for any other call.
     for (call, rule) in rules(request) {
         let body = match rule {
             Rule::Stop => vec![stop],
-            Rule::Refuse => vec![answer(
+            Rule::Refuse => vec![return_verdict(
                 libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(),
             )],
             Rule::StopIf(argument, bits) => vec![
-                instruction(LOAD, 0, 0, ARGUMENTS_AT + 8 * argument),
-                instruction(JUMP_IF_ANY, 0, 1, bits.cast_unsigned()),
+                load(ARGUMENTS_AT + 8 * argument),
+                skip_unless(HAS_ANY_BIT, bits.cast_unsigned(), 1),
                 stop,
                 allow,
             ],
         };
         let length = u8::try_from(body.len()).map_err(io::Error::other)?;
         let call = u32::try_from(call).map_err(io::Error::other)?;
-        program.push(instruction(JUMP_IF_EQUAL, 0, length, call));
+        program.push(skip_unless(EQUALS, call, length));
         program.extend(body);
     }
 
@@ -263,12 +261,27 @@ fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
     Ok(program)
 }
 
+/// Loads the word at this offset of `struct seccomp_data`.
+fn load(offset: u32) -> sock_filter {
+    instruction(LOAD, 0, 0, offset)
+}
+
+/// Skips `count` instructions if the `test` of the loaded word against `value` holds.
+fn skip_if(test: u16, value: u32, count: u8) -> sock_filter {
+    instruction(test, count, 0, value)
+}
+
+/// Skips `count` instructions unless the `test` of the loaded word against `value` holds.
+fn skip_unless(test: u16, value: u32, count: u8) -> sock_filter {
+    instruction(test, 0, count, value)
+}
+
 /// A jump skips `jt` instructions if its test of `k` holds, and `jf` if not.
 fn instruction(code: u16, jt: u8, jf: u8, k: u32) -> sock_filter {
     sock_filter { code, jt, jf, k }
 }
 
-fn answer(verdict: u32) -> sock_filter {
+fn return_verdict(verdict: u32) -> sock_filter {
     instruction(RETURN, 0, 0, verdict)
 }
 
@@ -285,7 +298,7 @@ mod tests {
             at += 1;
             match code {
                 LOAD => loaded = if k == NUMBER_AT { number } else { machine },
-                JUMP_IF_EQUAL => at += usize::from(if loaded == k { jt } else { jf }),
+                EQUALS => at += usize::from(if loaded == k { jt } else { jf }),
                 _ => return k,
             }
         }

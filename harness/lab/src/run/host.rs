@@ -26,7 +26,7 @@ pub(crate) struct LabHost {
     /// Whether every node has an address of its own.
     has_addresses: bool,
     /// The nodes' network namespaces, once they exist.
-    pub(crate) spaces: OnceLock<BTreeMap<NodeName, Option<PathBuf>>>,
+    pub(crate) network_namespaces: OnceLock<BTreeMap<NodeName, Option<PathBuf>>>,
     pub(crate) fatal_errors: mpsc::UnboundedSender<LabError>,
     held: Mutex<HostResources>,
 }
@@ -51,7 +51,7 @@ impl LabHost {
             shell: Shell::new(spawner, folder),
             folder: folder.clone(),
             has_addresses: plan.has_addresses(),
-            spaces: OnceLock::new(),
+            network_namespaces: OnceLock::new(),
             fatal_errors,
             held: Mutex::default(),
         });
@@ -87,7 +87,7 @@ impl Host for LabHost {
         Box::pin(async move {
             let mut folder = self.folder.file("client");
             folder.extend(beside.map(NodeName::as_str));
-            let net = beside.and_then(|node| self.spaces.get()?.get(node)?.clone());
+            let net = beside.and_then(|node| self.network_namespaces.get()?.get(node)?.clone());
             let started = ClientProcess::start(&self.shell.spawner, command, net, folder).await;
             let client = started.map_err(|error| format!("cannot start the client: {error}"))?;
             Ok(Arc::clone(self.held().clients.push_mut(Arc::new(client))) as _)

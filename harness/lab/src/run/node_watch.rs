@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use testimony_engine::finding::{Convergence, Finding, FindingKind, Shortage};
+use testimony_engine::finding::{Convergence, Finding, FindingKind, Monitor, Shortage};
 use testimony_engine::proof::{Proof, Unchecked};
 use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase, RunSpec};
 use tokio::task::JoinSet;
@@ -33,9 +33,9 @@ pub(super) struct NodeWatch {
     logs: LogFollower,
     pub(super) assertions: AssertionWatch,
     /// The nodes that have to agree on fields of their status.
-    agreeing: Vec<NodeName>,
+    nodes_that_must_agree: Vec<NodeName>,
     /// The nodes whose last log line is searched for patterns even if it lacks a newline.
-    searched: Vec<NodeName>,
+    nodes_with_log_patterns: Vec<NodeName>,
     /// Whether time is virtual, so that the load of the machine cannot matter.
     is_virtual: bool,
     sees_processes: bool,
@@ -60,6 +60,8 @@ pub(super) struct NodeWatch {
 }
 
 impl NodeWatch {
+    /// Prepares to watch the nodes' logs, replicas and processes for the findings that the plan
+    /// asks for.
     pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
         let nodes = &plan.node_names();
         let rules = &plan.keys().findings;
@@ -70,18 +72,18 @@ impl NodeWatch {
             logs.chunk_max = SEARCHED_CHUNK_MAX;
         }
 
-        let mut agreeing = Vec::new();
+        let mut nodes_that_must_agree = Vec::new();
         if !rules.agree.is_empty()
             && let Some(system) = plan.description()
         {
-            agreeing.extend(
+            nodes_that_must_agree.extend(
                 nodes
                     .iter()
                     .filter(|node| system.serves_clients(node))
                     .cloned(),
             );
         }
-        let searched = if rules.log.is_empty() {
+        let nodes_with_log_patterns = if rules.log.is_empty() {
             Vec::new()
         } else {
             nodes.clone()
@@ -101,8 +103,8 @@ impl NodeWatch {
             lab: Arc::clone(lab),
             logs,
             assertions: AssertionWatch::new(plan, folder),
-            agreeing,
-            searched,
+            nodes_that_must_agree,
+            nodes_with_log_patterns,
             is_virtual,
             machine: (!is_virtual).then(|| MachineWatch::new(folder.nodes())),
             members: MemberRequests::default(),
@@ -156,13 +158,13 @@ impl NodeWatch {
     /// Starts comparing the status fields of `findings.agree`, which must become equal on the
     /// nodes. This follows the final comparison of the replicas.
     pub(super) fn begin_to_agree(&mut self, conductor: &mut Conductor) {
-        self.agreeing
+        self.nodes_that_must_agree
             .retain(|node| conductor.awaited_nodes().contains(node));
-        if self.agreeing.is_empty() {
+        if self.nodes_that_must_agree.is_empty() {
             conductor.monitor().saw(Proof::Agreement);
         } else if conductor.has_recovered() {
             conductor.monitor().turn_to_statuses();
-            let nodes = self.agreeing.clone();
+            let nodes = self.nodes_that_must_agree.clone();
             self.replicas = nodes
                 .iter()
                 .map(|node| (node.clone(), Convergence::Eventually))
@@ -183,7 +185,7 @@ impl NodeWatch {
 
     /// Passes new log lines, status `answers` and replicas to the monitor, restarts the nodes that
     /// it asks for, and writes its findings. It is called ten times a second.
-    pub(super) fn look(
+    pub(super) fn poll(
         &mut self,
         now: Nanos,
         conductor: &mut Conductor,
@@ -192,16 +194,16 @@ impl NodeWatch {
         conductor.monitor().tick(now);
         self.read_logs(now, conductor, None);
         self.collect_sightings(now, conductor);
-        self.look_at_scheduling(now, conductor);
+        self.check_scheduling(now, conductor);
         if let Some(services) = &mut self.services {
-            services.look(now, conductor.monitor(), &self.lab);
+            services.poll(now, conductor.monitor(), &self.lab);
         }
 
         let is_running = conductor.phase() != Phase::Starting;
-        if let Some(stretch) = conductor.stretch() {
-            let limit = stretch.verify_timeout;
+        if let Some(time_limits) = conductor.stretch() {
+            let limit = time_limits.verify_timeout;
             self.members
-                .look(now, conductor.monitor(), &self.lab, limit);
+                .poll(now, conductor.monitor(), &self.lab, limit);
         }
 
         let monitor = conductor.monitor();
@@ -212,8 +214,18 @@ impl NodeWatch {
             }
         }
 
-        // Replicas are compared while clients call. Once those have stopped, the replicas have to
-        // become equal.
+        self.compare_replicas(now, monitor);
+
+        if let Some(notice) = monitor.take_notice() {
+            tracing::warn!("{notice}");
+        }
+        self.restart_nodes(now, conductor);
+        self.write_findings(conductor)
+    }
+
+    /// Passes the latest states of the replicas to the monitor. Once the clients have stopped, the
+    /// run waits until these states are equal.
+    fn compare_replicas(&mut self, now: Nanos, monitor: &mut Monitor) {
         match self.reader.as_mut().and_then(ReplicaReader::take) {
             Some(states) if self.is_settling => {
                 self.is_settling = !monitor.settle(now, self.replicas.clone(), states);
@@ -221,12 +233,6 @@ impl NodeWatch {
             Some(states) => monitor.compare(now, states),
             None => {}
         }
-
-        if let Some(notice) = monitor.take_notice() {
-            tracing::warn!("{notice}");
-        }
-        self.restart_nodes(now, conductor);
-        self.write(conductor)
     }
 
     fn restart_nodes(&mut self, now: Nanos, conductor: &mut Conductor) {
@@ -287,7 +293,7 @@ impl NodeWatch {
     pub(super) fn finish(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
         self.read_logs(now, conductor, None);
         self.collect_sightings(now, conductor);
-        for node in std::mem::take(&mut self.searched) {
+        for node in std::mem::take(&mut self.nodes_with_log_patterns) {
             self.read_logs(now, conductor, Some(&node));
         }
         if self.is_settling {
@@ -300,7 +306,7 @@ impl NodeWatch {
         self.services = None;
         self.restarts.abort_all();
         self.members = MemberRequests::default();
-        self.write(conductor)
+        self.write_findings(conductor)
     }
 
     /// Reads the last assertions, also unfinished lines, once all programs have ended.
@@ -308,7 +314,7 @@ impl NodeWatch {
         self.collect_sightings(now, conductor);
         self.assertions.finish(now, conductor.monitor())?;
         conductor.monitor().saw(Proof::Assertions);
-        self.write(conductor)
+        self.write_findings(conductor)
     }
 
     pub(super) fn read_logs(
@@ -337,7 +343,7 @@ impl NodeWatch {
 
     /// Tells the monitor, once in a [`WINDOW`], which of the nodes that the run waits for have no
     /// process, or get too little processor time.
-    fn look_at_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {
+    fn check_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {
         if self.sees_processes && self.scheduling.is_due(now) {
             let mut awaited = self.awaited_processes(conductor);
             if conductor.monitor().asks_services(now) {
@@ -368,7 +374,7 @@ impl NodeWatch {
 
     /// Writes the findings whenever they change, so that they survive a kill of the harness. A run
     /// without findings has no file.
-    fn write(&mut self, conductor: &mut Conductor) -> Result<(), LabError> {
+    fn write_findings(&mut self, conductor: &mut Conductor) -> Result<(), LabError> {
         let findings = conductor.monitor().findings();
         if findings != self.written {
             // Warn of a panic at once, because the node may now hang and the run take long to end.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::trigger::NodeEvent;
-use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec, Signal};
+use testimony_engine::{BoxFuture, ClientOptions, NodeName, ProcessId, RunSpec, Signal};
 use testimony_history::{Call, Ending, Function, Property, Recorder, Reply};
 use tokio::sync::{RwLock, mpsc};
 use tokio::task::JoinSet;
@@ -48,13 +48,15 @@ pub(crate) struct Processes {
     secrets: Arc<Secrets>,
     /// The timed-out dequeues that may still be answered. `None` unless the checked property
     /// concerns the delivery of queue elements.
-    overdue: Option<Arc<OverdueDequeues>>,
+    overdue_dequeues: Option<Arc<OverdueDequeues>>,
     /// A thread in each node's network, if clients run beside their nodes. Declared last, so that
     /// it is dropped after the tasks.
     client_threads: BTreeMap<NodeName, ClientThread>,
 }
 
 impl Processes {
+    /// Prepares to run the plan's client processes. Each is started at its first call, records its
+    /// calls with `recorder`, and reports their outcomes to `signals`.
     pub(crate) fn new(
         lab: Arc<dyn Lab>,
         plan: &RunSpec,
@@ -84,7 +86,7 @@ impl Processes {
             events,
             plan: plan.clone(),
             secrets: Arc::new(secrets),
-            overdue: counts_deliveries.then(Arc::default),
+            overdue_dequeues: counts_deliveries.then(Arc::default),
             client_threads,
         })
     }
@@ -101,7 +103,7 @@ impl Processes {
                 recorder: Arc::clone(&self.recorder),
                 signals: self.signals.clone(),
                 events: self.events.clone(),
-                overdue: self.overdue.clone(),
+                overdue_dequeues: self.overdue_dequeues.clone(),
                 padding: Padding::of(&self.plan),
             };
             match self.client_threads.get(&self.plan.home(process)) {
@@ -125,8 +127,8 @@ impl Processes {
 
     /// Waits for the dequeues that have timed out and may still be answered.
     pub(crate) async fn await_late_answers(&self) {
-        if let Some(overdue) = &self.overdue {
-            drop(overdue.waiting.write().await);
+        if let Some(overdue_dequeues) = &self.overdue_dequeues {
+            drop(overdue_dequeues.waiting.write().await);
         }
     }
 
@@ -134,8 +136,9 @@ impl Processes {
     /// dequeues completed after they were reported as unknown.
     pub(crate) async fn stop(mut self) -> u64 {
         self.tasks.shutdown().await;
-        self.overdue
-            .map_or(0, |overdue| overdue.answered.load(Ordering::Relaxed))
+        self.overdue_dequeues.map_or(0, |overdue_dequeues| {
+            overdue_dequeues.answered.load(Ordering::Relaxed)
+        })
     }
 }
 
@@ -149,7 +152,7 @@ struct Task {
     recorder: Arc<Recorder<File>>,
     signals: mpsc::UnboundedSender<Signal>,
     events: Option<EventSink>,
-    overdue: Option<Arc<OverdueDequeues>>,
+    overdue_dequeues: Option<Arc<OverdueDequeues>>,
 }
 
 /// The end of a call, which is recorded when this is dropped, also if the run stops the task.
@@ -187,36 +190,52 @@ impl Task {
             self.secrets.redact_reply(&mut reply);
 
             // A call ends here, unless it is a dequeue whose answer may still come.
-            let overdue = if call.f == Function::Dequeue {
-                self.overdue.as_ref()
+            if let Some(late_reply) = client.late_reply()
+                && call.f == Function::Dequeue
+                && let Some(overdue_dequeues) = &self.overdue_dequeues
+            {
+                self.await_late_dequeue(call, reply, late_reply, overdue_dequeues)
+                    .await;
             } else {
-                None
-            };
-            let Some((overdue, late_reply)) = overdue.zip(client.late_reply()) else {
-                self.recorder.complete(process.0, &call, &reply);
-                if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
-                    let answering = reply.node.as_deref().unwrap_or(node.as_str());
-                    events.report(answering, NodeEvent::Answer);
-                }
-                self.report(call, reply.ending);
-                continue;
-            };
-
-            // A late answer to this dequeue still delivers an element, which would otherwise seem
-            // lost. So the run goes on with a new process, while this call stays open in the
-            // history.
-            let _waiting = overdue.waiting.try_read();
-            self.report(call.clone(), reply.ending.clone());
-            // Dropping this records the call's end, also if the run stops the task during the wait.
-            let mut completion = Completion {
-                task: &self,
-                call: &call,
-                reply,
-            };
-            completion.reply = late_reply.await;
-            if matches!(completion.reply.ending, Ending::Ok(_)) {
-                overdue.answered.fetch_add(1, Ordering::Relaxed);
+                self.complete(&node, call, reply);
             }
+        }
+    }
+
+    /// Records the end of a call to `node`, and reports it to the triggers and the run loop.
+    fn complete(&self, node: &NodeName, call: Call, reply: Reply) {
+        let process = self.process;
+        self.recorder.complete(process.0, &call, &reply);
+        if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
+            let answering = reply.node.as_deref().unwrap_or(node.as_str());
+            events.report(answering, NodeEvent::Answer);
+        }
+        self.report(call, reply.ending);
+    }
+
+    /// Reports a dequeue as timed out, but keeps it open in the history until its late reply. That
+    /// reply may still deliver an element, which would otherwise seem lost. Meanwhile the run goes
+    /// on with a new process.
+    async fn await_late_dequeue(
+        &self,
+        call: Call,
+        reply: Reply,
+        late_reply: BoxFuture<'static, Reply>,
+        overdue_dequeues: &OverdueDequeues,
+    ) {
+        // The end of the run waits until this lock is released.
+        let _waiting = overdue_dequeues.waiting.try_read();
+        self.report(call.clone(), reply.ending.clone());
+
+        // Dropping this records the call's end, also if the run stops the task during the wait.
+        let mut completion = Completion {
+            task: self,
+            call: &call,
+            reply,
+        };
+        completion.reply = late_reply.await;
+        if matches!(completion.reply.ending, Ending::Ok(_)) {
+            overdue_dequeues.answered.fetch_add(1, Ordering::Relaxed);
         }
     }
 

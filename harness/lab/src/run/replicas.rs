@@ -19,7 +19,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 const FINAL_PAUSE: Duration = Duration::from_millis(250);
 /// While clients call, the pause between two reads of the replicas is at least this multiple of the
 /// fastest read. A digest of a large state must not become the cluster's main load.
-const REST: u32 = 20;
+const PAUSE_PER_READ_TIME: u32 = 20;
 /// The timeout for reading a node's state, except for its final replica.
 const DEADLINE: Duration = Duration::from_secs(1);
 /// The timeout for reading a replica's final state, which may be read key by key.
@@ -52,7 +52,8 @@ struct TimedState {
 }
 
 impl ReplicaReader {
-    /// Starts a task that reads `part` of all these nodes, round after round.
+    /// Starts a task that repeatedly reads a `part` of each node's state, and sends each round's
+    /// states to the returned reader. Nodes that do not answer are left out of a round.
     pub(super) fn start(lab: Arc<dyn Lab>, nodes: Vec<NodeName>, part: StatePart) -> Self {
         let (sender, rounds) = mpsc::unbounded_channel();
         let mut task = JoinSet::new();
@@ -60,7 +61,7 @@ impl ReplicaReader {
             loop {
                 let reads = nodes.iter().map(|node| read(&*lab, node, &part));
                 let answers = join_all(reads).await;
-                let fastest = answers.iter().flatten().map(|answer| answer.took).min();
+                let fastest_read = answers.iter().flatten().map(|answer| answer.took).min();
 
                 let mut states = States::new();
                 for (node, answer) in nodes.iter().zip(answers) {
@@ -75,7 +76,7 @@ impl ReplicaReader {
                 // While clients call, reading a large state must not become the cluster's main
                 // load.
                 let pause = if part == StatePart::Replica {
-                    PAUSE.max(fastest.unwrap_or_default() * REST)
+                    PAUSE.max(fastest_read.unwrap_or_default() * PAUSE_PER_READ_TIME)
                 } else {
                     FINAL_PAUSE
                 };

@@ -21,7 +21,7 @@ use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeSource,
-    NodeStatus, Role, RunSpec, Signal, Stretch, span,
+    NodeStatus, Role, RunSpec, RunSummary, Signal, Stretch, span,
 };
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -52,7 +52,7 @@ use value_trial::PaddingTrial;
 
 /// The run warns if the cluster does not serve after this time, since a mistake in the scenario
 /// looks like a slow start.
-const START_NOTICE: Duration = Duration::from_secs(15);
+const START_WARNING_DELAY: Duration = Duration::from_secs(15);
 /// If no call completes, the lab hints at a cause only if at least this many were made. A shrunk
 /// plan may have so few that even a sound cluster completes none.
 const CALLS_FOR_A_CLUE: u64 = 10;
@@ -65,7 +65,7 @@ pub(super) struct RunLoop {
     conductor: Conductor,
     node_names: Vec<NodeName>,
     /// The nodes, and the services that have a data folder as they do.
-    with_data: Vec<NodeName>,
+    data_folder_owners: Vec<NodeName>,
     folder: Folder,
     options: LabOptions,
     lab: Arc<dyn Lab>,
@@ -73,7 +73,7 @@ pub(super) struct RunLoop {
     shell: Option<Arc<Shell>>,
     injections: Injections,
     held_calls: Option<HeldCalls>,
-    works: FuturesUnordered<BoxFuture<'static, FaultReport>>,
+    fault_tasks: FuturesUnordered<BoxFuture<'static, FaultReport>>,
     recording: Recording,
     journal: Journal<File>,
     journal_path: PathBuf,
@@ -84,7 +84,7 @@ pub(super) struct RunLoop {
     /// The test write of a padded value. It is taken when it is made.
     trial: Option<PaddingTrial>,
     signals: mpsc::UnboundedReceiver<Signal>,
-    death_notes: mpsc::UnboundedReceiver<Death>,
+    death_receiver: mpsc::UnboundedReceiver<Death>,
     fatal_errors: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
     behaviours: Behaviours,
@@ -121,7 +121,8 @@ enum LoopEvent {
 }
 
 impl RunLoop {
-    /// Makes the folder, the lab and the files, and starts the nodes.
+    /// Creates the run's folder, builds the lab, opens the history and the journal of faults, and
+    /// starts the nodes.
     pub(super) async fn start(
         plan: &RunSpec,
         build: BuildLab,
@@ -135,29 +136,30 @@ impl RunLoop {
 
         let clock = Clock::start();
         let node_names = plan.node_names();
-        let mut with_data = node_names.clone();
-        if plan.lab_kind().row().nodes == NodeSource::Started {
-            with_data.extend(plan.service_names());
-        }
-        let folder = Folder::create(&options.folder, &with_data)?;
+        let data_folder_owners = names_with_data_folders(plan);
+        let folder = Folder::create(&options.folder, &data_folder_owners)?;
 
-        let (deaths, death_notes) = mpsc::unbounded_channel();
+        let (deaths, death_receiver) = mpsc::unbounded_channel();
         let (error_sender, fatal_errors) = mpsc::unbounded_channel();
-        let notes = RunChannels {
+        let channels = RunChannels {
             clock,
             deaths,
             fatal_errors: error_sender,
         };
-        let BuiltLab { lab, shell } = build(plan, options.launcher.clone(), &folder, notes).await?;
+        let BuiltLab { lab, shell } =
+            build(plan, options.launcher.clone(), &folder, channels).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
-        let context =
+        let test_context =
             TestContext::from_plan(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
-        let shell = shell.or(context.as_ref().map(|context| Arc::clone(&context.shell)));
+        let shell = shell.or(test_context
+            .as_ref()
+            .map(|test_context| Arc::clone(&test_context.shell)));
 
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
-        let out = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
-        let journal = Journal::new(out, Arc::clone(recording.recorder())).following_exits(plan);
+        let journal_file = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
+        let journal =
+            Journal::new(journal_file, Arc::clone(recording.recorder())).following_exits(plan);
 
         tokio::select! {
             started = lab.start() => started?,
@@ -169,10 +171,13 @@ impl RunLoop {
         let (signal_sender, signals) = mpsc::unbounded_channel();
         let recorder = Arc::clone(recording.recorder());
         let conductor = Conductor::of(plan);
-        let sink = EventSink::new(&node_names, signal_sender.clone());
-        let sink = conductor.wants_events().then_some(sink);
-        let log_reporter =
-            report_events(&*lab, LogFollower::new(&folder, &node_names), sink.as_ref());
+        let event_sink = EventSink::new(&node_names, signal_sender.clone());
+        let event_sink = conductor.wants_events().then_some(event_sink);
+        let log_reporter = report_events(
+            &*lab,
+            LogFollower::new(&folder, &node_names),
+            event_sink.as_ref(),
+        );
         let mut ticks = interval(observer::INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
@@ -182,25 +187,25 @@ impl RunLoop {
             clock,
             conductor,
             options,
-            programs: context.clone().map(TestPrograms::new),
+            programs: test_context.clone().map(TestPrograms::new),
             injections: Injections::new(Arc::clone(&lab), plan.verify_timeout)
-                .with_declared(context),
-            held_calls: HeldCalls::from_plan(plan, &lab, sink.as_ref()),
-            works: FuturesUnordered::new(),
+                .with_declared(test_context),
+            held_calls: HeldCalls::from_plan(plan, &lab, event_sink.as_ref()),
+            fault_tasks: FuturesUnordered::new(),
             recording,
             journal,
             journal_path,
             observer: Observer::create(&folder, &node_names, &lab)?,
             watch: NodeWatch::new(&lab, &folder, plan),
-            processes: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, sink)?,
+            processes: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
             trial: PaddingTrial::of(plan),
             node_names,
-            with_data,
+            data_folder_owners,
             folder,
             lab,
             shell,
             signals,
-            death_notes,
+            death_receiver,
             fatal_errors,
             deaths: Vec::new(),
             behaviours: plan.behaviours(),
@@ -211,100 +216,87 @@ impl RunLoop {
         })
     }
 
-    /// Carries out the whole run, then stops the lab and completes the run's files.
+    /// Carries out the whole run, then stops the clients and the lab, and completes the run's
+    /// files. The cleanup also happens after an error.
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
-        let performed = self
+        let run_result = self
             .run_phases()
             .await
             .and_then(|()| self.check_resources());
 
         // Finish watching now, since what nodes log while the lab stops them does not count.
         self.held_calls = None;
-        while let Ok(death) = self.death_notes.try_recv() {
-            self.died(death);
+        while let Ok(death) = self.death_receiver.try_recv() {
+            self.record_death(death);
         }
         let ended_at = self.clock.now();
-        let watched = self.finish_watching(ended_at).await;
-        let performed = self.unless_explained(performed);
-        let is_finished = performed.is_ok() && self.conductor.summary().finished;
+        let watch_result = self.finish_watching(ended_at).await;
+        let run_result = self.ignore_error_after_violation(run_result);
+        let is_finished = run_result.is_ok() && self.conductor.summary().finished;
 
         // Stop the clients. A finished run first waits for their late answers, and afterwards finds
-        // out why nodes did not come back. An interrupt ends either wait.
+        // out why nodes did not come back.
         let RunLoop {
             lab,
             processes,
             observer,
-            works,
+            fault_tasks,
             ..
         } = self;
         if is_finished {
-            tokio::select! {
-                () = processes.await_late_answers() => {}
-                Some(()) = self.options.interrupts.recv() => {}
-            }
+            until_interrupt(processes.await_late_answers(), &mut self.options).await;
         }
         self.conductor.count_late_dequeues(processes.stop().await);
         let mut summary = self.conductor.summary();
-        drop((works, observer));
+        drop((fault_tasks, observer));
         if is_finished {
-            tokio::select! {
-                () = lab.investigate() => {}
-                Some(()) = self.options.interrupts.recv() => {}
-            }
+            until_interrupt(lab.investigate(), &mut self.options).await;
         }
 
-        // Ask for the lab's hint even if it is not needed. In the virtual lab that makes a system
-        // call, which replays of stored runs must repeat.
-        let clue = lab.clue();
-        let mut remarks = self.injections.finish().await;
-        remarks.extend(lab.stop().await);
-        let completed_nothing = summary.completed() == 0 && summary.invoked() >= CALLS_FOR_A_CLUE;
-        if completed_nothing && !summary.interrupted {
-            remarks.extend(clue.map(str::to_owned));
-        }
-        // A run that broke off reports only its error. The remarks may just be effects of that.
-        if performed.is_ok() {
-            for remark in &remarks {
-                tracing::warn!("{remark}");
+        let warnings = stop_lab(&*lab, self.injections, &summary).await;
+        // A run that broke off reports only its error. The warnings may just be effects of that.
+        if run_result.is_ok() {
+            for warning in &warnings {
+                tracing::warn!("{warning}");
             }
         }
 
         lab.put_away(self.options.keep_data);
         drop(lab);
         if !self.options.keep_data {
-            self.folder.remove_data(&self.with_data);
+            self.folder.remove_data(&self.data_folder_owners);
         }
 
         // Every file is written even if an earlier one has failed. The first error is kept.
         let exits = self.journal.settle_exits(&mut summary);
         let journal = self.journal.finish().and_then(|out| out.sync_all());
-        let mut written = journal
+        let mut write_result = journal
             .map_err(LabError::write(&self.journal_path))
             .and(self.recording.finish())
-            .and(watched);
+            .and(watch_result);
 
         // Stored runs of the virtual lab replay only with their own order of these steps.
         if self.behaviours.closes_assertions_first {
-            written = written.and(self.watch.close(ended_at, &mut self.conductor));
-            written = written.and(record(&self.folder, &self.conductor));
+            write_result = write_result.and(self.watch.close(ended_at, &mut self.conductor));
+            write_result = write_result.and(record_conductor_logs(&self.folder, &self.conductor));
         } else {
-            written = written.and(record(&self.folder, &self.conductor));
-            written = written.and(self.watch.close(ended_at, &mut self.conductor));
+            write_result = write_result.and(record_conductor_logs(&self.folder, &self.conductor));
+            write_result = write_result.and(self.watch.close(ended_at, &mut self.conductor));
             self.watch.assertions.close_files();
         }
 
         let mut ending = self.conductor.monitor().end_record(ended_at);
         ending.unstarted = self.shell.and_then(|shell| shell.take_unstarted());
         if self.behaviours.has_whole_ending {
-            written = written.and(record_ending(&self.folder, &ending));
+            write_result = write_result.and(record_ending(&self.folder, &ending));
         }
-        written = written.and(record_exits(&self.folder, &exits));
+        write_result = write_result.and(record_exits(&self.folder, &exits));
         if let Some(programs) = self.programs {
-            written = written.and(programs.record(&mut summary));
+            write_result = write_result.and(programs.record(&mut summary));
         }
 
-        performed.map_err(|error| with_deaths(error, &self.deaths))?;
-        written?;
+        run_result.map_err(|error| with_deaths(error, &self.deaths))?;
+        write_result?;
         Ok(Ended {
             summary,
             deaths: self.deaths,
@@ -324,7 +316,10 @@ impl RunLoop {
 
     /// Turns an error into a warning if the user's own test has already found a violation. A failed
     /// assertion stands, even if its program then broke the run off.
-    fn unless_explained(&mut self, performed: Result<(), LabError>) -> Result<(), LabError> {
+    fn ignore_error_after_violation(
+        &mut self,
+        performed: Result<(), LabError>,
+    ) -> Result<(), LabError> {
         let findings = self.conductor.monitor().findings();
         let has_failed = findings
             .iter()
@@ -373,7 +368,7 @@ impl RunLoop {
     ) -> Result<T, LabError> {
         tokio::select! {
             biased;
-            Some(death) = self.death_notes.recv() => Err(LabError::DiedAtStart(Box::new(death))),
+            Some(death) = self.death_receiver.recv() => Err(LabError::DiedAtStart(Box::new(death))),
             Some(error) = self.fatal_errors.recv() => Err(error),
             done = step => done.map_err(failed),
             Some(()) = self.options.interrupts.recv() => Err(LabError::Interrupted),
@@ -404,12 +399,12 @@ impl RunLoop {
                 LoopEvent::Signal(signal) => self.signal(signal),
                 LoopEvent::Work(work) => self.finish_fault_work(work)?,
                 LoopEvent::Tick => {
-                    let status = self.look()?;
+                    let status = self.poll()?;
                     self.signal(Signal::Status(status))
                 }
                 LoopEvent::Interrupt => self.signal(Signal::Interrupted),
                 LoopEvent::Death(death) => {
-                    self.died(death);
+                    self.record_death(death);
                     Vec::new()
                 }
                 LoopEvent::Break(error) => return Err(error),
@@ -417,7 +412,7 @@ impl RunLoop {
         }
     }
 
-    fn died(&mut self, death: Death) {
+    fn record_death(&mut self, death: Death) {
         let now = self.clock.now();
         let is_explained = self.watch.died(now, &mut self.conductor, &death);
         self.journal.exited(now, &death.node, is_explained);
@@ -430,11 +425,12 @@ impl RunLoop {
         self.deaths.push(death);
     }
 
-    /// Waits until every node answers and one leads.
+    /// Waits until the cluster serves: every node answers, and one leads if the system has a
+    /// leader. Fails if a node dies or the start deadline passes.
     async fn await_service(&mut self) -> Result<(), LabError> {
-        let waited = self.options.start_deadline;
-        let deadline = Instant::now() + waited;
-        let warn_at = Instant::now() + START_NOTICE;
+        let start_timeout = self.options.start_deadline;
+        let deadline = Instant::now() + start_timeout;
+        let warn_at = Instant::now() + START_WARNING_DELAY;
         let mut may_warn = warn_at < deadline;
 
         loop {
@@ -446,9 +442,9 @@ impl RunLoop {
                 LoopEvent::Interrupt => return Err(LabError::Interrupted),
             }
 
-            let status = self.look()?;
+            let status = self.poll()?;
             if self.serves(&status) {
-                self.adapt_to(self.clock.now().into());
+                self.derive_time_limits(self.clock.now().into());
                 return Ok(());
             }
 
@@ -456,7 +452,7 @@ impl RunLoop {
             if may_warn && (Instant::now() > warn_at || has_wrong_port(&*self.lab, &status)) {
                 may_warn = false;
                 let seen = describe_status(&*self.lab, &status);
-                let limit = span::format(waited);
+                let limit = span::format(start_timeout);
                 tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
             }
 
@@ -464,7 +460,7 @@ impl RunLoop {
                 let nodes = self.folder.nodes();
                 let clue = self.lab.clue().map(|clue| format!("; {clue}"));
                 return Err(LabError::NotServing {
-                    waited,
+                    waited: start_timeout,
                     seen: describe_status(&*self.lab, &status) + &clue.unwrap_or_default(),
                     nodes,
                 });
@@ -473,7 +469,7 @@ impl RunLoop {
     }
 
     /// Derives the limits of the run from the time that the cluster took to serve.
-    fn adapt_to(&mut self, first_start: Duration) {
+    fn derive_time_limits(&mut self, first_start: Duration) {
         self.conductor = self.conductor.clone().in_real_time(first_start);
         if let Some(stretch) = self.conductor.stretch() {
             self.injections.timeout = stretch.verify_timeout;
@@ -492,8 +488,8 @@ impl RunLoop {
         let wake = self.wake.map(|point| self.clock.instant(point));
         tokio::select! {
             Some(signal) = self.signals.recv() => LoopEvent::Signal(signal),
-            Some(work) = self.works.next() => LoopEvent::Work(work),
-            Some(death) = self.death_notes.recv() => LoopEvent::Death(death),
+            Some(work) = self.fault_tasks.next() => LoopEvent::Work(work),
+            Some(death) = self.death_receiver.recv() => LoopEvent::Death(death),
             Some(error) = self.fatal_errors.recv() => LoopEvent::Break(error),
             Some(()) = self.options.interrupts.recv() => LoopEvent::Interrupt,
             () = wait_until(wake) => {
@@ -538,16 +534,16 @@ impl RunLoop {
             .programs
             .as_ref()
             .and_then(TestPrograms::awaited_process);
-        self.watch.look(now, &mut self.conductor, &answers)?;
+        self.watch.poll(now, &mut self.conductor, &answers)?;
         let written = self.journal.answered(now, &answers);
         written.map_err(LabError::write(&self.journal_path))?;
         if let Some(programs) = &mut self.programs {
-            programs.look(now, &status, &mut self.conductor);
+            programs.poll(now, &status, &mut self.conductor);
         }
         Ok(status)
     }
 
-    fn look(&mut self) -> Result<ClusterStatus, LabError> {
+    fn poll(&mut self) -> Result<ClusterStatus, LabError> {
         let now = self.clock.now();
         let status = self.observe(now)?;
         let phase = self.conductor.phase();
@@ -593,7 +589,7 @@ impl RunLoop {
         }
 
         let injections = self.injections.clone();
-        self.works.push(Box::pin(async move {
+        self.fault_tasks.push(Box::pin(async move {
             let seen = injections
                 .inject_restarting(injection, &action, restarted)
                 .await;
@@ -605,7 +601,7 @@ impl RunLoop {
         tracing::info!(injection, "healing");
         let injections = self.injections.clone();
         let work = async move { FaultReport::Healed(injection, injections.heal(injection).await) };
-        self.works.push(Box::pin(work));
+        self.fault_tasks.push(Box::pin(work));
     }
 
     /// Records a finished injection or heal, and reports it to the conductor.
@@ -662,7 +658,7 @@ fn report_events(lab: &dyn Lab, logs: LogFollower, sink: Option<&EventSink>) -> 
     reporter
 }
 
-fn record(folder: &Folder, conductor: &Conductor) -> Result<(), LabError> {
+fn record_conductor_logs(folder: &Folder, conductor: &Conductor) -> Result<(), LabError> {
     if let Some(strikes) = conductor.strike_log() {
         let path = folder.file(StrikeLog::FILE);
         std::fs::write(&path, strikes.to_json()).map_err(LabError::write(&path))?;
@@ -719,4 +715,36 @@ fn describe_status(lab: &dyn Lab, status: &ClusterStatus) -> String {
         ""
     };
     printable(&nodes.join(", ")) + hint
+}
+
+/// Lists the nodes, and the services if the lab starts them itself.
+fn names_with_data_folders(plan: &RunSpec) -> Vec<NodeName> {
+    let mut names = plan.node_names();
+    if plan.lab_kind().row().nodes == NodeSource::Started {
+        names.extend(plan.service_names());
+    }
+    names
+}
+
+/// Waits for `work`, unless the user interrupts the run first.
+async fn until_interrupt(work: impl Future<Output = ()>, options: &mut LabOptions) {
+    tokio::select! {
+        () = work => {}
+        Some(()) = options.interrupts.recv() => {}
+    }
+}
+
+/// Heals the faults that would outlive the run, and stops the nodes. Returns warnings for the user,
+/// with the lab's hint at a cause if no call has completed.
+async fn stop_lab(lab: &dyn Lab, injections: Injections, summary: &RunSummary) -> Vec<String> {
+    // Ask for the lab's hint even if it is not needed. In the virtual lab that makes a system
+    // call, which replays of stored runs must repeat.
+    let clue = lab.clue();
+    let mut remarks = injections.finish().await;
+    remarks.extend(lab.stop().await);
+    let completed_nothing = summary.completed() == 0 && summary.invoked() >= CALLS_FOR_A_CLUE;
+    if completed_nothing && !summary.interrupted {
+        remarks.extend(clue.map(str::to_owned));
+    }
+    remarks
 }

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::network::{PASS_DEADLINE, PacketLinks, PacketNetwork};
 use crate::lab::injection::Injection;
-use crate::lab::verification::{Seen, at, text};
+use crate::lab::verification::{Seen, error_text, prefix_error};
 use crate::link::LinkFault;
 use crate::namespaces::netns::LinkCounts;
 
@@ -21,7 +21,7 @@ pub(super) struct PacketCut<N> {
     network: Arc<PacketLinks<N>>,
     fault: Arc<LinkFault>,
     /// Each link's counts of dropped and passed packets when the cut began.
-    since: Option<LinkCounts>,
+    counts_at_cut: Option<LinkCounts>,
 }
 
 impl<N> PacketCut<N> {
@@ -29,7 +29,7 @@ impl<N> PacketCut<N> {
         PacketCut {
             network,
             fault,
-            since: None,
+            counts_at_cut: None,
         }
     }
 }
@@ -42,17 +42,20 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
             let net = &self.network.net;
             let links = &self.fault.links;
             self.network.faults.add(&self.fault);
-            net.cut(links).await.map_err(text)?;
-            let counts_at_cut = net.counts().await.map_err(text)?;
+            net.cut(links).await.map_err(error_text)?;
+            let counts_at_cut = net.counts().await.map_err(error_text)?;
 
-            let mut probes = BTreeMap::new();
+            let mut link_by_probe = BTreeMap::new();
             let mut unverified: Vec<&Link> = links.iter().collect();
             loop {
-                let numbers = try_join_all(unverified.iter().map(|link| net.probe(link))).await;
-                probes.extend(numbers.map_err(text)?.into_iter().zip(unverified));
+                let probe_ids = try_join_all(unverified.iter().map(|link| net.probe(link))).await;
+                link_by_probe.extend(probe_ids.map_err(error_text)?.into_iter().zip(unverified));
 
-                let counts = net.counts().await.map_err(text)?;
-                if let Some((_, link)) = probes.iter().find(|(probe, _)| net.has_arrived(**probe)) {
+                let counts = net.counts().await.map_err(error_text)?;
+                if let Some((_, link)) = link_by_probe
+                    .iter()
+                    .find(|(probe, _)| net.has_arrived(**probe))
+                {
                     return Err(format!("{link} passed a packet while it was cut"));
                 }
                 check_nothing_passed(&counts_at_cut, &counts, links)?;
@@ -68,7 +71,7 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
                 sleep(POLL_INTERVAL).await;
             }
 
-            self.since = Some(counts_at_cut);
+            self.counts_at_cut = Some(counts_at_cut);
             Ok(Some(format!("{} links seen to drop packets", links.len())))
         })
     }
@@ -79,13 +82,13 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
         Box::pin(async {
             let PacketLinks { net, faults } = &*self.network;
             let links = &self.fault.links;
-            let now = net.counts().await.map_err(text)?;
+            let now = net.counts().await.map_err(error_text)?;
             faults.remove(&self.fault);
             // Another injection may cut some of the links too.
             let mut open = BTreeSet::from_iter(faults.open(&self.fault).into_iter().cloned());
             open.retain(|link| now.dropped.contains_key(link));
-            net.join(&open).await.map_err(text)?;
-            let since = self.since.take();
+            net.join(&open).await.map_err(error_text)?;
+            let since = self.counts_at_cut.take();
             try_join_all(open.iter().map(|link| passes(net, link))).await?;
             since.map_or(Ok(()), |since| check_nothing_passed(&since, &now, links))?;
             let lost: u64 = links.iter().map(|link| dropped(&now, link)).sum();
@@ -95,7 +98,11 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
 }
 
 async fn passes(net: &impl PacketNetwork, link: &Link) -> Result<(), String> {
-    if net.passes(link, PASS_DEADLINE).await.map_err(at(link))? {
+    if net
+        .passes(link, PASS_DEADLINE)
+        .await
+        .map_err(prefix_error(link))?
+    {
         Ok(())
     } else {
         Err(format!("{link} passes no packets after the heal"))

@@ -10,14 +10,14 @@ use tokio::time::{Instant, sleep};
 
 use super::network::{PASS_DEADLINE, PacketLinks, PacketNetwork};
 use crate::lab::injection::{ALL_CUT, Injection};
-use crate::lab::verification::{Seen, at, text};
+use crate::lab::verification::{Seen, error_text, prefix_error};
 use crate::link::{Effect, LinkFault};
 use crate::namespaces::packets::{Counts as Treated, Treatment, wait_max};
 
 /// How often the lab looks whether a packet has arrived.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// How many probes are sent in one batch.
-const PROBES: usize = 20;
+const PROBES_PER_BATCH: usize = 20;
 /// How long the frame of a probe is: Ethernet, IP, UDP, and a number.
 const PROBE_BYTES: u64 = 14 + 20 + 8 + 8;
 /// How long to wait for a probe that may be lost, before the next batch is sent.
@@ -78,9 +78,9 @@ impl<N: PacketNetwork> PacketShape<N> {
     /// link is cut. Fails if a probe arrives sooner than the fault allows.
     async fn verify_fault(&self, link: &Link) -> Result<(), String> {
         let PacketLinks { net, faults } = &*self.network;
-        let wanted = treatment(self.fault.effect);
-        let before = self.before[link];
-        let min_delay = min_delay(wanted);
+        let expected = treatment(self.fault.effect);
+        let counts_before = self.before[link];
+        let min_delay = min_delay(expected);
         // Wait for probes that should be late, but soon resend those that may be lost.
         let slack = if min_delay.is_zero() {
             PROBE_INTERVAL
@@ -89,20 +89,20 @@ impl<N: PacketNetwork> PacketShape<N> {
         };
 
         loop {
-            let since = Instant::now();
+            let sent_at = Instant::now();
             let mut last_probe = 0;
-            for _ in 0..PROBES {
-                last_probe = net.probe(link).await.map_err(at(link))?;
+            for _ in 0..PROBES_PER_BATCH {
+                last_probe = net.probe(link).await.map_err(prefix_error(link))?;
             }
 
             // More probes while these wait would do nothing but fill the queue of a slow link.
-            let queue = wanted.bytes_per_second.map_or(Duration::ZERO, wait_max);
-            let patience = min_delay + wanted.jitter + slack + queue;
-            while !net.has_arrived(last_probe) && since.elapsed() < patience {
+            let max_queue_time = expected.bytes_per_second.map_or(Duration::ZERO, wait_max);
+            let probe_timeout = min_delay + expected.jitter + slack + max_queue_time;
+            while !net.has_arrived(last_probe) && sent_at.elapsed() < probe_timeout {
                 sleep(POLL_INTERVAL).await;
             }
 
-            let took = since.elapsed();
+            let took = sent_at.elapsed();
             let has_arrived = net.has_arrived(last_probe);
             if has_arrived && took < min_delay {
                 let took = took.as_millis();
@@ -112,10 +112,12 @@ impl<N: PacketNetwork> PacketShape<N> {
                 ));
             }
 
-            let now = net.treated(link).await.map_err(at(link))?;
+            let counts_now = net.treated(link).await.map_err(prefix_error(link))?;
             // Only a probe that has arrived can show a delay.
             let is_measured = has_arrived || min_delay.is_zero();
-            if (is_measured && has_taken_effect(wanted, before, now)) || faults.is_cut(link) {
+            if (is_measured && has_taken_effect(expected, counts_before, counts_now))
+                || faults.is_cut(link)
+            {
                 return Ok(());
             }
         }
@@ -124,13 +126,16 @@ impl<N: PacketNetwork> PacketShape<N> {
     async fn verify_heal(&self, link: &Link) -> Result<(), String> {
         let PacketLinks { net, faults } = &*self.network;
         let left = treatment(faults.on(link));
-        let before = net.treated(link).await.map_err(at(link))?;
+        let before = net.treated(link).await.map_err(prefix_error(link))?;
         let deadline = PASS_DEADLINE + left.delay + left.jitter + left.flaws.lateness;
-        let passes = net.passes(link, deadline).await.map_err(at(link))?;
+        let passes = net
+            .passes(link, deadline)
+            .await
+            .map_err(prefix_error(link))?;
         if !passes && !faults.is_cut(link) {
             return Err(format!("{link} passes no packets after the heal"));
         }
-        let now = net.treated(link).await.map_err(at(link))?;
+        let now = net.treated(link).await.map_err(prefix_error(link))?;
         // Another fault may have begun meanwhile.
         let is_healthy = [left, treatment(faults.on(link))] == [Treatment::default(); 2];
         if is_healthy && fault_counts(now) != fault_counts(before) {
@@ -141,14 +146,18 @@ impl<N: PacketNetwork> PacketShape<N> {
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
         let set = |(link, effect)| self.network.net.treat(&link, treatment(effect));
-        effects.into_iter().try_for_each(set).map_err(text)
+        effects.into_iter().try_for_each(set).map_err(error_text)
     }
 
     async fn counts(&self) -> Result<BTreeMap<Link, Treated>, String> {
         let net = &self.network.net;
         let links = &self.fault.links;
         let counts = try_join_all(links.iter().map(|link| net.treated(link))).await;
-        Ok(links.iter().cloned().zip(counts.map_err(text)?).collect())
+        Ok(links
+            .iter()
+            .cloned()
+            .zip(counts.map_err(error_text)?)
+            .collect())
     }
 }
 
@@ -165,7 +174,7 @@ fn treatment(effect: Effect) -> Treatment {
 /// The least time that the last probe of a batch takes under the `wanted` delay and rate limit.
 fn min_delay(wanted: Treatment) -> Duration {
     let passing = wanted.bytes_per_second.map_or(Duration::ZERO, |rate| {
-        Duration::from_millis(PROBES as u64 * PROBE_BYTES * 1_000 / rate.max(1))
+        Duration::from_millis(PROBES_PER_BATCH as u64 * PROBE_BYTES * 1_000 / rate.max(1))
     });
     wanted.delay + passing
 }

@@ -20,7 +20,7 @@ use super::project::model::{escaped, sidecar_of};
 use super::sidecars::Sidecars;
 use crate::lab::packet_faults::PacketLinks;
 use crate::lab::sightings::Sightings;
-use crate::lab::verification::{at, text};
+use crate::lab::verification::{error_text, prefix_error};
 use crate::recording::folder::Folder;
 
 /// How often a node is asked whether it is back.
@@ -52,23 +52,25 @@ impl ContainerCluster {
         folder: &Folder,
     ) -> io::Result<Self> {
         let node_names = plan.node_names();
-        let services = plan.service_names();
+        let faultable_services = plan.service_names();
 
         // The project lists the nodes' services first, in the order of the nodes.
         let mut containers = Vec::new();
         let mut nodes = Vec::new();
-        for (place, service) in project.services.iter().enumerate() {
-            let node = node_names.get(place);
+        for (index, service) in project.services.iter().enumerate() {
+            let node = node_names.get(index);
             for replica in 1..=service.replicas {
-                let output = match (node, replica) {
+                let output_folder = match (node, replica) {
                     (Some(node), _) => folder.node(node),
                     (None, 1) => folder.file(&format!("services/{}", service.name)),
                     (None, _) => folder.file(&format!("services/{}.{replica}", service.name)),
                 };
                 let name = project.container(&service.name, replica);
-                let mut container = Container::new(&context, name, service.clone(), output);
-                let listed = services.iter().find(|name| name.as_str() == service.name);
-                container.linked_as = node.or(listed).cloned();
+                let mut container = Container::new(&context, name, service.clone(), output_folder);
+                let faultable_service = faultable_services
+                    .iter()
+                    .find(|name| name.as_str() == service.name);
+                container.name_in_links = node.or(faultable_service).cloned();
 
                 if let Some(node) = node {
                     let inner = service.client_port;
@@ -81,14 +83,7 @@ impl ContainerCluster {
             }
         }
 
-        for container in &containers {
-            if container.node.is_some() && context.commands.spawner.unbuffers_nodes() {
-                project.unbuffer(&container.service.name);
-            }
-            if let Some(file) = container.renew_assertion_file()? {
-                project.mount_assertion_file(&container.service.name, &file);
-            }
-        }
+        configure_output(&mut project, &containers, &context)?;
 
         Ok(ContainerCluster {
             cluster: Cluster { nodes },
@@ -119,10 +114,18 @@ impl ContainerCluster {
             ));
         }
 
-        // Each container that faults can hit has a sidecar, which carries its packets.
+        self.connect_sidecars(deadline).await?;
+
+        try_join_all(self.containers.iter().map(Container::adopt)).await?;
+        Ok(())
+    }
+
+    /// Takes over the network. Each container that faults can hit has a sidecar, which carries its
+    /// packets.
+    async fn connect_sidecars(&self, deadline: Duration) -> Result<(), String> {
         let mut sidecars = Vec::new();
         for container in &self.containers {
-            if let Some(node) = &container.linked_as {
+            if let Some(node) = &container.name_in_links {
                 let service = sidecar_of(&container.service.name);
                 sidecars.push((node.clone(), self.project.container(&service, 1)));
             }
@@ -133,17 +136,15 @@ impl ContainerCluster {
             &sidecars,
             self.cluster.nodes.len(),
             self.seed,
-            &self.context.notes.fatal_errors,
+            &self.context.channels.fatal_errors,
         );
         let connected = match timeout(deadline, connecting).await {
-            Ok(result) => result.map_err(text),
+            Ok(result) => result.map_err(error_text),
             Err(_) => Err(took_too_long(deadline)),
         };
-        let network = connected.map_err(at("cannot take over the nodes' network"))?;
+        let network = connected.map_err(prefix_error("cannot take over the nodes' network"))?;
         let links = Arc::new(PacketLinks::new(network));
         self.context.links.get_or_init(|| links);
-
-        try_join_all(self.containers.iter().map(Container::adopt)).await?;
         Ok(())
     }
 
@@ -201,7 +202,7 @@ impl ContainerCluster {
 
     pub(super) fn container(&self, node: &NodeName) -> Result<Arc<Container>, String> {
         let mut containers = self.containers.iter();
-        let found = containers.find(|container| container.linked_as.as_ref() == Some(node));
+        let found = containers.find(|container| container.name_in_links.as_ref() == Some(node));
         found.cloned().ok_or(format!("there is no node {node}"))
     }
 
@@ -240,7 +241,7 @@ impl ContainerCluster {
             }
             _ => container.start().await,
         };
-        started.map_err(at(node))?;
+        started.map_err(prefix_error(node))?;
         self.upgrading().remove(node);
         self.answers(node).await
     }
@@ -276,4 +277,22 @@ fn cluster_node(name: &NodeName, address: SocketAddr, folder: &Folder) -> Cluste
         data: folder.data(name),
         routes: BTreeMap::new(),
     }
+}
+
+/// Has the nodes write line by line if the run searches their output, and mounts the files for the
+/// containers' assertions.
+fn configure_output(
+    project: &mut Project,
+    containers: &[Arc<Container>],
+    context: &ContainerContext,
+) -> io::Result<()> {
+    for container in containers {
+        if container.node.is_some() && context.commands.spawner.unbuffers_nodes() {
+            project.unbuffer(&container.service.name);
+        }
+        if let Some(file) = container.renew_assertion_file()? {
+            project.mount_assertion_file(&container.service.name, &file);
+        }
+    }
+    Ok(())
 }

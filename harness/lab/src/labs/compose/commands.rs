@@ -87,24 +87,28 @@ impl Commands {
         }
     }
 
-    /// Fills a container's volume with a folder's files, which keep their owners. `--archive` would
-    /// look the service's `user` up on this machine (moby/moby issue 34142).
+    /// Copies the folder `source` into a container's volume at `target`, and keeps the files'
+    /// owners.
+    ///
+    /// This avoids `docker cp --archive`, which would look the service's `user` up on this machine
+    /// (moby/moby issue 34142).
     pub(super) async fn copy_folder(
         &self,
         source: &Path,
         container: &str,
         target: &str,
     ) -> Result<(), String> {
-        // The folder keeps its own owner and mode only if it is copied by the target's name.
-        let place = Path::new(target);
-        let parent = place.parent().unwrap_or(Path::new("/"));
+        // The folder keeps its own owner and mode only if it is copied as a whole into the target's
+        // parent. A temporary symlink gives it the target's name for that.
+        let target_path = Path::new(target);
+        let parent = target_path.parent().unwrap_or(Path::new("/"));
         let scratch = self.log.with_file_name(".copying");
-        let link = scratch.join(place.file_name().unwrap_or_default());
+        let link = scratch.join(target_path.file_name().unwrap_or_default());
 
         let from = link.to_string_lossy();
         let to = format!("{container}:{}", parent.display());
-        let linked = fs::create_dir_all(&scratch).and_then(|()| symlink(source, &link));
-        let is_copied = linked.is_ok()
+        let symlink_result = fs::create_dir_all(&scratch).and_then(|()| symlink(source, &link));
+        let is_copied = symlink_result.is_ok()
             && self
                 .run(&[DOCKER, "cp", "-L", &from, &to], &[])
                 .await

@@ -18,13 +18,13 @@ use crate::lab::RunChannels;
 use crate::lab::death::{Death, quote_output_in, tail};
 use crate::lab::error::LabError;
 use crate::lab::packet_faults::PacketLinks;
-use crate::lab::verification::text;
+use crate::lab::verification::error_text;
 use crate::os::process::{Child, Exit};
 
 /// The exit code of a container that SIGKILL has ended.
 const KILLED: i32 = 128 + 9;
 /// How long the engine may take to hand over a container's last lines.
-const OUTPUT_PATIENCE: Duration = Duration::from_secs(5);
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a sidecar is asked whether its node listens: until it does, and from then on.
 const LISTEN_INTERVALS: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(250)];
 /// How often the engine is asked for a state. Each question starts a process.
@@ -36,13 +36,13 @@ const RESTART_PAUSE: Duration = Duration::from_secs(1);
 /// The state shared by the containers of a run.
 pub(super) struct ContainerContext {
     pub(super) commands: Arc<Commands>,
-    pub(super) notes: RunChannels,
+    pub(super) channels: RunChannels,
     /// The network between the nodes. It is set once the project is up.
     pub(super) links: OnceLock<Arc<PacketLinks<Sidecars>>>,
     pub(super) has_served: AtomicBool,
     /// Whether the scenario has a way to tell that a node serves. The health check, whose interval
     /// is 30 s by default, is then awaited only at the first start.
-    pub(super) asks_nodes: bool,
+    pub(super) has_readiness_check: bool,
 }
 
 pub(super) struct Container {
@@ -50,7 +50,7 @@ pub(super) struct Container {
     pub(super) service: Service,
     pub(super) node: Option<NodeName>,
     /// The name by which faults know the container, if it is a node or a service of `[compose]`.
-    pub(super) linked_as: Option<NodeName>,
+    pub(super) name_in_links: Option<NodeName>,
     /// Present if clients call this container.
     pub(super) port: Option<PortMapping>,
     /// Where the container's output is appended.
@@ -92,7 +92,7 @@ pub(super) struct Life {
     /// Whether the container listens on some port, but not on its client port.
     pub(super) has_wrong_port: bool,
     started_at: String,
-    asked: Option<Shutdown>,
+    requested_shutdown: Option<Shutdown>,
     exit_code: i32,
 }
 
@@ -115,7 +115,7 @@ impl Container {
             name,
             service,
             node: None,
-            linked_as: None,
+            name_in_links: None,
             port: None,
             folder,
             context: Arc::clone(context),
@@ -175,7 +175,7 @@ impl Container {
             if before.process.is_some() {
                 return Ok(());
             }
-            self.renew_assertion_file().map_err(text)?;
+            self.renew_assertion_file().map_err(error_text)?;
             // Unlike `docker logs`, `docker start --attach` gives only the output of this start.
             let output = self.copy_output(&["start", "--attach"]).await?;
             loop {
@@ -204,7 +204,7 @@ impl Container {
             if self.life().process.is_some() {
                 return Ok(());
             }
-            self.renew_assertion_file().map_err(text)?;
+            self.renew_assertion_file().map_err(error_text)?;
             let up = [
                 "up",
                 "--detach",
@@ -227,7 +227,8 @@ impl Container {
             if self.life().process.is_none() {
                 return Err("it is not running".to_owned());
             }
-            self.life.send_modify(|life| life.asked = Some(how));
+            self.life
+                .send_modify(|life| life.requested_shutdown = Some(how));
             let ordered = match how {
                 Shutdown::Kill => {
                     self.close_port().await;
@@ -235,10 +236,11 @@ impl Container {
                 }
                 Shutdown::Graceful => docker(&["stop", "-t", "3", &self.name]).await,
             };
-            ordered.inspect_err(|_| self.life.send_modify(|life| life.asked = None))?;
+            ordered
+                .inspect_err(|_| self.life.send_modify(|life| life.requested_shutdown = None))?;
             let mut life = self.life.subscribe();
             let ended = life.wait_for(|life| life.process.is_none()).await;
-            Ok(exit(ended.map_err(text)?.exit_code))
+            Ok(exit(ended.map_err(error_text)?.exit_code))
         })
         .await
     }
@@ -278,45 +280,48 @@ impl Container {
         };
         self.life.send_replace(life);
         let is_first = !self.context.has_served.load(Ordering::SeqCst);
-        let awaits_health = now.state.has_health_check() && (is_first || !self.context.asks_nodes);
+        let awaits_health =
+            now.state.has_health_check() && (is_first || !self.context.has_readiness_check);
         tokio::spawn(Arc::clone(self).watch_until_exit(output, awaits_health));
     }
 
-    /// Watches the container until it exits. The future is boxed because a restart recurses.
+    /// Waits until the container exits, publishes its exit code, and handles an exit that the lab
+    /// did not request. `log_follower` is the process that copies the container's output. The
+    /// future is boxed because a restart recurses.
     fn watch_until_exit(
         self: Arc<Self>,
-        output: Arc<Child>,
+        log_follower: Arc<Child>,
         awaits_health: bool,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             // `docker wait` prints the exit code when the container has ended.
             let wait = ["wait", &self.name];
-            let ended = tokio::select! {
-                ended = docker(&wait) => ended,
+            let wait_output = tokio::select! {
+                wait_output = docker(&wait) => wait_output,
                 Err(why) = self.watch_service(awaits_health) => Err(why),
             };
             self.close_port().await;
-            let code = match ended.and_then(|code| code.trim().parse().map_err(text)) {
+            let code = match wait_output.and_then(|code| code.trim().parse().map_err(error_text)) {
                 Ok(code) => code,
-                Err(why) => return self.break_off(format!("cannot watch {}: {why}", self.name)),
+                Err(why) => return self.abort_run(format!("cannot watch {}: {why}", self.name)),
             };
 
             // The exit is published only after the engine has had time to hand over the last lines.
-            let _ = timeout(OUTPUT_PATIENCE, output.ended()).await;
-            output.destroy();
+            let _ = timeout(OUTPUT_TIMEOUT, log_follower.ended()).await;
+            log_follower.destroy();
             let mut requested_shutdown = None;
             self.life.send_modify(|life| {
                 life.process = None;
                 life.exit_code = code;
-                requested_shutdown = life.asked;
+                requested_shutdown = life.requested_shutdown;
             });
 
             // After a kill, an exit code other than `KILLED` shows that the container exited by
             // itself first.
-            let was_asked =
+            let was_requested =
                 requested_shutdown.is_some_and(|how| how == Shutdown::Graceful || code == KILLED);
-            if !was_asked && !self.context.commands.is_over() {
-                self.ended_by_itself(code).await;
+            if !was_requested && !self.context.commands.is_over() {
+                self.handle_unexpected_exit(code).await;
             }
         })
     }
@@ -351,15 +356,15 @@ impl Container {
         else {
             return Ok(None);
         };
-        let mut listeners = links.net.listeners(node).await.map_err(text)?;
+        let mut listeners = links.net.listeners(node).await.map_err(error_text)?;
         // Ignore other ports on loopback, where the container engine's name server also listens.
         listeners.retain(|address| address.port() == *inner || !address.ip().is_loopback());
         let on_port = || listeners.iter().filter(|address| address.port() == *inner);
-        let is_being_killed = self.life().asked == Some(Shutdown::Kill);
+        let is_being_killed = self.life().requested_shutdown == Some(Shutdown::Kill);
         if on_port().any(|address| !address.ip().is_loopback()) && !is_being_killed {
             let published = links.net.published(node);
             let published = published.ok_or("the engine has not published its port")?;
-            return port.open(published).map(|()| None).map_err(text);
+            return port.open(published).map(|()| None).map_err(error_text);
         }
         port.close().await;
         let others = listeners.iter().map(|address| address.port().to_string());
@@ -376,7 +381,7 @@ impl Container {
     /// Handles an exit that the lab did not ask for. Once the cluster has served, a node's exit
     /// goes to the monitor, whatever its restart policy. Before that the policy is followed,
     /// because many files rely on it to wait for another service.
-    async fn ended_by_itself(self: Arc<Self>, code: i32) {
+    async fn handle_unexpected_exit(self: Arc<Self>, code: i32) {
         let wants_restart = match self.service.restart {
             RestartPolicy::Never => false,
             RestartPolicy::OnFailure => code != 0,
@@ -392,14 +397,18 @@ impl Container {
             tracing::warn!("`{name}` ended with exit code {code}, and its policy restarts it");
             sleep(RESTART_PAUSE).await;
             if let Err(why) = Arc::clone(&self).start().await {
-                self.break_off(format!("cannot restart the service `{name}`: {why}"));
+                self.abort_run(format!("cannot restart the service `{name}`: {why}"));
             }
         } else if let Some(node) = self.node.clone() {
             let stderr = tail(&self.folder.join("stderr")).unwrap_or_default();
             let exit = exit(code);
-            let _ = self.context.notes.deaths.send(Death { node, exit, stderr });
+            let _ = self
+                .context
+                .channels
+                .deaths
+                .send(Death { node, exit, stderr });
         } else if code != 0 {
-            self.break_off(format!("the service {}", self.describe_exit(code)));
+            self.abort_run(format!("the service {}", self.describe_exit(code)));
         }
     }
 
@@ -416,7 +425,7 @@ impl Container {
     async fn copy_output(&self, command: &[&str]) -> Result<Arc<Child>, String> {
         let words = [command, &[&self.name]].concat();
         let copying = self.context.commands.copy_output(&words, &self.folder);
-        copying.await.map_err(text)
+        copying.await.map_err(error_text)
     }
 
     async fn close_port(&self) {
@@ -426,11 +435,11 @@ impl Container {
     }
 
     /// Aborts the run with this error, unless the clean-up has begun.
-    fn break_off(&self, why: String) {
+    fn abort_run(&self, why: String) {
         if !self.context.commands.is_over() {
             let _ = self
                 .context
-                .notes
+                .channels
                 .fatal_errors
                 .send(LabError::Containers(why));
         }
@@ -450,5 +459,5 @@ fn exit(code: i32) -> Exit {
 async fn run_to_completion<T: Send + 'static>(
     change: impl Future<Output = Result<T, String>> + Send + 'static,
 ) -> Result<T, String> {
-    tokio::spawn(change).await.map_err(text)?
+    tokio::spawn(change).await.map_err(error_text)?
 }

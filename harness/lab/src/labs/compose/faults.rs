@@ -12,7 +12,7 @@ use super::container::Shutdown;
 use super::sidecars::Sidecars;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
 use crate::lab::packet_faults::{self, PacketLinks};
-use crate::lab::verification::{Seen, all, at};
+use crate::lab::verification::{Seen, all, prefix_error};
 use crate::link::LinkFault;
 
 /// The message for a user whose nodes talk only to other services.
@@ -97,7 +97,7 @@ impl Injection for ContainerOutage {
         } = &*self;
         let ends = nodes.iter().map(move |node| async move {
             let exit = cluster.container(node)?.end(*how).await;
-            let exit = exit.map_err(at(node))?;
+            let exit = exit.map_err(prefix_error(node))?;
             if *how == Shutdown::Graceful {
                 cluster
                     .sightings
@@ -128,7 +128,7 @@ impl Injection for ContainerPause {
         let ContainerPause { cluster, nodes } = &*self;
         Box::pin(all(nodes, move |node| async move {
             let paused = cluster.container(node)?.set_paused(true).await;
-            paused.map_err(at(node))
+            paused.map_err(prefix_error(node))
         }))
     }
 
@@ -138,7 +138,7 @@ impl Injection for ContainerPause {
         Box::pin(all(nodes, move |node| async move {
             let container = cluster.container(node)?;
             let resumed = Arc::clone(&container).set_paused(false).await;
-            resumed.map_err(at(node))?;
+            resumed.map_err(prefix_error(node))?;
             if container.node.is_none() {
                 return Ok(());
             }

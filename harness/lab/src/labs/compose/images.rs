@@ -55,15 +55,17 @@ impl SidecarSource {
     }
 }
 
-/// Makes sure that the engine has every image, and names the volumes that the nodes' images
-/// declare. `upgrade` is the image that nodes may get later.
+/// Builds or pulls every service's image, and names the volumes that the nodes' images declare.
+/// `upgrade` is the image that nodes may get later. Fails if a node would lose its data then.
 pub(super) async fn provide(
     commands: &Commands,
     project: &mut Project,
     nodes: &[String],
     upgrade: Option<&str>,
 ) -> Result<(), String> {
-    if entries(&project.model["services"]).any(|(_, service)| !service["build"].is_null()) {
+    let needs_build =
+        entries(&project.model["services"]).any(|(_, service)| !service["build"].is_null());
+    if needs_build {
         commands
             .compose(project, &["build"])
             .await
@@ -89,8 +91,9 @@ pub(super) async fn provide(
         }
 
         // An upgrade replaces only the nodes that have the first node's image.
+        let may_be_upgraded = upgrade.is_some() && image == project.image(&nodes[0]);
         let has_volume = project.name_volumes(name, &volumes_by_image[&image]);
-        if upgrade.is_some() && !has_volume && image == project.image(&nodes[0]) {
+        if may_be_upgraded && !has_volume {
             return Err(format!(
                 "service `{name}` has no volume, so it would lose its data in an upgrade, which \
                  replaces its container: give it one"
@@ -176,17 +179,38 @@ pub(super) async fn provide_for_sidecars(
         return Ok(());
     }
 
-    let listed = call(&["ldd", &program.to_string_lossy()], &[]);
+    let ldd_output = call(&["ldd", &program.to_string_lossy()], &[]);
     // A program that is linked statically has no libraries, and `ldd` may fail on it.
-    let mut files = libraries(&listed.unwrap_or_default());
-    let entry = if files.contains_key(LOADER) {
+    let mut files = libraries(&ldd_output.unwrap_or_default());
+    let entrypoint = if files.contains_key(LOADER) {
         format!(r#"ENTRYPOINT ["/{LOADER}", "--library-path", "/", "/testimony"]"#)
     } else {
         r#"ENTRYPOINT ["/testimony"]"#.to_owned()
     };
     files.insert("testimony".to_owned(), program.to_owned());
 
-    // The image is imported from a tar archive, which ends with two empty blocks.
+    let archive = tar_archive(files)?;
+
+    let label = format!("LABEL {LABEL}={}", project.name);
+    let image = sidecar_image(&project.name);
+    let import = [
+        DOCKER,
+        "import",
+        "-c",
+        &entrypoint,
+        "-c",
+        &label,
+        "-",
+        &image,
+    ];
+    commands
+        .run(&import, &archive)
+        .await
+        .map_err(|why| format!("the sidecars' image cannot be made: {why}"))
+}
+
+/// Packs each file into a tar archive under its given name. An archive ends with two empty blocks.
+fn tar_archive(files: BTreeMap<String, PathBuf>) -> Result<Vec<u8>, String> {
     let mut archive = Vec::new();
     for (name, path) in files {
         let content =
@@ -194,14 +218,7 @@ pub(super) async fn provide_for_sidecars(
         append(&mut archive, &name, &content);
     }
     archive.extend([0; 2 * BLOCK]);
-
-    let label = format!("LABEL {LABEL}={}", project.name);
-    let image = sidecar_image(&project.name);
-    let import = [DOCKER, "import", "-c", &entry, "-c", &label, "-", &image];
-    commands
-        .run(&import, &archive)
-        .await
-        .map_err(|why| format!("the sidecars' image cannot be made: {why}"))
+    Ok(archive)
 }
 
 const LOADER: &str = "ld.so";

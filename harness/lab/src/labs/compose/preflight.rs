@@ -46,7 +46,7 @@ impl ResolvedFile {
     /// If the engine or Compose is missing, or the file cannot run apart from the machine's other
     /// containers and files.
     pub fn of(plan: &RunSpec) -> Result<Self, PreflightError> {
-        let (Some(table), Some(system)) = (&plan.keys().compose, plan.description()) else {
+        let (Some(settings), Some(system)) = (&plan.keys().compose, plan.description()) else {
             let why = "the plan lacks [compose] or [system]";
             return Err(PreflightError::File(why.to_owned()));
         };
@@ -56,20 +56,17 @@ impl ResolvedFile {
         let engine = Engine::find().map_err(PreflightError::Machine)?;
         let compose = ComposeProgram::find().map_err(PreflightError::Machine)?;
         let model = compose
-            .resolve(&table.file, &variables)
+            .resolve(&settings.file, &variables)
             .map_err(|why| redacted_error(&why, &secrets))?;
 
-        // The project's name is random, because separate processes may start runs of one seed at
-        // the same moment.
-        let number = RandomState::new().hash_one(std::process::id()) >> 16;
-        let name = format!("testimony-{number:012x}");
+        let name = random_project_name();
         let nodes = plan.node_names();
-        let project = Project::new(&name, model, table, |place| {
+        let project = Project::new(&name, model, settings, |node_index| {
             nodes
-                .get(place)
+                .get(node_index)
                 .is_some_and(|node| system.serves_clients(node))
         })
-        .map_err(|problems| redacted_error(&refusal(&table.file, &problems), &secrets))?;
+        .map_err(|problems| redacted_error(&refusal(&settings.file, &problems), &secrets))?;
 
         let upgrade = system
             .upgrade
@@ -79,8 +76,8 @@ impl ResolvedFile {
             compose,
             sidecar: SidecarSource::choose(&engine).map_err(PreflightError::Machine)?,
             project,
-            nodes: table.nodes.clone(),
-            linked: table.linked(),
+            nodes: settings.nodes.clone(),
+            linked: settings.linked(),
             upgrade: upgrade.map(|image| image.filled_text(&variables, |_| String::new())),
         })
     }
@@ -163,4 +160,11 @@ pub fn requirements() -> Vec<(String, Option<String>)> {
     ];
     rows.extend(sidecar.map(|found| row("a program for the sidecars", found)));
     rows
+}
+
+/// Makes a name with 48 random bits. It cannot come from the seed, because separate processes may
+/// start runs of one seed at the same moment.
+fn random_project_name() -> String {
+    let number = RandomState::new().hash_one(std::process::id()) >> 16;
+    format!("testimony-{number:012x}")
 }

@@ -25,7 +25,7 @@ pub(super) const LABEL: &str = "testimony.run";
 pub const SIDECAR_SUBCOMMAND: &str = "__sidecar";
 
 /// The keys of a service that belong to its network namespace.
-const OF_THE_NAMESPACE: [&str; 8] = [
+const NETWORK_NAMESPACE_SETTINGS: [&str; 8] = [
     "networks",
     "hostname",
     "domainname",
@@ -73,8 +73,8 @@ pub(super) enum RestartPolicy {
 }
 
 impl Project {
-    /// Rewrites the resolved `model` into an isolated project. The error lists every setting that
-    /// prevents that.
+    /// Rewrites `model`, the resolved compose file as JSON, into a project that is isolated from
+    /// the machine's other containers and files. The error lists every setting that prevents that.
     pub(super) fn new(
         name: &str,
         model: Value,
@@ -83,14 +83,14 @@ impl Project {
     ) -> Result<Self, Vec<String>> {
         let mut problems = refusals::find_all(&model, compose);
 
-        // The nodes come first, so that a node's place is also that of its service.
-        let others = entries(&model["services"])
+        // The nodes come first, so that a node's index is also that of its service.
+        let other_services = entries(&model["services"])
             .map(|(name, _)| name)
             .filter(|name| !compose.nodes.contains(name));
         let services = compose
             .nodes
             .iter()
-            .chain(others)
+            .chain(other_services)
             .map(|name| Service::of(name, &model["services"][name]))
             .collect();
         let file = std::path::absolute(&compose.file[0]).unwrap_or_default();
@@ -111,15 +111,15 @@ impl Project {
 
         project.note_privileges();
         project.drop_absent_dependencies();
-        project.keep_names();
+        project.alias_container_names();
         project.isolate_networks_and_volumes();
         project.share_builds();
         project.isolate_services();
 
         // Faults of links need a sidecar beside each node, and beside each service that they hit.
-        for (place, node) in compose.nodes.iter().enumerate() {
-            let port = has_client_port(place).then(|| compose.port_of(place));
-            project.services[place].client_port = port;
+        for (index, node) in compose.nodes.iter().enumerate() {
+            let port = has_client_port(index).then(|| compose.port_of(index));
+            project.services[index].client_port = port;
             project.add_sidecar(node, port, &compose.linked());
         }
         for service in &compose.services {
@@ -208,7 +208,7 @@ impl Project {
     }
 
     /// Every name by which the file's containers could find each other becomes an alias.
-    fn keep_names(&mut self) {
+    fn alias_container_names(&mut self) {
         let project = plain(&self.model["name"]);
         let mut aliases = Vec::new();
         for (name, service) in entries_mut(&mut self.model["services"]) {
@@ -325,21 +325,8 @@ impl Project {
             "logging": { "driver": "none" },
         });
 
-        // The sidecar owns the network namespace, so it gets all settings that belong to that.
         let service = self.service(node);
-        for key in OF_THE_NAMESPACE {
-            if let Some(value) = take(service, key) {
-                sidecar[key] = value;
-            }
-        }
-        for (name, value) in entries(&take(service, "sysctls").unwrap_or_default()) {
-            let owner = if name.starts_with("net.") {
-                &mut sidecar
-            } else {
-                &mut *service
-            };
-            owner["sysctls"][name] = value.clone();
-        }
+        move_network_settings(service, &mut sidecar);
         // A peer's packets arrive on another device than the route to it uses, so reverse-path
         // filtering has to be loose.
         sidecar["sysctls"]["net.ipv4.conf.all.rp_filter"] = "2".into();
@@ -350,13 +337,13 @@ impl Project {
             sidecar["ports"] = json!([{ "target": port, "host_ip": "127.0.0.1" }]);
         }
 
-        service["network_mode"] = format!("service:{node}").into();
+        service["network_mode"] = format!("service:{}", sidecar_of(node)).into();
         for other in nodes {
             service["depends_on"][sidecar_of(other)] = json!({ "condition": "service_started" });
         }
         *self.service(&sidecar_of(node)) = sidecar;
 
-        // The node, and every service that has shared its network, now share the sidecar's.
+        // Every service that has shared the node's network now shares the sidecar's.
         for (_, service) in entries_mut(&mut self.model["services"]) {
             if service["network_mode"] == format!("service:{node}") {
                 service["network_mode"] = format!("service:{}", sidecar_of(node)).into();
@@ -379,6 +366,24 @@ impl Service {
             restart,
             client_port: None,
         }
+    }
+}
+
+/// Moves all settings of the network namespace from a service to its sidecar, which owns that
+/// namespace.
+fn move_network_settings(service: &mut Value, sidecar: &mut Value) {
+    for key in NETWORK_NAMESPACE_SETTINGS {
+        if let Some(value) = take(service, key) {
+            sidecar[key] = value;
+        }
+    }
+    for (name, value) in entries(&take(service, "sysctls").unwrap_or_default()) {
+        let owner = if name.starts_with("net.") {
+            &mut *sidecar
+        } else {
+            &mut *service
+        };
+        owner["sysctls"][name] = value.clone();
     }
 }
 

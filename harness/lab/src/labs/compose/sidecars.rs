@@ -33,7 +33,7 @@ type Answer = oneshot::Sender<Result<Outcome, String>>;
 
 /// The sidecars of all nodes, and of the services that faults may hit.
 pub(super) struct Sidecars {
-    all: BTreeMap<NodeName, SidecarEnd>,
+    by_node: BTreeMap<NodeName, SidecarHandle>,
     /// How many probes were sent, and so the number of the last.
     probes: AtomicU64,
     /// The names that belong to nodes, and not to services.
@@ -44,7 +44,7 @@ pub(super) struct Sidecars {
 }
 
 /// The lab's end of one sidecar.
-struct SidecarEnd {
+struct SidecarHandle {
     orders: mpsc::UnboundedSender<(Order, Answer)>,
     /// The sidecar's interfaces, by the name of their network.
     interfaces: BTreeMap<String, Interface>,
@@ -54,14 +54,14 @@ struct SidecarEnd {
 
 /// Collects the sidecars' reports of probes that arrived and of packets that nodes sent.
 struct ReportListener {
-    owners: BTreeMap<Ipv4Addr, NodeName>,
-    heard: Mutex<BTreeSet<u64>>,
+    node_by_address: BTreeMap<Ipv4Addr, NodeName>,
+    arrived_probes: Mutex<BTreeSet<u64>>,
     sink: OnceLock<EventSink>,
 }
 
 impl Sidecars {
-    /// Attaches to these running containers, which from then on carry the packets between nodes.
-    /// The first `node_count` of them belong to nodes, and the others to services.
+    /// Attaches to the running sidecar `containers`, which from then on carry the packets between
+    /// nodes. The first `node_count` of them belong to nodes, and the others to services.
     pub(super) async fn connect(
         commands: &Arc<Commands>,
         containers: &[(NodeName, String)],
@@ -74,30 +74,30 @@ impl Sidecars {
             .map_err(io::Error::other)?;
 
         // A sidecar's reports name a receiver by its address.
-        let mut owners = BTreeMap::new();
+        let mut node_by_address = BTreeMap::new();
         for ((node, _), inspection) in containers.iter().zip(&inspections) {
             for interface in interfaces(inspection).into_values() {
-                owners.insert(interface.address, node.clone());
+                node_by_address.insert(interface.address, node.clone());
             }
         }
         let listener = Arc::new(ReportListener {
-            owners,
-            heard: Mutex::default(),
+            node_by_address,
+            arrived_probes: Mutex::default(),
             sink: OnceLock::new(),
         });
 
-        let mut all = BTreeMap::new();
+        let mut by_node = BTreeMap::new();
         for ((node, container), inspection) in containers.iter().zip(&inspections) {
-            let end = SidecarEnd {
+            let end = SidecarHandle {
                 orders: attach(commands, node, container, &listener, fatal_errors).await?,
                 interfaces: interfaces(inspection),
                 published: published(inspection),
                 probe_port: 0,
             };
-            all.insert(node.clone(), end);
+            by_node.insert(node.clone(), end);
         }
         let mut sidecars = Sidecars {
-            all,
+            by_node,
             probes: AtomicU64::new(0),
             nodes: containers[..node_count]
                 .iter()
@@ -107,27 +107,36 @@ impl Sidecars {
             listener,
         };
 
-        // Each sidecar learns of its peers, and answers with the port on which it takes probes.
-        let orders = containers.iter().zip(0..).map(|((node, _), place)| {
+        sidecars.introduce_peers(containers, seed).await?;
+        Ok(sidecars)
+    }
+
+    /// Tells each sidecar of its peers, and stores the port on which it receives probes.
+    async fn introduce_peers(
+        &mut self,
+        containers: &[(NodeName, String)],
+        seed: u64,
+    ) -> io::Result<()> {
+        let orders = containers.iter().zip(0..).map(|((node, _), index)| {
             let order = Order::Connect {
                 version: VERSION,
-                seed: seed.wrapping_add(place),
-                networks: sidecars.networks_of(node),
+                seed: seed.wrapping_add(index),
+                networks: self.networks_of(node),
             };
-            sidecars.ask(node, order)
+            self.ask(node, order)
         });
         let outcomes = try_join_all(orders).await?;
         for ((node, _), outcome) in containers.iter().zip(outcomes) {
-            if let (Outcome::Connected(port), Some(end)) = (outcome, sidecars.all.get_mut(node)) {
+            if let (Outcome::Connected(port), Some(end)) = (outcome, self.by_node.get_mut(node)) {
                 end.probe_port = port;
             }
         }
-        Ok(sidecars)
+        Ok(())
     }
 
     /// Where the engine has published the port that clients call.
     pub(super) fn published(&self, node: &NodeName) -> Option<SocketAddr> {
-        self.all.get(node)?.published
+        self.by_node.get(node)?.published
     }
 
     /// The addresses on which the node waits for connections.
@@ -141,7 +150,7 @@ impl Sidecars {
     /// From now on reports what the nodes send to each other.
     pub(super) fn report_sends(&self, sink: &EventSink) {
         self.listener.sink.get_or_init(|| sink.clone());
-        for node in self.all.keys() {
+        for node in self.by_node.keys() {
             // The error can be ignored, because a sidecar's end already breaks the run.
             let _ = self.send(node, Order::WatchSends);
         }
@@ -164,19 +173,23 @@ impl Sidecars {
 
     fn networks_of(&self, node: &NodeName) -> Vec<Attachment> {
         let attachment = |(network, own): (&String, &Interface)| {
-            let others = self.all.iter().filter(|(other, _)| *other != node);
+            let others = self.by_node.iter().filter(|(other, _)| *other != node);
             let peers = others.filter_map(|(_, end)| end.interfaces.get(network).copied());
             Attachment {
                 own: *own,
                 peers: peers.collect(),
             }
         };
-        self.all[node].interfaces.iter().map(attachment).collect()
+        self.by_node[node]
+            .interfaces
+            .iter()
+            .map(attachment)
+            .collect()
     }
 
     fn links(&self) -> Vec<Link> {
-        let from = |from| self.all.keys().map(move |to| Link::new(from, to));
-        let pairs = self.all.keys().flat_map(from);
+        let from = |from| self.by_node.keys().map(move |to| Link::new(from, to));
+        let pairs = self.by_node.keys().flat_map(from);
         pairs.filter(|link| link.from != link.to).collect()
     }
 
@@ -223,9 +236,9 @@ impl Sidecars {
         Ok(answered)
     }
 
-    fn end(&self, node: &NodeName) -> io::Result<&SidecarEnd> {
+    fn end(&self, node: &NodeName) -> io::Result<&SidecarHandle> {
         let unknown = || io::Error::other(format!("there is no node {node}"));
-        self.all.get(node).ok_or_else(unknown)
+        self.by_node.get(node).ok_or_else(unknown)
     }
 }
 
@@ -241,8 +254,8 @@ impl PacketNetwork for Sidecars {
     async fn counts(&self) -> io::Result<LinkCounts> {
         let links = self.links();
         let mut counts = LinkCounts::default();
-        let all = try_join_all(links.iter().map(|link| self.count(link))).await?;
-        for (link, pairs) in links.iter().zip(all) {
+        let counts_by_link = try_join_all(links.iter().map(|link| self.count(link))).await?;
+        for (link, pairs) in links.iter().zip(counts_by_link) {
             for (_, Arrivals { dropped, passed }) in pairs {
                 *counts.passed.entry(link.clone()).or_default() += passed;
                 if let Some(dropped) = dropped {
@@ -266,7 +279,7 @@ impl PacketNetwork for Sidecars {
     }
 
     fn has_arrived(&self, probe: u64) -> bool {
-        locked(&self.listener.heard).contains(&probe)
+        locked(&self.listener.arrived_probes).contains(&probe)
     }
 
     async fn passes(&self, link: &Link, deadline: Duration) -> io::Result<bool> {
@@ -328,10 +341,11 @@ impl ReportListener {
         loop {
             match serde_json::from_str(&lines.next_line().await.ok()??).ok()? {
                 SidecarReport::Answer(answer) => drop(locked(waiting).pop_front()?.send(answer)),
-                SidecarReport::Heard(probe) => drop(locked(&self.heard).insert(probe)),
+                SidecarReport::Heard(probe) => drop(locked(&self.arrived_probes).insert(probe)),
                 SidecarReport::Sent(to, size, mut bytes) => {
                     bytes.resize(size, 0);
-                    if let (Some(sink), Some(to)) = (self.sink.get(), self.owners.get(&to)) {
+                    if let (Some(sink), Some(to)) = (self.sink.get(), self.node_by_address.get(&to))
+                    {
                         sink.report_send(&Link::new(node, to), &bytes);
                     }
                 }
@@ -349,30 +363,31 @@ async fn attach(
     listener: &Arc<ReportListener>,
     fatal_errors: &mpsc::UnboundedSender<LabError>,
 ) -> io::Result<mpsc::UnboundedSender<(Order, Answer)>> {
-    let words = ["attach", "--sig-proxy=false", container].map(str::to_owned);
-    let (child, pipes) = commands.talk(DOCKER, &words).await?;
+    let args = ["attach", "--sig-proxy=false", container].map(str::to_owned);
+    let (child, pipes) = commands.talk(DOCKER, &args).await?;
     let mut input = pipe::Sender::from_owned_fd(pipes.stdin)?;
     let output = pipe::Receiver::from_owned_fd(pipes.stdout)?;
 
-    let (orders, mut queue) = mpsc::unbounded_channel::<(Order, Answer)>();
+    let (order_sender, mut order_receiver) = mpsc::unbounded_channel::<(Order, Answer)>();
     let commands = Arc::clone(commands);
     let listener = Arc::clone(listener);
     let node = node.clone();
     let fatal_errors = fatal_errors.clone();
     tokio::spawn(async move {
         // The sidecar answers in order, so each answer goes to the oldest waiting request.
-        let waiting = Mutex::new(VecDeque::new());
+        let pending_answers = Mutex::new(VecDeque::new());
         let send_orders = async {
             loop {
-                let (order, answer) = queue.recv().await?;
+                let (order, answer) = order_receiver.recv().await?;
                 let line = serde_json::to_string(&order).ok()? + "\n";
-                locked(&waiting).push_back(answer);
+                locked(&pending_answers).push_back(answer);
                 input.write_all(line.as_bytes()).await.ok()?;
             }
         };
+        // Both futures run until a pipe or the channel fails, and then return `None`.
         let _: Option<()> = tokio::select! {
             ended = send_orders => ended,
-            ended = listener.listen(&node, output, &waiting) => ended,
+            ended = listener.listen(&node, output, &pending_answers) => ended,
         };
 
         drop(child);
@@ -381,7 +396,7 @@ async fn attach(
             let _ = fatal_errors.send(LabError::Containers(why));
         }
     });
-    Ok(orders)
+    Ok(order_sender)
 }
 
 fn interfaces(container: &Inspection) -> BTreeMap<String, Interface> {

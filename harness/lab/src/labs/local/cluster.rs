@@ -16,7 +16,7 @@ use super::network::Network;
 use super::network::bridge::Bridge;
 use super::network::proxies::Proxies;
 use super::network::supervised::Supervised;
-use super::nodes::{Nodes, Place};
+use super::nodes::{NodeEnvironment, Nodes};
 use super::services::LocalServices;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
@@ -53,13 +53,14 @@ pub(crate) struct LocalCluster {
     skews: Mutex<BTreeMap<NodeName, Skew>>,
     /// One lock for each node, which a fault holds while it stops or continues the node's
     /// processes.
-    turns: BTreeMap<NodeName, Arc<AsyncMutex<()>>>,
+    node_locks: BTreeMap<NodeName, Arc<AsyncMutex<()>>>,
     /// The ports stay reserved for the whole run, so that restarted nodes keep their addresses.
     _ports: Vec<ReservedPort>,
 }
 
 impl LocalCluster {
-    /// Makes the network of the plan's lab. No node runs yet.
+    /// Sets up the network, the disks and the command of each node of a local cluster. No node runs
+    /// yet.
     pub(crate) async fn build(
         plan: &RunSpec,
         target: Arc<dyn Target>,
@@ -73,32 +74,34 @@ impl LocalCluster {
             mut nodes,
             network,
             mut ports,
-        } = wire(plan, folder, clock).await.map_err(LabError::Network)?;
+        } = build_network(plan, folder, clock)
+            .await
+            .map_err(LabError::Network)?;
 
-        // The services have their places in the network after the nodes.
-        let service_places = nodes.split_off(names.len());
-        let services = LocalServices::new(plan, &service_places, &*network, &launcher)
+        // The services are listed after the nodes.
+        let service_endpoints = nodes.split_off(names.len());
+        let services = LocalServices::new(plan, &service_endpoints, &*network, &launcher)
             .map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
         let equipment = Equipment::set_up(plan, folder).map_err(LabError::Equipment)?;
 
         let mut specs = BTreeMap::new();
         for name in &names {
-            let place = Place {
+            let environment = NodeEnvironment {
                 folder: folder.node(name),
                 data: folder.data(name),
                 net: network.space(name),
                 supervisor: equipment.supervisor(name),
             };
             // Nodes that share one address cannot share a port.
-            let port = if plan.has_addresses() {
+            let extra_port = if plan.has_addresses() {
                 EXTRA_PORT
             } else {
                 let reserved = ReservedPort::new().map_err(LabError::Network)?;
                 ports.push_mut(reserved).address().port()
             };
-            let spec = target.node_with_extra_port(&cluster, name, port);
-            specs.insert(name.clone(), (spec, place));
+            let spec = target.node_with_extra_port(&cluster, name, extra_port);
+            specs.insert(name.clone(), (spec, environment));
         }
 
         let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
@@ -112,7 +115,7 @@ impl LocalCluster {
             kills_children: plan.keys().kill_children.unwrap_or(true),
             restarts_silent_nodes: plan.system.is_none() || !plan.behaviours().examines_stalls,
             skews: Mutex::default(),
-            turns: names
+            node_locks: names
                 .into_iter()
                 .map(|name| (name, Arc::default()))
                 .collect(),
@@ -147,8 +150,8 @@ impl LocalCluster {
     }
 
     /// Waits until no other fault stops or continues the node's processes.
-    pub(super) async fn turn(&self, node: &NodeName) -> Option<OwnedMutexGuard<()>> {
-        Some(Arc::clone(self.turns.get(node)?).lock_owned().await)
+    pub(super) async fn lock_node(&self, node: &NodeName) -> Option<OwnedMutexGuard<()>> {
+        Some(Arc::clone(self.node_locks.get(node)?).lock_owned().await)
     }
 
     pub(super) fn skews(&self) -> MutexGuard<'_, BTreeMap<NodeName, Skew>> {
@@ -186,32 +189,34 @@ struct ListenAddresses {
     client: SocketAddr,
 }
 
-/// Makes the network of the plan's lab, and places the nodes and then the services in it.
-async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wiring> {
+/// Builds the network of the plan's lab, and assigns addresses to the nodes and then the services.
+async fn build_network(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wiring> {
     let services = plan.service_names();
     let names = [plan.node_names(), services.clone()].concat();
-    let row = plan.lab_kind().row();
+    let lab_traits = plan.lab_kind().row();
 
-    let mut ports = Vec::new();
-    let (nodes, network): (_, Arc<dyn Network>) = if row.has_addresses {
+    let mut reserved_ports = Vec::new();
+    let (nodes, network): (_, Arc<dyn Network>) = if lab_traits.has_addresses {
         // The netns lab joins the nodes by a bridge.
         let network = netns::BridgeNetwork::build(&names, equipment::switch_seed(plan)).await?;
-        let listens = listen_addresses(plan, &names, &mut ports, |name| network.address(name))?;
-        let nodes = nodes_at(&names, &listens, folder);
+        let addresses = listen_addresses(plan, &names, &mut reserved_ports, |name| {
+            network.address(name)
+        })?;
+        let nodes = describe_nodes(&names, &addresses, folder);
         (nodes, Arc::new(Bridge::new(network, services)))
-    } else if row.has_interleavings {
+    } else if lab_traits.has_interleavings {
         // In the virtual lab, the supervisor of the box carries the bytes.
         let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
         let network = Supervised::open(&names, services, messages)?;
-        let listens = listen_addresses(plan, &names, &mut ports, |name| {
+        let addresses = listen_addresses(plan, &names, &mut reserved_ports, |name| {
             Some(network.host(name)?.address().into())
         })?;
-        let nodes = nodes_at(&names, &listens, folder);
+        let nodes = describe_nodes(&names, &addresses, folder);
         (nodes, Arc::new(network))
     } else {
         // In the process lab, a node reaches each peer through a proxy.
-        let listens = listen_addresses(plan, &names, &mut ports, |_| None)?;
-        let mut nodes = nodes_at(&names, &listens, folder);
+        let addresses = listen_addresses(plan, &names, &mut reserved_ports, |_| None)?;
+        let mut nodes = describe_nodes(&names, &addresses, folder);
         let peers = nodes
             .iter()
             .map(|node| (node.name.clone(), node.peer_listen));
@@ -225,7 +230,7 @@ async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wirin
     Ok(Wiring {
         nodes,
         network,
-        ports,
+        ports: reserved_ports,
     })
 }
 
@@ -257,7 +262,11 @@ fn listen_addresses(
 }
 
 /// Describes nodes whose routes lead directly to each other's addresses.
-fn nodes_at(names: &[NodeName], listens: &[ListenAddresses], folder: &Folder) -> Vec<ClusterNode> {
+fn describe_nodes(
+    names: &[NodeName],
+    listens: &[ListenAddresses],
+    folder: &Folder,
+) -> Vec<ClusterNode> {
     let node = |(name, ListenAddresses { peer, client }): (&NodeName, &ListenAddresses)| {
         let others = names
             .iter()

@@ -85,35 +85,44 @@ impl Equipment {
             }
         }
 
-        // Syncs are intercepted only if a fault or a trigger needs that. A fault that loses
-        // unsynced data also needs a shadow, which knows what is durable.
+        equipment.start_supervisors(plan, folder)?;
+        Ok(equipment)
+    }
+
+    /// Starts a supervisor for each node, which intercepts its syncs, if a fault or a trigger of
+    /// the plan needs that.
+    fn start_supervisors(&mut self, plan: &RunSpec, folder: &Folder) -> io::Result<()> {
+        let rules = &plan.keys().disk;
+        let triggers = &plan.keys().triggers;
+
+        // A fault that loses unsynced data also needs a model of what is durable.
         let drops_pages = rules.has(DiskRule::FailedSyncs)
             && has_fault(plan, |kind| kind == FaultKind::DiskFailure);
-        let needs_shadow = has_fault(plan, FaultKind::is_of_power) || drops_pages;
-        let hinders_syncs = has_fault(plan, |kind| {
+        let loses_unsynced_data = has_fault(plan, FaultKind::is_of_power) || drops_pages;
+        let delays_or_fails_syncs = has_fault(plan, |kind| {
             matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure)
         });
         let awaits_syncs = triggers
             .iter()
             .any(|trigger| trigger.on == EventPattern::Sync);
-        let holds_calls = !equipment.awaited_calls.is_empty();
-        if !(needs_shadow || hinders_syncs || awaits_syncs || holds_calls) {
-            return Ok(equipment);
+        let holds_calls = !self.awaited_calls.is_empty();
+        if !(loses_unsynced_data || delays_or_fails_syncs || awaits_syncs || holds_calls) {
+            return Ok(());
         }
 
         for node in plan.node_names() {
             let data = folder.data(&node);
-            let supervisor = if needs_shadow {
+            let supervisor = if loses_unsynced_data {
                 Supervisor::of_disk(VolatileDisk::with_rules(&data, rules.clone())?)?
             } else {
                 Supervisor::start()?
             };
             if holds_calls {
-                supervisor.stop_renames();
+                supervisor.intercept_renames();
             }
-            equipment.supervisors.insert(node, Arc::new(supervisor));
+            self.supervisors.insert(node, Arc::new(supervisor));
         }
-        Ok(equipment)
+        Ok(())
     }
 
     /// The supervisor that intercepts a node's syncs, if it has one, and the node's name.
@@ -161,7 +170,7 @@ impl Equipment {
     }
 
     /// Counts a node's folder as synced, if the node can lose power.
-    pub(crate) fn settle(&self, node: &NodeName) -> io::Result<()> {
+    pub(crate) fn mark_all_synced(&self, node: &NodeName) -> io::Result<()> {
         let disk = self
             .supervisors
             .get(node)

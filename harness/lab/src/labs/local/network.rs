@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
-use crate::lab::verification::text;
+use crate::lab::verification::error_text;
 use crate::link::LinkFault;
 use crate::namespaces::netns::ClientThread;
 
@@ -113,7 +113,7 @@ where
         let deadline = Instant::now() + CONNECTION_WAIT;
         while Instant::now() < deadline {
             let dropping = reset();
-            match dropping.await.map_err(text)? {
+            match dropping.await.map_err(error_text)? {
                 0 => sleep(POLL_INTERVAL).await,
                 dropped => return Ok(Some(format!("{dropped} connections dropped"))),
             }

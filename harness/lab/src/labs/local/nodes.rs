@@ -20,7 +20,7 @@ use crate::lab::sightings::Sightings;
 use crate::os::process::{Child, Exit, Spawner};
 pub(crate) use handling::Handling;
 use node::LocalNode;
-pub(crate) use node::Place;
+pub(crate) use node::NodeEnvironment;
 pub use node::command_line;
 
 /// The signal that asks a node to end.
@@ -41,7 +41,7 @@ impl Nodes {
     /// Prepares the nodes, of which none runs yet. Unexpected ends are told on `deaths`.
     pub(crate) fn new(
         spawner: Spawner,
-        specs: BTreeMap<NodeName, (NodeSpec, Place)>,
+        specs: BTreeMap<NodeName, (NodeSpec, NodeEnvironment)>,
         deaths: mpsc::UnboundedSender<Death>,
     ) -> Self {
         let nodes = specs

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::network::Network;
-use super::nodes::{Nodes, Place};
+use super::nodes::{NodeEnvironment, Nodes};
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::os::process::{Launcher, Spawner, secrets_of};
@@ -38,10 +38,11 @@ struct Readiness {
 }
 
 impl LocalServices {
-    /// Prepares the plan's services at these places. `None` if it has none.
+    /// Prepares the command and the readiness check of each service that the nodes depend on, at
+    /// its address in `endpoints`. Returns `None` if the plan has no services.
     pub(super) fn new(
         plan: &RunSpec,
-        places: &[ClusterNode],
+        endpoints: &[ClusterNode],
         network: &dyn Network,
         launcher: &Launcher,
     ) -> io::Result<Option<Self>> {
@@ -55,20 +56,23 @@ impl LocalServices {
         let variables = plan.variables_with(&secrets_of(plan)?);
         let mut specs = BTreeMap::new();
         let mut readiness = BTreeMap::new();
-        for (service, at) in system.services.values().zip(places) {
-            let place = Place {
-                folder: at.folder().to_owned(),
-                data: at.data.clone(),
-                net: network.space(&at.name),
+        for (service, endpoint) in system.services.values().zip(endpoints) {
+            let environment = NodeEnvironment {
+                folder: endpoint.folder().to_owned(),
+                data: endpoint.data.clone(),
+                net: network.space(&endpoint.name),
                 supervisor: None,
             };
-            specs.insert(at.name.clone(), (service.spec(at, &variables), place));
+            specs.insert(
+                endpoint.name.clone(),
+                (service.spec(endpoint, &variables), environment),
+            );
 
             let ready = Readiness {
-                address: at.peer_listen,
-                command: service.ready_command(at, &variables),
+                address: endpoint.peer_listen,
+                command: service.ready_command(endpoint, &variables),
             };
-            readiness.insert(at.name.clone(), ready);
+            readiness.insert(endpoint.name.clone(), ready);
         }
 
         let (sender, deaths) = mpsc::unbounded_channel();
@@ -98,12 +102,12 @@ impl LocalServices {
         true
     }
 
-    /// Starts each service, and waits until it is ready. If one ends later, `break_off` is told:
+    /// Starts each service, and waits until it is ready. If one ends later, `fatal_errors` is told:
     /// that is no fault of the nodes, and they cannot serve without it.
     pub(super) async fn start(
         &self,
         shell: &Shell,
-        break_off: mpsc::UnboundedSender<LabError>,
+        fatal_errors: mpsc::UnboundedSender<LabError>,
     ) -> Result<(), LabError> {
         // Only the first start finds the receiver.
         let deaths = self
@@ -136,7 +140,7 @@ impl LocalServices {
         tokio::spawn(async move {
             if let Some(death) = deaths.recv().await {
                 // The send fails only if the run loop has ended, and then the run is over.
-                let _ = break_off.send(ended(&death));
+                let _ = fatal_errors.send(ended(&death));
             }
         });
         Ok(())

@@ -76,8 +76,8 @@ impl MaelstromClient {
         }
         let limit = self.options.timeout;
         match timeout(limit, self.reply()).await {
-            Ok(Some(reply)) => self.ending(call, &success, &reply),
-            Ok(None) | Err(_) => unknown(call, "timeout"),
+            Ok(Some(reply)) => self.decode_reply(call, &success, &reply),
+            Ok(None) | Err(_) => unknown_outcome(call, "timeout"),
         }
     }
 
@@ -95,26 +95,26 @@ impl MaelstromClient {
         matches!(self.workload.model(), Model::Register | Model::CasRegister)
     }
 
-    /// The outcome of a call, given its reply. `success` is the type of a successful reply. An
-    /// invalid reply breaks the run.
-    fn ending(&self, call: &Call, success: &str, reply: &MaelstromMessage) -> Ending {
-        let understood = if self.has_registers() {
-            ending(call, &reply.body)
+    /// Decodes the reply to a call into the call's outcome. `success_type` is the message type of a
+    /// successful reply. An invalid reply aborts the run, and leaves the outcome unknown.
+    fn decode_reply(&self, call: &Call, success_type: &str, reply: &MaelstromMessage) -> Ending {
+        let decoded = if self.has_registers() {
+            decode_register_reply(call, &reply.body)
         } else if reply.kind() == "error" {
-            Some(refusal(call, &reply.body))
-        } else if reply.kind() == success {
+            Some(decode_error(call, &reply.body))
+        } else if reply.kind() == success_type {
             workloads::answer(self.workload, call, &reply.body).map(Ending::Ok)
         } else {
             None
         };
-        if let Some(ending) = understood {
+        if let Some(ending) = decoded {
             return ending;
         }
 
-        let problem = if reply.kind() == success {
-            format!("a field of this `{success}` is missing or of the wrong type")
+        let problem = if reply.kind() == success_type {
+            format!("a field of this `{success_type}` is missing or of the wrong type")
         } else {
-            let request = success.trim_end_matches("_ok");
+            let request = success_type.trim_end_matches("_ok");
             format!("this is not a reply to `{request}`")
         };
         let error = LabError::Protocol {
@@ -126,7 +126,7 @@ impl MaelstromClient {
 
         // This ends the run. The send fails only if the run is over already.
         let _ = self.fatal_errors.send(error);
-        unknown(call, "no reply that can be understood")
+        unknown_outcome(call, "no reply that can be understood")
     }
 }
 
@@ -155,7 +155,7 @@ fn request(call: &Call) -> Option<Map<String, Json>> {
 }
 
 /// The outcome that a reply reports; `None` if the body is not a valid reply.
-fn ending(call: &Call, body: &Map<String, Json>) -> Option<Ending> {
+fn decode_register_reply(call: &Call, body: &Map<String, Json>) -> Option<Ending> {
     let none = Answer::default();
     let kind = body.get("type").and_then(Json::as_str)?;
     if kind == "error" {
@@ -190,14 +190,14 @@ fn error(call: &Call, body: &Map<String, Json>) -> Ending {
             actual: (code == NO_SUCH_KEY).then_some(Value::Null),
             ..Answer::default()
         },
-        _ => return refusal(call, body),
+        _ => return decode_error(call, body),
     };
     Ending::Ok(answer)
 }
 
 /// The outcome of a call that got an error reply: failed if the error code is definite, and
 /// otherwise possibly unknown. For a lock, a failed precondition is the answer `false`.
-fn refusal(call: &Call, body: &Map<String, Json>) -> Ending {
+fn decode_error(call: &Call, body: &Map<String, Json>) -> Ending {
     let code = body.get("code").and_then(Json::as_u64);
     let text = body.get("text").and_then(Json::as_str).unwrap_or_default();
     let text = format!("error-{} {text}", code.unwrap_or_default());
@@ -207,12 +207,12 @@ fn refusal(call: &Call, body: &Map<String, Json>) -> Ending {
             ..Answer::default()
         }),
         (_, Some(code)) if is_definite(code) => Ending::Fail(text.trim().into()),
-        _ => unknown(call, text.trim()),
+        _ => unknown_outcome(call, text.trim()),
     }
 }
 
 /// The outcome of a call that may have taken effect: unknown, or failed if the call only reads.
-fn unknown(call: &Call, error: &str) -> Ending {
+fn unknown_outcome(call: &Call, error: &str) -> Ending {
     if only_reads(call) {
         Ending::Fail(error.into())
     } else {
@@ -252,7 +252,7 @@ mod tests {
     }
 
     fn said(call: &Call, reply: Json) -> Option<Ending> {
-        ending(call, &body(reply))
+        decode_register_reply(call, &body(reply))
     }
 
     #[test]

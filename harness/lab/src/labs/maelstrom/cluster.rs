@@ -33,7 +33,7 @@ pub(crate) struct MaelstromLab {
     pub(super) nodes: BTreeMap<NodeName, MaelstromNode>,
     pub(super) spawner: Spawner,
     pub(super) link_faults: LinkFaults,
-    notes: RunChannels,
+    channels: RunChannels,
     workload: WorkloadKind,
     traffic_file: PathBuf,
     delivery: JoinHandle<()>,
@@ -45,7 +45,7 @@ impl MaelstromLab {
         plan: &RunSpec,
         launcher: Launcher,
         folder: &Folder,
-        notes: RunChannels,
+        channels: RunChannels,
     ) -> Result<Self, LabError> {
         let names = plan.node_names();
         let settings = RouterSettings::from_plan(plan).map_err(LabError::Form)?;
@@ -60,7 +60,7 @@ impl MaelstromLab {
                 command.clone(),
                 folder.node(name),
                 Arc::clone(&network),
-                notes.clone(),
+                channels.clone(),
             );
             nodes.insert(name.clone(), node);
         }
@@ -71,7 +71,7 @@ impl MaelstromLab {
             link_faults: LinkFaults::default(),
             delivery: tokio::spawn(Arc::clone(&network).deliver()),
             network,
-            notes,
+            channels,
             workload: plan.workload.name,
             traffic_file: folder.file(MessageCounts::FILE),
         })
@@ -110,7 +110,7 @@ impl Lab for MaelstromLab {
 
     fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
         let network = Arc::clone(&self.network);
-        let fatal_errors = self.notes.fatal_errors.clone();
+        let fatal_errors = self.channels.fatal_errors.clone();
         Box::new(MaelstromClient::new(
             network,
             process,

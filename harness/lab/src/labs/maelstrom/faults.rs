@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::cluster::MaelstromLab;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
-use crate::lab::verification::{Seen, all, at};
+use crate::lab::verification::{Seen, all, prefix_error};
 use crate::link::{Effect, LinkFault, Shape};
 
 /// How often a node is asked whether it is back.
@@ -64,7 +64,12 @@ impl Injection for StdioKill {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let cluster = &*self.cluster;
         Box::pin(all(&self.nodes, move |name| async move {
-            cluster.node(name)?.kill().await.map(drop).map_err(at(name))
+            cluster
+                .node(name)?
+                .kill()
+                .await
+                .map(drop)
+                .map_err(prefix_error(name))
         }))
     }
 
@@ -74,7 +79,9 @@ impl Injection for StdioKill {
         Box::pin(all(&self.nodes, move |name| async move {
             let node = cluster.node(name)?;
             if !node.is_running() {
-                node.start(&cluster.spawner).await.map_err(at(name))?;
+                node.start(&cluster.spawner)
+                    .await
+                    .map_err(prefix_error(name))?;
             }
             while !node.serves() {
                 if !node.is_running() {
@@ -96,14 +103,22 @@ impl Injection for StdioPause {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let cluster = &*self.cluster;
         Box::pin(all(&self.nodes, move |name| async move {
-            cluster.node(name)?.pause().await.map_err(at(name))
+            cluster
+                .node(name)?
+                .pause()
+                .await
+                .map_err(prefix_error(name))
         }))
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         let cluster = &*self.cluster;
         Box::pin(all(&self.nodes, move |name| async move {
-            cluster.node(name)?.resume().await.map_err(at(name))
+            cluster
+                .node(name)?
+                .resume()
+                .await
+                .map_err(prefix_error(name))
         }))
     }
 }

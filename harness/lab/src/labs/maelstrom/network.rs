@@ -155,15 +155,15 @@ impl MessageRouter {
         }
         let now = self.clock.now();
         let mut state = self.state();
-        if let Some(to) = self.place(&message.dest) {
+        if let Some(to) = self.index_of(&message.dest) {
             let line = message.line();
-            let latency = state.count_message();
+            let latency = state.count_and_draw_latency();
             state.send(now, from, to, line.len(), latency, || {
                 Addressee::Node(to, line.clone())
             });
         } else if NAMES.contains(&message.dest.as_str()) {
-            let arrives = now + state.service_latency(from) + state.count_message();
-            state.put(arrives, Addressee::Service(message), None);
+            let arrives = now + state.service_latency(from) + state.count_and_draw_latency();
+            state.schedule_delivery(arrives, Addressee::Service(message), None);
         } else {
             state.deliver_to_client(message);
             return Ok(());
@@ -175,9 +175,9 @@ impl MessageRouter {
 
     /// Hands a client's message to its node. Returns false if the node is down.
     pub(crate) fn call(&self, message: &MaelstromMessage) -> bool {
-        let place = self.place(&message.dest);
+        let index = self.index_of(&message.dest);
         let state = self.state();
-        let inbox = place.and_then(|place| state.inboxes[place].as_ref());
+        let inbox = index.and_then(|index| state.inboxes[index].as_ref());
         inbox.is_some_and(|inbox| inbox.send(message.line()).is_ok())
     }
 
@@ -194,8 +194,8 @@ impl MessageRouter {
     }
 
     /// Sets a node's inbox. With `None` the node is down, and its messages are lost.
-    pub(crate) fn set_inbox(&self, place: usize, inbox: Option<mpsc::UnboundedSender<String>>) {
-        self.state().inboxes[place] = inbox;
+    pub(crate) fn set_inbox(&self, index: usize, inbox: Option<mpsc::UnboundedSender<String>>) {
+        self.state().inboxes[index] = inbox;
     }
 
     /// Sets the shape and flaws of a link.
@@ -243,21 +243,21 @@ impl MessageRouter {
                 return Some(arrival);
             }
             let in_flight = first.remove();
-            state.deliver(in_flight, now, |name| self.place(name));
+            state.deliver(in_flight, now, |name| self.index_of(name));
         }
         None
     }
 
     fn knows(&self, name: &str) -> bool {
-        self.place(name).is_some() || NAMES.contains(&name) || is_client(name)
+        self.index_of(name).is_some() || NAMES.contains(&name) || is_client(name)
     }
 
     fn ends(&self, link: &Link) -> Option<(usize, usize)> {
-        let place = |node: &NodeName| self.nodes.iter().position(|name| name == node);
-        place(&link.from).zip(place(&link.to))
+        let index_of = |node: &NodeName| self.nodes.iter().position(|name| name == node);
+        index_of(&link.from).zip(index_of(&link.to))
     }
 
-    fn place(&self, name: &str) -> Option<usize> {
+    fn index_of(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node.as_str() == name)
     }
 
@@ -270,7 +270,7 @@ impl MessageRouter {
 impl RouterState {
     /// Counts a message between servers, and draws the latency that the settings add to it. The
     /// lab's probes get no such latency, since they measure the delay of faults.
-    fn count_message(&mut self) -> Duration {
+    fn count_and_draw_latency(&mut self) -> Duration {
         self.traffic.between_servers += 1;
         self.settings.latency(&mut self.latencies)
     }
@@ -286,7 +286,7 @@ impl RouterState {
     ) {
         let (copies, passage) = self.links.send(now, from, to, bytes);
         for arrives in copies.into_iter().flatten() {
-            self.put(arrives + latency, addressee(), Some(passage));
+            self.schedule_delivery(arrives + latency, addressee(), Some(passage));
         }
     }
 
@@ -295,7 +295,7 @@ impl RouterState {
         self.links.latency_of_call(node as u64, Nanos::ZERO)
     }
 
-    fn put(&mut self, arrives: Nanos, to: Addressee, passage: Option<Passage>) {
+    fn schedule_delivery(&mut self, arrives: Nanos, to: Addressee, passage: Option<Passage>) {
         self.sent_count += 1;
         let in_flight = MessageInFlight { to, passage };
         self.under_way.insert((arrives, self.sent_count), in_flight);
@@ -324,8 +324,8 @@ impl RouterState {
         }
 
         match in_flight.to {
-            Addressee::Node(place, line) => {
-                if let Some(inbox) = &self.inboxes[place] {
+            Addressee::Node(index, line) => {
+                if let Some(inbox) = &self.inboxes[index] {
                     // The message is lost if the node has just died.
                     let _ = inbox.send(line);
                 }
@@ -337,8 +337,8 @@ impl RouterState {
                     // goes to that client.
                     return self.deliver_to_client(answer);
                 };
-                let arrives = now + self.service_latency(to) + self.count_message();
-                self.put(arrives, Addressee::Node(to, answer.line()), None);
+                let arrives = now + self.service_latency(to) + self.count_and_draw_latency();
+                self.schedule_delivery(arrives, Addressee::Node(to, answer.line()), None);
             }
             Addressee::Probe(arrivals) => {
                 // The send fails if the lab has stopped waiting for this probe.

@@ -44,8 +44,8 @@ pub(crate) struct MaelstromNode {
     command: Vec<String>,
     folder: PathBuf,
     network: Arc<MessageRouter>,
-    notes: RunChannels,
-    present: Mutex<Option<NodeProcess>>,
+    channels: RunChannels,
+    current_process: Mutex<Option<NodeProcess>>,
     is_paused: AtomicBool,
 }
 
@@ -65,7 +65,7 @@ impl MaelstromNode {
         command: Vec<String>,
         folder: PathBuf,
         network: Arc<MessageRouter>,
-        notes: RunChannels,
+        channels: RunChannels,
     ) -> Self {
         MaelstromNode {
             name,
@@ -73,13 +73,14 @@ impl MaelstromNode {
             command,
             folder,
             network,
-            notes,
-            present: Mutex::new(None),
+            channels,
+            current_process: Mutex::new(None),
             is_paused: AtomicBool::new(false),
         }
     }
 
-    /// Starts the process and sends `init` to it.
+    /// Starts the node's process, with tasks that write its input, read its output and report its
+    /// exit. The first input is Maelstrom's `init` message.
     pub(crate) async fn start(&self, spawner: &Spawner) -> io::Result<()> {
         let mut started = spawner.start_asserting(self.command()?).await?;
         let pipes = started.pipes.take();
@@ -90,7 +91,7 @@ impl MaelstromNode {
 
         // After `init`, the writer holds other messages back until the reader has seen the node's
         // first output. The node might otherwise answer some before it knows its name.
-        let (lines, inbox) = mpsc::unbounded_channel();
+        let (inbox_sender, inbox) = mpsc::unbounded_channel();
         let (ready_sender, ready) = watch::channel(false);
         let mut streams = JoinSet::new();
         let first_output = Arc::new(Notify::new());
@@ -105,15 +106,15 @@ impl MaelstromNode {
             name: self.name.clone(),
             place: self.place,
             network: Arc::clone(&self.network),
-            fatal_errors: self.notes.fatal_errors.clone(),
+            fatal_errors: self.channels.fatal_errors.clone(),
             ready: ready_sender,
             first_output,
         };
         streams.spawn(reader.read(receiver(stdout)?));
-        self.network.set_inbox(self.place, Some(lines));
+        self.network.set_inbox(self.place, Some(inbox_sender));
 
         let stderr = self.folder.join("stderr");
-        let deaths = self.notes.deaths.clone();
+        let deaths = self.channels.deaths.clone();
         tokio::spawn(watch_over(
             self.name.clone(),
             Arc::clone(&child),
@@ -124,7 +125,7 @@ impl MaelstromNode {
         ));
 
         self.is_paused.store(false, Ordering::SeqCst);
-        *self.present() = Some(NodeProcess {
+        *self.current_process() = Some(NodeProcess {
             child,
             ready,
             _streams: streams,
@@ -137,7 +138,7 @@ impl MaelstromNode {
         let child = self.child()?;
         self.network.set_inbox(self.place, None);
         let exit = child.kill().await?;
-        *self.present() = None;
+        *self.current_process() = None;
         Ok(exit)
     }
 
@@ -157,10 +158,10 @@ impl MaelstromNode {
 
     /// Whether the node's process is alive.
     pub(crate) fn is_running(&self) -> bool {
-        let present = self.present();
-        present
+        let current_process = self.current_process();
+        current_process
             .as_ref()
-            .is_some_and(|present| !present.child.has_ended())
+            .is_some_and(|current_process| !current_process.child.has_ended())
     }
 
     /// The id of the node's process, if it is alive.
@@ -172,17 +173,17 @@ impl MaelstromNode {
     /// Whether the node is alive, has answered `init`, and is not paused.
     pub(crate) fn serves(&self) -> bool {
         let is_ready = self
-            .present()
+            .current_process()
             .as_ref()
-            .is_some_and(|present| *present.ready.borrow());
+            .is_some_and(|current_process| *current_process.ready.borrow());
         is_ready && self.is_running() && !self.is_paused.load(Ordering::SeqCst)
     }
 
     /// Sends SIGTERM. If the node outlasts `patience`, kills it and returns a warning.
     pub(crate) async fn stop(&self, patience: Duration) -> Option<String> {
-        let present = self.present().take()?;
-        let ended = present.child.terminate(patience).await;
-        present.child.destroy();
+        let current_process = self.current_process().take()?;
+        let ended = current_process.child.terminate(patience).await;
+        current_process.child.destroy();
         ended
             .err()
             .map(|error| format!("{} had to be killed: {error}", self.name))
@@ -190,8 +191,8 @@ impl MaelstromNode {
 
     /// Kills and reaps the node, without the runtime.
     pub(crate) fn destroy(&self) {
-        if let Some(present) = self.present().take() {
-            present.child.destroy();
+        if let Some(current_process) = self.current_process().take() {
+            current_process.child.destroy();
         }
     }
 
@@ -229,14 +230,18 @@ impl MaelstromNode {
     }
 
     fn child(&self) -> io::Result<Arc<Child>> {
-        let present = self.present();
-        let child = present.as_ref().map(|present| Arc::clone(&present.child));
+        let current_process = self.current_process();
+        let child = current_process
+            .as_ref()
+            .map(|current_process| Arc::clone(&current_process.child));
         let living = child.filter(|child| !child.has_ended());
         living.ok_or_else(|| io::Error::other("the node is not running"))
     }
 
-    fn present(&self) -> MutexGuard<'_, Option<NodeProcess>> {
-        self.present.lock().unwrap_or_else(PoisonError::into_inner)
+    fn current_process(&self) -> MutexGuard<'_, Option<NodeProcess>> {
+        self.current_process
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -148,11 +148,12 @@ impl Store {
         let Some(key) = request.get("key").map(Json::to_string) else {
             return (error(MALFORMED, "the request needs a `key`"), None);
         };
-        let actual = self.read(&key, as_of);
+        let current = self.read(&key, as_of);
 
+        // A read or a failure returns early. A successful write or CAS yields the value to store.
         let (reply, value) = match request.get("type").and_then(Json::as_str) {
             Some("read") => {
-                let reply = match actual {
+                let reply = match current {
                     Some(value) => json!({ "type": "read_ok", "value": value }),
                     None => error(NO_SUCH_KEY, "there is no such key"),
                 };
@@ -164,14 +165,14 @@ impl Store {
             Some("cas")
                 if let (Some(from), Some(to)) = (request.get("from"), request.get("to")) =>
             {
-                let creates = request.get("create_if_not_exists") == Some(&Json::Bool(true));
-                if actual.is_none() && !creates {
+                let may_create = request.get("create_if_not_exists") == Some(&Json::Bool(true));
+                if current.is_none() && !may_create {
                     return (error(NO_SUCH_KEY, "there is no such key"), None);
                 }
-                if let Some(actual) = &actual
-                    && actual != from
+                if let Some(current) = &current
+                    && current != from
                 {
-                    let text = format!("expected {from}, but had {actual}");
+                    let text = format!("expected {from}, but had {current}");
                     return (error(PRECONDITION_FAILED, &text), None);
                 }
                 (json!({ "type": "cas_ok" }), to)
@@ -186,7 +187,7 @@ impl Store {
         };
 
         // A write of the value that the key already has is no change.
-        if actual.as_ref() == Some(value) {
+        if current.as_ref() == Some(value) {
             return (reply, None);
         }
         let value = value.clone();

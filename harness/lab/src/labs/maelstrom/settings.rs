@@ -49,9 +49,11 @@ impl RouterSettings {
         DEFAULTS.map(owned).into()
     }
 
+    /// Parses the plan's settings for Maelstrom's network, with defaults for those that it lacks.
+    /// The error names an invalid value and the valid ones.
     pub(super) fn from_plan(plan: &Plan) -> Result<Self, String> {
-        let [latency, distribution, topology, first] =
-            DEFAULTS.map(|(name, usual)| plan.settings.get(name).map_or(usual, String::as_str));
+        let [latency, distribution, topology, first_node] =
+            DEFAULTS.map(|(name, default)| plan.settings.get(name).map_or(default, String::as_str));
 
         let topology = match topology {
             "grid" => Topology::Grid,
@@ -67,8 +69,8 @@ impl RouterSettings {
         };
 
         // The plan applies this setting, so it is only checked here.
-        if !matches!(first, "n0" | "n1") {
-            return Err(unknown_value(FIRST_NODE, first, "n0 or n1"));
+        if !matches!(first_node, "n0" | "n1") {
+            return Err(unknown_value(FIRST_NODE, first_node, "n0 or n1"));
         }
 
         let latency = match span::parse(latency) {

@@ -24,7 +24,7 @@ pub(super) struct StoppedProcesses {
 
 impl StoppedProcesses {
     /// Stops a process and its descendants, with no thread in one of these places of the vDSO.
-    pub(super) async fn outside(
+    pub(super) async fn stop_outside_ranges(
         process: u32,
         places: &[Range<u64>],
     ) -> io::Result<StoppedProcesses> {

@@ -64,44 +64,47 @@ impl Caller {
         let args = call.arguments;
         Ok(match call.number.into() {
             libc::SYS_fsync | libc::SYS_fdatasync => {
-                let path = self.descriptor(args[0]);
+                let path = self.descriptor_path(args[0]);
                 let metadata = path.metadata()?;
                 if !metadata.is_file() && !metadata.is_dir() {
                     return Ok(Vec::new());
                 }
-                let scope = scope(i64::from(call.number) == libc::SYS_fsync);
+                let scope = sync_scope(i64::from(call.number) == libc::SYS_fsync);
                 vec![Notice::Sync(path, metadata, scope)]
             }
             libc::SYS_sync | libc::SYS_syncfs => vec![Notice::SyncAll],
             libc::SYS_msync if int(args[2]) & libc::MS_SYNC != 0 => {
                 let [start, length, ..] = args;
-                self.mapped(start, start.saturating_add(length))?
+                self.syncs_of_mapped_files(start, start.saturating_add(length))?
             }
             // The filter stops this call only if its flags ask for a sync.
             libc::SYS_pwritev2 => {
                 let [file, .., flags] = args;
-                let scope = scope(int(flags) & libc::RWF_SYNC != 0);
-                vec![Notice::WriteThrough(self.descriptor(file), scope)]
+                let scope = sync_scope(int(flags) & libc::RWF_SYNC != 0);
+                vec![Notice::WriteThrough(self.descriptor_path(file), scope)]
             }
 
-            libc::SYS_openat => opened(self.path(args[0], args[1])?, int(args[2])),
+            libc::SYS_openat => {
+                let [folder, name, flags, ..] = args;
+                notices_of_open(self.path(folder, name)?, int(flags))
+            }
             libc::SYS_openat2 => {
                 // The flags are the first word of a `struct open_how`.
                 let [folder, name, how, ..] = args;
                 let mut flags = [0; 8];
                 self.read(how, &mut flags)?;
-                opened(self.path(folder, name)?, int(u64::from_ne_bytes(flags)))
+                notices_of_open(self.path(folder, name)?, int(u64::from_ne_bytes(flags)))
             }
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_open => opened(self.path(CWD, args[0])?, int(args[1])),
+            libc::SYS_open => notices_of_open(self.path(CWD, args[0])?, int(args[1])),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_creat => opened(self.path(CWD, args[0])?, libc::O_TRUNC),
+            libc::SYS_creat => notices_of_open(self.path(CWD, args[0])?, libc::O_TRUNC),
 
             libc::SYS_truncate => vec![Notice::Truncate(self.path(CWD, args[0])?, args[1])],
-            libc::SYS_ftruncate => vec![Notice::Truncate(self.descriptor(args[0]), args[1])],
+            libc::SYS_ftruncate => vec![Notice::Truncate(self.descriptor_path(args[0]), args[1])],
             libc::SYS_fallocate => {
                 let [file, mode, offset, length, ..] = args;
-                let path = self.descriptor(file);
+                let path = self.descriptor_path(file);
                 match int(mode) {
                     0 => vec![Notice::Allocate(path, offset.saturating_add(length))],
                     libc::FALLOC_FL_KEEP_SIZE => vec![Notice::Allocate(path, 0)],
@@ -133,7 +136,7 @@ impl Caller {
         }
     }
 
-    fn descriptor(&self, descriptor: u64) -> PathBuf {
+    fn descriptor_path(&self, descriptor: u64) -> PathBuf {
         match int(descriptor) {
             libc::AT_FDCWD => self.0.join("cwd"),
             number => self.0.join(format!("fd/{number}")),
@@ -155,7 +158,7 @@ impl Caller {
         let absolute = starts
             .iter()
             .find_map(|(start, own)| Some(self.0.join(own).join(path.strip_prefix(start).ok()?)));
-        Ok(absolute.unwrap_or_else(|| self.descriptor(base).join(path)))
+        Ok(absolute.unwrap_or_else(|| self.descriptor_path(base).join(path)))
     }
 
     /// Reads the caller's memory, as far as it is mapped.
@@ -164,7 +167,7 @@ impl Caller {
     }
 
     /// A sync of each file that is mapped between two addresses.
-    fn mapped(&self, from: u64, to: u64) -> io::Result<Vec<Notice>> {
+    fn syncs_of_mapped_files(&self, from: u64, to: u64) -> io::Result<Vec<Notice>> {
         let maps = fs::read(self.0.join("maps"))?;
         let synced = |line: &[u8]| {
             let mut fields = line.splitn(6, |byte| *byte == b' ');
@@ -187,14 +190,14 @@ impl Caller {
     }
 }
 
-fn opened(path: PathBuf, flags: i32) -> Vec<Notice> {
+fn notices_of_open(path: PathBuf, flags: i32) -> Vec<Notice> {
     let emptied = (flags & libc::O_TRUNC != 0).then(|| Notice::Truncate(path.clone(), 0));
-    let scope = scope(flags & libc::O_SYNC == libc::O_SYNC);
+    let scope = sync_scope(flags & libc::O_SYNC == libc::O_SYNC);
     let through = (flags & libc::O_DSYNC != 0).then_some(Notice::WriteThrough(path, scope));
     emptied.into_iter().chain(through).collect()
 }
 
-fn scope(is_whole_inode: bool) -> Scope {
+fn sync_scope(is_whole_inode: bool) -> Scope {
     if is_whole_inode {
         Scope::Inode
     } else {

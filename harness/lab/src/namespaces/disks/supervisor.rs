@@ -20,7 +20,7 @@ use testimony_engine::NodeName;
 use super::volatile::VolatileDisk;
 use super::{SaveCounts, Saves};
 use crate::os::kernel::{self, Decision, StoppedCall};
-use crate::os::seccomp::{self, WANTS_RENAMES, WANTS_SHADOW, is_save};
+use crate::os::seccomp::{self, WANTS_RENAMES, WANTS_SHADOW, is_sync_call};
 use holding::Holding;
 
 /// The timeout of a poll while no delayed sync is waiting.
@@ -44,7 +44,7 @@ struct SupervisorState {
 #[derive(Debug, Default)]
 struct Orders {
     /// Whether each node's syncs pass, are delayed or fail, and how often that has been set.
-    saves: BTreeMap<NodeName, SavePolicy>,
+    saves: BTreeMap<NodeName, SyncPolicy>,
     counts: BTreeMap<NodeName, SaveCounts>,
     /// Processes that the supervisor does not listen to yet.
     newcomers: Vec<Process>,
@@ -53,23 +53,23 @@ struct Orders {
     /// Whether a power loss is under way, during which intercepted system calls stay blocked.
     stalled: bool,
     ended: bool,
-    watcher: Option<SaveWatcher>,
+    watcher: Option<SyncWatcher>,
     holding: Holding,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct SavePolicy {
+struct SyncPolicy {
     saves: Saves,
     /// How often the node's policy has been set.
     generation: u64,
 }
 
 /// Is called before each sync of a node.
-struct SaveWatcher(Box<dyn Fn(&NodeName) + Send>);
+struct SyncWatcher(Box<dyn Fn(&NodeName) + Send>);
 
-impl std::fmt::Debug for SaveWatcher {
+impl std::fmt::Debug for SyncWatcher {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("SaveWatcher")
+        f.write_str("SyncWatcher")
     }
 }
 
@@ -89,7 +89,7 @@ enum ListenerStage {
 }
 
 /// An intercepted sync that stays blocked until it is due.
-struct DelayedSave {
+struct DelayedCall {
     due: Instant,
     node: NodeName,
     /// The generation of the node's policy when the sync arrived.
@@ -174,7 +174,7 @@ impl Supervisor {
 
     /// From now on calls `watcher` before each sync of a node.
     pub(crate) fn watch(&self, watcher: impl Fn(&NodeName) + Send + 'static) {
-        self.shared.orders().watcher = Some(SaveWatcher(Box::new(watcher)));
+        self.shared.orders().watcher = Some(SyncWatcher(Box::new(watcher)));
     }
 
     /// Blocks all intercepted system calls, or lets them proceed again. Nothing becomes durable in
@@ -210,6 +210,22 @@ impl Drop for Supervisor {
     }
 }
 
+impl Orders {
+    /// Reports a sync of the node to the watcher, and counts it by its treatment.
+    fn record_sync(&mut self, node: &NodeName, treatment: Saves) {
+        if let Some(SyncWatcher(watcher)) = &self.watcher {
+            watcher(node);
+        }
+        let counts = self.counts.entry(node.clone()).or_default();
+        counts.asked += 1;
+        match treatment {
+            Saves::AsUsual => {}
+            Saves::Late(_) => counts.delayed += 1,
+            Saves::Fail => counts.failed += 1,
+        }
+    }
+}
+
 impl SupervisorState {
     fn orders(&self) -> MutexGuard<'_, Orders> {
         self.orders.lock().unwrap_or_else(PoisonError::into_inner)
@@ -224,7 +240,7 @@ impl SupervisorState {
 struct SupervisorThread {
     shared: Arc<SupervisorState>,
     processes: Vec<Process>,
-    waiting: Vec<DelayedSave>,
+    waiting: Vec<DelayedCall>,
     /// When the elapsed time was last reported to the disk model, for its periodic write-back.
     aged: Instant,
 }
@@ -304,7 +320,7 @@ impl SupervisorThread {
         let Process { node, stage } = process;
         let listener = match stage {
             ListenerStage::Expected(socket) => {
-                let listener = Arc::new(receive(&socket)?);
+                let listener = Arc::new(receive_listener(&socket)?);
                 if self.shared.disk.is_some() {
                     kernel::wake_in_turns(&*listener);
                 }
@@ -321,17 +337,7 @@ impl SupervisorThread {
 
                 // A signal to this thread makes the listener report an error, once.
                 if flags.contains(PollFlags::IN) {
-                    match seccomp::next_stopped_call(&listener) {
-                        Ok(Some(call)) => self.admit(&node, &listener, call),
-                        Ok(None) => {}
-                        Err(error) => {
-                            tracing::warn!(
-                                %node,
-                                %error,
-                                "cannot receive an intercepted disk call"
-                            );
-                        }
-                    }
+                    self.receive_call(&node, &listener);
                 }
                 listener
             }
@@ -343,27 +349,27 @@ impl SupervisorThread {
         })
     }
 
-    /// Counts a stopped call, and passes, delays or fails it as its node's policy says.
-    fn save(&mut self, node: &NodeName, listener: &Arc<OwnedFd>, call: StoppedCall) {
-        // The policy applies only to syncs. Other calls, such as renames, are stopped too.
-        let is_sync = is_save(&call);
-        let mut orders = self.shared.orders();
-        let SavePolicy { saves, generation } = orders.saves.get(node).copied().unwrap_or_default();
-        let saves = if is_sync { saves } else { Saves::AsUsual };
-        if is_sync && let Some(watcher) = &orders.watcher {
-            watcher.0(node);
+    /// Receives the next intercepted call of a node, and handles it.
+    fn receive_call(&mut self, node: &NodeName, listener: &Arc<OwnedFd>) {
+        match seccomp::next_stopped_call(listener) {
+            Ok(Some(call)) => self.admit(node, listener, call),
+            Ok(None) => {}
+            Err(error) => tracing::warn!(%node, %error, "cannot receive an intercepted disk call"),
         }
+    }
 
+    /// Lets an intercepted disk call proceed, delays it or fails it, as its node's policy for syncs
+    /// says. Other calls, such as renames, proceed unless a power loss is under way.
+    fn apply_sync_policy(&mut self, node: &NodeName, listener: &Arc<OwnedFd>, call: StoppedCall) {
+        let mut orders = self.shared.orders();
+        let SyncPolicy { saves, generation } = orders.saves.get(node).copied().unwrap_or_default();
+        let saves = if is_sync_call(&call) {
+            orders.record_sync(node, saves);
+            saves
+        } else {
+            Saves::AsUsual
+        };
         let stalled = orders.stalled;
-        let counts = orders.counts.entry(node.clone()).or_default();
-        if is_sync {
-            counts.asked += 1;
-        }
-        match saves {
-            Saves::AsUsual => {}
-            Saves::Late(_) => counts.delayed += 1,
-            Saves::Fail => counts.failed += 1,
-        }
         drop(orders);
 
         let delay = match saves {
@@ -373,7 +379,7 @@ impl SupervisorThread {
             Saves::Fail => return self.fail(listener, &call),
             Saves::Late(delay) => delay,
         };
-        self.waiting.push(DelayedSave {
+        self.waiting.push(DelayedCall {
             due: now() + delay,
             node: node.clone(),
             generation,
@@ -406,10 +412,10 @@ impl SupervisorThread {
         let generation =
             |node: &NodeName| orders.saves.get(node).map_or(0, |policy| policy.generation);
         let now = now();
-        let is_due = |waiting: &mut DelayedSave| {
+        let is_due = |waiting: &mut DelayedCall| {
             waiting.due <= now || generation(&waiting.node) > waiting.generation
         };
-        let due: Vec<DelayedSave> = self.waiting.extract_if(.., is_due).collect();
+        let due: Vec<DelayedCall> = self.waiting.extract_if(.., is_due).collect();
         drop(orders);
         for waiting in due {
             self.carry_out(&waiting.listener, &waiting.call);
@@ -434,7 +440,7 @@ fn decide(listener: &OwnedFd, id: u64, decision: Decision) {
 
 /// Receives the listener that a process sends before it becomes a node; `None` if it has ended
 /// instead.
-fn receive(socket: &OwnedFd) -> Option<OwnedFd> {
+fn receive_listener(socket: &OwnedFd) -> Option<OwnedFd> {
     let mut byte = [0];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut rights = RecvAncillaryBuffer::new(&mut space);

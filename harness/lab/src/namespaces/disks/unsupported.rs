@@ -87,7 +87,7 @@ impl Supervisor {
 
     pub(crate) fn watch(&self, _: impl Fn(&NodeName)) {}
 
-    pub(crate) fn stop_renames(&self) {}
+    pub(crate) fn intercept_renames(&self) {}
 
     pub(crate) fn hold(&self, _: impl Fn(u64, DiskCall, Vec<PathBuf>) -> bool) {}
 

@@ -111,24 +111,15 @@ pub fn be_first(words: &[OsString]) -> io::Result<u8> {
     let private = MountPropagationFlags::REC | MountPropagationFlags::PRIVATE;
     mount_change("/", private)
         .map_err(|error| explained("this machine refuses private mounts", &error.into()))?;
-    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
-    let mount_new = |kind: &str, place: &str| match mount(kind, place, kind, flags, None::<&CStr>) {
-        // Not every machine has both mount points, `/proc` and `/dev/shm`.
-        Ok(()) | Err(Errno::NOENT) => Ok(()),
-        Err(error) => {
-            let what = format!("{place} of the new namespaces cannot be mounted");
-            Err(explained(&what, &error.into()))
-        }
-    };
     mount_new("proc", "/proc")?;
 
     // The run gets its own `/dev/shm`, since a killed PostgreSQL leaves its shared memory behind.
     // The folders there that the run needs are opened first, and shown again in the new mount.
     let kept_folders = KeptFolder::open_announced()?;
-    if !kept_folders.iter().any(KeptFolder::is_all) {
+    if !kept_folders.iter().any(KeptFolder::is_whole_dev_shm) {
         mount_new("tmpfs", shared_memory::PATH)?;
         for folder in &kept_folders {
-            folder.show_again()?;
+            folder.mount_again()?;
         }
     }
     // The working directory may be a hidden folder, in which the disks' mounts would not appear.
@@ -139,6 +130,19 @@ pub fn be_first(words: &[OsString]) -> io::Result<u8> {
     let mut command = call(INSIDE_FLAG)?;
     command.args(words).stdin(Stdio::null());
     forwarder::run_as_init(command, parent_pipe)
+}
+
+/// Mounts a new file system of this `kind` at `place`.
+fn mount_new(kind: &str, place: &str) -> io::Result<()> {
+    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    match mount(kind, place, kind, flags, None::<&CStr>) {
+        // Not every machine has both mount points, `/proc` and `/dev/shm`.
+        Ok(()) | Err(Errno::NOENT) => Ok(()),
+        Err(error) => {
+            let what = format!("{place} of the new namespaces cannot be mounted");
+            Err(explained(&what, &error.into()))
+        }
+    }
 }
 
 /// Unshares the namespaces. A user namespace is included if it is allowed, since then even root

@@ -95,9 +95,10 @@ impl Cables {
 }
 
 impl BridgeNetwork {
-    /// Builds the network without any fault. If `switched` has a seed, packets pass the switch,
-    /// which draws from that seed. Must be called within a runtime, in the run's own namespaces.
-    pub(crate) async fn build(names: &[NodeName], switched: Option<u64>) -> io::Result<Self> {
+    /// Creates a network namespace for each node, and joins them by a bridge. With a `switch_seed`,
+    /// packets also pass a switch in user space, which applies random packet faults. Must be called
+    /// within a runtime, in the run's own namespaces.
+    pub(crate) async fn build(names: &[NodeName], switch_seed: Option<u64>) -> io::Result<Self> {
         // If a later step fails, dropping the cables removes what was made so far.
         let mut cables = Cables {
             links: Netlink::route()?,
@@ -111,17 +112,17 @@ impl BridgeNetwork {
 
         let mut spaces = BTreeMap::new();
         for (name, number) in names.iter().zip(1_u8..) {
-            let space = Space::create(Ipv4Addr::new(10, 99, 0, number))?;
-            cables.connect(&space, number, switched.is_some())?;
-            spaces.insert(name.clone(), space);
+            let namespace = Space::create(Ipv4Addr::new(10, 99, 0, number))?;
+            cables.connect(&namespace, number, switch_seed.is_some())?;
+            spaces.insert(name.clone(), namespace);
         }
-        let switch = switched
+        let switch = switch_seed
             .map(|seed| cables.switch(names.len(), seed))
             .transpose()?;
 
         let addresses = spaces
             .iter()
-            .map(|(name, space)| (name.clone(), space.address))
+            .map(|(name, namespace)| (name.clone(), namespace.address))
             .collect();
         let filter = Filter::set_up(&addresses).await?;
         let prober = Prober::new(probes(&spaces)?);

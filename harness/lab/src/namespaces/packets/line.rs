@@ -58,7 +58,7 @@ impl Arrivals {
 }
 
 /// The random decisions for one frame: when it arrives, and whether it is doubled or damaged.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Fate {
     /// When the frame arrives; `None` if it never does.
     pub(super) arrival: Option<Instant>,
@@ -66,6 +66,14 @@ pub(super) struct Fate {
     pub(super) doubled: bool,
     /// Whether the frame arrives damaged.
     pub(super) damaged: bool,
+}
+
+impl Fate {
+    const DROPPED: Fate = Fate {
+        arrival: None,
+        doubled: false,
+        damaged: false,
+    };
 }
 
 /// The packet faults, counters and throttle of one direction between two nodes.
@@ -92,7 +100,8 @@ impl Line {
         self.last_arrival = None;
     }
 
-    /// Draws the fate of a frame of `length` bytes that comes `now`.
+    /// Decides at random whether a frame of `length` bytes that enters the link `now` is lost,
+    /// delayed, doubled or damaged, and counts that.
     pub(super) fn admit(&mut self, now: Instant, length: usize, chance: &mut Chance) -> Fate {
         let Treatment {
             delay,
@@ -105,36 +114,42 @@ impl Line {
         self.counts.came += 1;
         if chance.percent(flaws.lost) {
             self.counts.lost += 1;
-            return Fate::default();
+            return Fate::DROPPED;
         }
-        let Some(passed) = self.pass(now, length) else {
+        let Some(transmitted_at) = self.pass_throttle(now, length) else {
             self.counts.overflowed += 1;
-            return Fate::default();
+            return Fate::DROPPED;
         };
 
         // Only a frame that is drawn to be late may be overtaken. Jitter alone keeps the order.
-        let mut arrival = passed + delay + up_to(jitter, chance);
+        let mut arrival = transmitted_at + delay + random_duration_up_to(jitter, chance);
         if chance.percent(flaws.late) {
             self.counts.late += 1;
-            arrival += up_to(flaws.lateness, chance);
+            arrival += random_duration_up_to(flaws.lateness, chance);
         } else {
             arrival = self.last_arrival.map_or(arrival, |last| last.max(arrival));
             self.last_arrival = Some(arrival);
         }
-        self.counts.delayed += u64::from(arrival > now);
+        if arrival > now {
+            self.counts.delayed += 1;
+        }
 
         let fate = Fate {
             arrival: Some(arrival),
             doubled: chance.percent(flaws.doubled),
             damaged: chance.percent(damaged),
         };
-        self.counts.doubled += u64::from(fate.doubled);
-        self.counts.damaged += u64::from(fate.damaged);
+        if fate.doubled {
+            self.counts.doubled += 1;
+        }
+        if fate.damaged {
+            self.counts.damaged += 1;
+        }
         fate
     }
 
     /// When the last byte has passed at the rate of the link; `None` if too much waits already.
-    fn pass(&mut self, now: Instant, length: usize) -> Option<Instant> {
+    fn pass_throttle(&mut self, now: Instant, length: usize) -> Option<Instant> {
         let Some(rate) = self.treatment.bytes_per_second else {
             return Some(now);
         };
@@ -152,7 +167,7 @@ fn time_of(bytes: u64, rate: u64) -> Duration {
     Duration::from_nanos(bytes.saturating_mul(1_000_000_000) / rate.max(1))
 }
 
-fn up_to(most: Duration, chance: &mut Chance) -> Duration {
+fn random_duration_up_to(most: Duration, chance: &mut Chance) -> Duration {
     let nanos = u64::try_from(most.as_nanos()).unwrap_or(u64::MAX);
     Duration::from_nanos(chance.below(nanos.saturating_add(1)))
 }

@@ -55,7 +55,7 @@ impl std::fmt::Debug for PayloadWatcher {
 
 #[derive(Debug, Default)]
 struct Lines {
-    lines: BTreeMap<Pair, Line>,
+    by_addresses: BTreeMap<Pair, Line>,
     /// Whether a link's faults have changed since the switch's thread last looked.
     changed: bool,
     /// Why the thread has ended. Setting this also tells it to end.
@@ -127,7 +127,11 @@ impl Switch {
     /// Sets the faults for the packets from one address to another. Waiting packets are released.
     pub fn treat(&self, from: Ipv4Addr, to: Ipv4Addr, treatment: Treatment) {
         let mut lines = self.shared.lines();
-        lines.lines.entry((from, to)).or_default().treat(treatment);
+        lines
+            .by_addresses
+            .entry((from, to))
+            .or_default()
+            .treat(treatment);
         lines.changed = true;
         drop(lines);
         self.shared.wake();
@@ -137,7 +141,7 @@ impl Switch {
     pub fn counts(&self, from: Ipv4Addr, to: Ipv4Addr) -> Counts {
         let lines = self.shared.lines();
         lines
-            .lines
+            .by_addresses
             .get(&(from, to))
             .map(|line| line.counts)
             .unwrap_or_default()
@@ -146,14 +150,14 @@ impl Switch {
     /// Drops the packets from one address to another when they are due, or lets them pass again.
     pub(crate) fn set_cut(&self, pair: Pair, is_cut: bool) {
         let mut lines = self.shared.lines();
-        let dropped = &mut lines.lines.entry(pair).or_default().arrivals.dropped;
+        let dropped = &mut lines.by_addresses.entry(pair).or_default().arrivals.dropped;
         *dropped = is_cut.then(|| dropped.unwrap_or(0));
     }
 
     /// How many packets between two addresses were dropped and passed since the first `set_cut`.
     pub(crate) fn arrivals(&self, pair: Pair) -> Arrivals {
         let lines = self.shared.lines();
-        let line = lines.lines.get(&pair);
+        let line = lines.by_addresses.get(&pair);
         line.map(|line| line.arrivals).unwrap_or_default()
     }
 
@@ -270,18 +274,21 @@ impl SwitchThread {
         Ok(())
     }
 
-    /// Applies the link's faults to the frame in the buffer, on its way to the bridge.
+    /// Applies the link's faults to the frame of `length` bytes in the buffer, which a node has
+    /// sent on its `cable`. Drops the frame, or queues it for the bridge until its arrival time.
     fn treat(&mut self, cable: usize, length: usize) {
         let frame = &self.buffer[..length];
-        let ends = frame::ends(frame);
-        if let (Some(watcher), Some(ends)) = (self.shared.watcher.get(), ends)
-            && let Some(bytes @ [_, ..]) = frame::payload(frame)
+        let addresses = frame::ends(frame);
+        if let (Some(PayloadWatcher(watcher)), Some(addresses)) =
+            (self.shared.watcher.get(), addresses)
+            && let Some(payload) = frame::payload(frame)
+            && !payload.is_empty()
         {
-            watcher.0(ends, bytes);
+            watcher(addresses, payload);
         }
 
         let mut lines = self.shared.lines();
-        let line = ends.and_then(|pair| Some((pair, lines.lines.get_mut(&pair)?)));
+        let line = addresses.and_then(|pair| Some((pair, lines.by_addresses.get_mut(&pair)?)));
         // Frames that belong to no link between two nodes pass unchanged, such as ARP and clients'
         // traffic.
         let Some((pair, line)) = line else {
@@ -324,7 +331,7 @@ impl SwitchThread {
         let at_once = now();
         let mut waiting = std::mem::take(&mut self.waiting).into_vec();
         for Reverse(frame) in &mut waiting {
-            let line = lines.lines.get(&frame.pair);
+            let line = lines.by_addresses.get(&frame.pair);
             if line.is_some_and(|line| line.generation > frame.generation) {
                 frame.arrival = frame.arrival.min(at_once);
             }
@@ -339,7 +346,7 @@ impl SwitchThread {
                 break;
             }
             let mut lines = self.shared.lines();
-            let line = lines.lines.get_mut(&next.pair);
+            let line = lines.by_addresses.get_mut(&next.pair);
             let passes = line.is_none_or(|line| line.arrivals.admit());
             drop(lines);
             if let Some(Reverse(next)) = self.waiting.pop()

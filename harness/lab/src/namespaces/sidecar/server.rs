@@ -64,14 +64,14 @@ impl Sidecar {
             return Err(other_release());
         };
 
-        let links = Netlink::route()?;
-        let mut cables = Vec::new();
+        let netlink = Netlink::route()?;
+        let mut veth_pairs = Vec::new();
         for (number, network) in networks.iter().enumerate() {
-            cables.push(lay_cable(&links, number, network)?);
+            veth_pairs.push(create_veth_pair(&netlink, number, network)?);
         }
         let sidecar = Sidecar {
             addresses: networks.iter().map(|network| network.own.address).collect(),
-            switch: Switch::start_outgoing(&cables, seed)?,
+            switch: Switch::start_outgoing(&veth_pairs, seed)?,
             sockets: Netlink::sockets()?,
             probes: UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
         };
@@ -79,11 +79,16 @@ impl Sidecar {
         // Each peer is routed through the switch, which counts a link's packets only from its first
         // `set_cut` on.
         for (number, network) in networks.iter().enumerate() {
-            let (routed, _) = cable_ends(number);
-            let index = number_of(&routed, "ifindex")?;
+            let (routed_device, _) = veth_names(number);
+            let device_index = read_device_property(&routed_device, "ifindex")?;
             for peer in &network.peers {
                 sidecar.set_cut(&[peer.address], false);
-                links.add_route(index, network.own.address, peer.address, peer.hardware)?;
+                netlink.add_route(
+                    device_index,
+                    network.own.address,
+                    peer.address,
+                    peer.hardware,
+                )?;
             }
         }
 
@@ -93,6 +98,8 @@ impl Sidecar {
         Ok(sidecar)
     }
 
+    /// Carries out one order of the lab on this sidecar's links, and returns the answer. A `peer`
+    /// is the list of another container's addresses.
     fn execute(&self, order: Order, reports: &Sender<SidecarReport>) -> io::Result<Outcome> {
         let switch = &self.switch;
         if let Some(why) = switch.failure() {
@@ -103,7 +110,7 @@ impl Sidecar {
             Order::Connect { .. } => return Err(io::ErrorKind::AlreadyExists.into()),
             Order::SetCut(peer, is_cut) => self.set_cut(&peer, is_cut),
             Order::Treat(peer, treatment) => {
-                for (from, to) in self.pairs(&peer) {
+                for (from, to) in self.address_pairs(&peer) {
                     switch.treat(from, to, treatment);
                 }
             }
@@ -112,18 +119,18 @@ impl Sidecar {
             }
             Order::Count(peer) => {
                 let counts = self
-                    .pairs(&peer)
+                    .address_pairs(&peer)
                     .into_iter()
                     .map(|(from, to)| (switch.counts(from, to), switch.arrivals((from, to))))
                     .collect();
                 return Ok(Outcome::Counted(counts));
             }
             Order::Reset(peer) => {
-                let mut ends = 0;
+                let mut reset_count = 0;
                 for address in peer {
-                    ends += connections::reset(&self.sockets, address)?;
+                    reset_count += connections::reset(&self.sockets, address)?;
                 }
-                return Ok(Outcome::Reset(ends));
+                return Ok(Outcome::Reset(reset_count));
             }
             Order::ListListeners => {
                 return connections::listeners(&self.sockets).map(Outcome::Listeners);
@@ -140,14 +147,14 @@ impl Sidecar {
     }
 
     fn set_cut(&self, peer: &[Ipv4Addr], is_cut: bool) {
-        for pair in self.pairs(peer) {
+        for pair in self.address_pairs(peer) {
             self.switch.set_cut(pair, is_cut);
         }
     }
 
     /// Every pair of an own address and a peer's, since a socket that is bound in one network can
     /// send into another.
-    fn pairs(&self, peer: &[Ipv4Addr]) -> Vec<(Ipv4Addr, Ipv4Addr)> {
+    fn address_pairs(&self, peer: &[Ipv4Addr]) -> Vec<(Ipv4Addr, Ipv4Addr)> {
         let from = |own: &Ipv4Addr| Vec::from_iter(peer.iter().map(|peer| (*own, *peer)));
         self.addresses.iter().flat_map(from).collect()
     }
@@ -155,17 +162,21 @@ impl Sidecar {
 
 /// The device names of a veth pair: the end that the routes lead to, and the end that the packet
 /// switch reads.
-fn cable_ends(number: usize) -> (String, String) {
+fn veth_names(number: usize) -> (String, String) {
     (format!("testimony{number}"), format!("testimony{number}s"))
 }
 
 /// Creates the veth pair for one container network. Returns the devices between which the packet
 /// switch forwards.
-fn lay_cable(links: &Netlink, number: usize, network: &Attachment) -> io::Result<(String, String)> {
+fn create_veth_pair(
+    links: &Netlink,
+    number: usize,
+    network: &Attachment,
+) -> io::Result<(String, String)> {
     let hardware = network.own.hardware;
-    let (routed, switched) = cable_ends(number);
+    let (routed, switched) = veth_names(number);
     let device = device_with(hardware)?;
-    let mtu = number_of(&device, "mtu")?;
+    let mtu = read_device_property(&device, "mtu")?;
     let here = File::open("/proc/self/ns/net")?;
     // With an interface index of 0, the kernel chooses one.
     links.add_cable(
@@ -175,7 +186,7 @@ fn lay_cable(links: &Netlink, number: usize, network: &Attachment) -> io::Result
         here.as_fd(),
     )?;
     for end in [&routed, &switched] {
-        links.configure(number_of(end, "ifindex")?, hardware, mtu)?;
+        links.configure(read_device_property(end, "ifindex")?, hardware, mtu)?;
     }
     plain_frames(&routed)?;
     Ok((switched, device))
@@ -193,7 +204,7 @@ fn device_with(hardware: [u8; 6]) -> io::Result<String> {
     Err(io::Error::other(text))
 }
 
-fn number_of(device: &str, property: &str) -> io::Result<u32> {
+fn read_device_property(device: &str, property: &str) -> io::Result<u32> {
     let text = fs::read_to_string(format!("{DEVICES}/{device}/{property}"))?;
     text.trim().parse().map_err(io::Error::other)
 }

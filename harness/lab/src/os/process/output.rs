@@ -20,10 +20,10 @@ use terminal::{ColourFilter, Terminal};
 const PIECE: usize = 1 << 16;
 /// How many reads empty a full pipe. A program may grow its pipe to 1 MiB (`pipe-max-size` in
 /// pipe(7)).
-const PIECES_IN_A_PIPE: usize = 16;
+const PIPE_READS_MAX: usize = 16;
 /// How many reads surely empty a terminal. It holds some 70 kB on Linux, and hands over at most 4
 /// kB at a time.
-const PIECES_IN_A_TERMINAL: usize = 256;
+const TERMINAL_READS_MAX: usize = 256;
 
 /// All output streams that are being copied to files. The list is global, because a log's reader
 /// knows only the file's path.
@@ -33,7 +33,7 @@ static COPIES: Mutex<Vec<Weak<OutputCopy>>> = Mutex::new(Vec::new());
 #[derive(Debug)]
 pub(super) struct OutputCopy {
     source: File,
-    pieces_max: usize,
+    reads_max: usize,
     path: PathBuf,
     secrets: Arc<Secrets>,
     out: Mutex<Destination>,
@@ -62,8 +62,9 @@ fn copies() -> MutexGuard<'static, Vec<Weak<OutputCopy>>> {
 }
 
 impl OutputCopy {
-    /// Copies the terminal, or else a new pipe, to the `file` at `path`. Also returns the end that
-    /// the child writes to.
+    /// Starts a thread that copies a child's output to the log `file` at `path`, with `secrets`
+    /// redacted. The output comes through the terminal, or else through a new pipe. Returns the
+    /// copy's handle, and the descriptor that the child is to write to.
     pub(super) fn start(
         terminal: Option<Terminal>,
         file: File,
@@ -71,9 +72,9 @@ impl OutputCopy {
         secrets: &Arc<Secrets>,
     ) -> io::Result<(Arc<Self>, OwnedFd)> {
         // Programs add colour codes only at a terminal.
-        let (colours, pieces_max) = match terminal {
-            Some(_) => (Some(ColourFilter::default()), PIECES_IN_A_TERMINAL),
-            None => (None, PIECES_IN_A_PIPE),
+        let (colours, reads_max) = match terminal {
+            Some(_) => (Some(ColourFilter::default()), TERMINAL_READS_MAX),
+            None => (None, PIPE_READS_MAX),
         };
         let (reader, writer) = match terminal {
             Some(Terminal { reader, writer }) => (reader, writer),
@@ -86,7 +87,7 @@ impl OutputCopy {
 
         let output = Arc::new(OutputCopy {
             source: reader.into(),
-            pieces_max,
+            reads_max,
             path: path.to_owned(),
             secrets: Arc::clone(secrets),
             out: Mutex::new(Destination {
@@ -96,12 +97,15 @@ impl OutputCopy {
             }),
         });
 
-        let copied = Arc::clone(&output);
+        let thread_output = Arc::clone(&output);
         let builder = thread::Builder::new().name("output".to_owned());
         builder.spawn(move || {
-            while copied.drain() {
+            while thread_output.drain() {
                 // An interrupted wait only costs one more read.
-                let _ = poll(&mut [PollFd::new(&copied.source, PollFlags::IN)], None);
+                let _ = poll(
+                    &mut [PollFd::new(&thread_output.source, PollFlags::IN)],
+                    None,
+                );
             }
         })?;
 
@@ -119,7 +123,7 @@ impl OutputCopy {
     pub(super) fn drain(&self) -> bool {
         let mut out = self.out.lock().unwrap_or_else(PoisonError::into_inner);
         let mut piece = vec![0; PIECE];
-        for _ in 0..self.pieces_max {
+        for _ in 0..self.reads_max {
             let length = match (&self.source).read(&mut piece) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,

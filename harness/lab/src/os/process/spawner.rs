@@ -222,7 +222,7 @@ impl Start {
     }
 
     /// The launcher with its options, up to the `--` before the program.
-    fn entrance(&self, launcher: &Launcher) -> Command {
+    fn launcher_command(&self, launcher: &Launcher) -> Command {
         #[expect(
             clippy::disallowed_methods,
             reason = "this is the lab starting a process"
@@ -287,7 +287,7 @@ impl Start {
         guard: &Arc<Guard>,
         secrets: &Arc<Secrets>,
     ) -> io::Result<Started> {
-        let mut command = self.entrance(launcher);
+        let mut command = self.launcher_command(launcher);
         let mut terminal = self.unbuffer(&mut command);
         command.arg(&self.program).args(&self.args).envs(self.env);
 
@@ -310,6 +310,7 @@ impl Start {
         if self.talks {
             command.stdin(Stdio::piped()).stdout(Stdio::piped());
         } else {
+            // The launcher expects the socket to the supervisor of syncs as its input.
             command.stdin(self.saves.map_or_else(Stdio::null, Stdio::from));
             // Two pipes to one file would lose the order of the lines.
             if self.stdout == self.stderr {
@@ -320,38 +321,48 @@ impl Start {
         }
         command.stderr(stderr);
 
-        // The child gets its own process group, so that Ctrl-C reaches only the harness, which
-        // still has work to do.
-        command.process_group(0);
-        let mut child = command.spawn()?;
-        guard.watch(child.id());
-
-        let pipes = match (child.stdin.take(), child.stdout.take()) {
-            (Some(stdin), Some(stdout)) => Some(Pipes {
-                stdin: stdin.into(),
-                stdout: stdout.into(),
-            }),
-            _ => None,
-        };
-        match system::current().handle(child.id()) {
-            Ok(handle) => Ok(Started {
-                pid: child.id(),
-                handle,
-                guard: Arc::clone(guard),
-                outputs,
-                pipes,
-            }),
-            Err(error) => {
-                // Without a handle, the lab could not end the child later.
-                let _ = child.kill();
-                let _ = child.wait();
-                guard.forget(child.id());
-                Err(error)
-            }
-        }
+        spawn_guarded(&mut command, guard, outputs)
     }
 }
 
 fn append(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
+}
+
+/// Spawns a command, and registers the child with the `guard`, which kills it if the harness
+/// cannot.
+fn spawn_guarded(
+    command: &mut Command,
+    guard: &Arc<Guard>,
+    outputs: Vec<Arc<OutputCopy>>,
+) -> io::Result<Started> {
+    // The child gets its own process group, so that Ctrl-C reaches only the harness, which
+    // still has work to do.
+    command.process_group(0);
+    let mut child = command.spawn()?;
+    guard.watch(child.id());
+
+    let pipes = match (child.stdin.take(), child.stdout.take()) {
+        (Some(stdin), Some(stdout)) => Some(Pipes {
+            stdin: stdin.into(),
+            stdout: stdout.into(),
+        }),
+        _ => None,
+    };
+    match system::current().handle(child.id()) {
+        Ok(handle) => Ok(Started {
+            pid: child.id(),
+            handle,
+            guard: Arc::clone(guard),
+            outputs,
+            pipes,
+        }),
+        Err(error) => {
+            // Without a handle, the lab could not end the child later.
+            let _ = child.kill();
+            let _ = child.wait();
+            guard.forget(child.id());
+            Err(error)
+        }
+    }
 }

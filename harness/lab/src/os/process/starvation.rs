@@ -9,8 +9,9 @@ use testimony_engine::NodeName;
 use super::system;
 pub(crate) use super::system::interface::CpuTimes;
 
-/// A node is starved if its threads together wait for a processor for over `1 / PARTS` of the time.
-const PARTS: u32 = 4;
+/// A node is starved if its threads together wait for a processor for over the elapsed time divided
+/// by this.
+const WAIT_SHARE_DIVISOR: u32 = 4;
 
 /// Reads the statistics of each node's processes. Where that is slow, the answer comes later.
 pub(crate) fn measure(
@@ -36,11 +37,12 @@ pub(crate) fn measure(
 }
 
 impl CpuTimes {
-    /// Whether the node was starved in the `span` since `before`. A node that computes all the
-    /// time on an idle machine is not: it may be in an endless loop.
+    /// Returns whether the machine has kept the node from running in the `span` since the sample
+    /// `before`. A node that computes all the time on an idle machine is not starved: it may be in
+    /// an endless loop.
     pub(crate) fn show_starvation(&self, before: Option<&CpuTimes>, span: Duration) -> bool {
-        // The node is starved if a thread waits for a disk, or something other than the lab has
-        // stopped it.
+        // The node is starved if a thread waits for a disk (state D or U), or something other than
+        // the lab has stopped it (state T).
         if self
             .states
             .iter()
@@ -52,29 +54,30 @@ impl CpuTimes {
             return false;
         };
 
-        let mut ran = Duration::ZERO;
-        let mut waited = Duration::ZERO;
+        let mut run_time = Duration::ZERO;
+        let mut wait_time = Duration::ZERO;
         for (thread, now) in &self.threads {
-            let then = before.threads.get(thread).copied().unwrap_or_default();
-            ran += now.ran.saturating_sub(then.ran);
-            waited += now.waited.saturating_sub(then.waited);
+            let earlier = before.threads.get(thread).copied().unwrap_or_default();
+            run_time += now.ran.saturating_sub(earlier.ran);
+            wait_time += now.waited.saturating_sub(earlier.waited);
         }
 
-        // The threads of a node that runs this much take their time from each other.
-        if ran >= span / 2 {
+        // If the node has run this much, its threads have only waited for each other.
+        if run_time >= span / 2 {
             return false;
         }
 
-        // Without waiting times, assume that each thread which wants the same core has had it for
-        // as long as the node.
+        // If the system reports only its load and no waiting times, assume that each thread which
+        // wants the same core has had it for as long as the node.
         if let Some(load) = self.load_per_core {
-            waited = ran.mul_f64((load - 1.0).max(0.0));
+            wait_time = run_time.mul_f64((load - 1.0).max(0.0));
         }
 
         // The kernel counts a wait for a processor only when it ends, so also look for a runnable
         // thread that has not run.
-        let still_waits = ran.is_zero() && self.states.contains(&'R');
-        still_waits || waited * PARTS > span
+        let still_waits = run_time.is_zero() && self.states.contains(&'R');
+        let has_waited_too_long = wait_time * WAIT_SHARE_DIVISOR > span;
+        still_waits || has_waited_too_long
     }
 }
 

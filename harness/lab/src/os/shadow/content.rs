@@ -62,14 +62,14 @@ impl Content {
 
     /// Counts the pages that the last sync did not compare as durable in their present state, since
     /// that sync may have covered them.
-    pub(super) fn resolve_doubt(&mut self, file: &File) -> io::Result<()> {
+    pub(super) fn finish_last_sync(&mut self, file: &File) -> io::Result<()> {
         self.compare_rest(file).map(drop)
     }
 
     /// Puts the durable pages back into the file, as if the kernel had failed to write the others
     /// and then evicted them. The size stays. Returns whether any page changed.
     pub(super) fn drop_unsynced(&mut self, file: &File, path: &Path) -> io::Result<bool> {
-        self.resolve_doubt(file)?;
+        self.finish_last_sync(file)?;
         let mut durable = self.durable.clone();
         durable.resize(file.metadata()?.len());
         let mut present = durable.clone();

@@ -22,7 +22,7 @@ use super::content::Content;
 use super::folder_syncs::FolderSyncs;
 use super::image::{Entry, Id, Image, NAMED_MAX, id};
 use super::journal::{FileSystemJournal, Names};
-use super::pages::{Pages, fits};
+use super::pages::{Pages, check_memory_limit};
 use super::status::{Scope, Status};
 
 /// The journal commits by itself this often.
@@ -83,14 +83,14 @@ pub(crate) struct Shadow {
     folder_syncs: FolderSyncs,
     /// Files that are being truncated or hole-punched, with their earlier size and ctime. A call is
     /// reported before it runs, so another thread's sync may come in between.
-    cut: BTreeMap<Id, Stamp>,
+    pending_truncations: BTreeMap<Id, Stamp>,
     /// Files that are being extended, with their new sizes.
-    extended: BTreeMap<Id, u64>,
+    pending_extensions: BTreeMap<Id, u64>,
     write_through: BTreeMap<Id, Scope>,
     /// Paths that are being opened with `O_SYNC` or `O_DSYNC`, and do not exist yet.
-    awaited: BTreeMap<PathBuf, Scope>,
+    pending_write_through: BTreeMap<PathBuf, Scope>,
     /// How many pages the shadow holds in memory.
-    held: usize,
+    pages_in_memory: usize,
     since_commit: Duration,
     since_write_back: Duration,
 }
@@ -101,8 +101,8 @@ impl Shadow {
         Shadow::sharing(&folder.canonicalize()?, rules, &Image::default())
     }
 
-    /// Models a folder whose present state is durable. To save memory, it shares the pages that
-    /// `image` already has.
+    /// Starts to model which of a folder's data would survive a power loss. Its present state
+    /// counts as durable. To save memory, the model shares the pages that `image` already has.
     fn sharing(folder: &Path, rules: DiskRules, image: &Image) -> io::Result<Self> {
         let mut journal = FileSystemJournal::new(folder)?;
         journal.commit()?;
@@ -120,15 +120,15 @@ impl Shadow {
 
         let mut shadow = Shadow {
             folder: folder.to_owned(),
-            held: held(&journal),
+            pages_in_memory: pages_in_memory(&journal),
             rules,
             effects: Effects::new(),
             journal,
             folder_syncs: FolderSyncs::default(),
-            cut: BTreeMap::new(),
-            extended: BTreeMap::new(),
+            pending_truncations: BTreeMap::new(),
+            pending_extensions: BTreeMap::new(),
             write_through: BTreeMap::new(),
-            awaited: BTreeMap::new(),
+            pending_write_through: BTreeMap::new(),
             since_commit: Duration::ZERO,
             since_write_back: Duration::ZERO,
         };
@@ -136,70 +136,76 @@ impl Shadow {
         Ok(shadow)
     }
 
-    /// Updates the durable state for a system call that is about to run. After an error that state
-    /// is incomplete, and must not be written to the folder.
+    /// Updates the model of what is durable on disk, for a system call that is about to run. After
+    /// an error the model is incomplete, and must not be written to the folder.
     pub(crate) fn note(&mut self, notice: &Notice) -> io::Result<()> {
-        if self.journal.is_crowded() {
+        if self.journal.has_too_many_unnamed_files() {
             self.commit()?;
-            self.journal.make_room();
+            self.journal.forget_old_unnamed_files();
         }
-        self.find_awaited()?;
+        self.track_new_write_through_files()?;
 
         match notice {
-            Notice::Sync(path, seen, scope) => self.sync(path, seen, *scope),
+            Notice::Sync(path, metadata, scope) => self.sync(path, metadata, *scope),
             Notice::SyncAll => self.sync_all(),
-            Notice::WriteThrough(path, scope) => {
-                if let Some(file) = self.journal.file(path)? {
-                    self.write_through(file, *scope);
-                } else if let Some(future) = resolve_parent(path)
-                    && !future.exists()
-                {
-                    // The call has yet to create the file.
-                    self.awaited.insert(future, *scope);
-                }
-                Ok(())
-            }
+            Notice::WriteThrough(path, scope) => self.note_write_through(path, *scope),
             Notice::Truncate(path, size) => {
-                self.extend(path, *size)?;
-                self.cut(path, Some(*size))
+                self.note_extension(path, *size)?;
+                self.note_truncation(path, Some(*size))
             }
             Notice::Allocate(path, size) => {
                 self.preallocate(path)?;
-                self.extend(path, *size)
+                self.note_extension(path, *size)
             }
             Notice::Punch(path) => {
                 self.preallocate(path)?;
-                self.cut(path, None)
+                self.note_truncation(path, None)
             }
-            Notice::Name { from, to } => {
-                // First account for earlier writes to `O_SYNC` and `O_DSYNC` files, so that they do
-                // not seem to have committed the new name.
-                self.sync_write_through(Status::has_changed)?;
-                for seen in [from, to].into_iter().flat_map(fs::metadata) {
-                    self.with_status(id(&seen), |status| status.is_dirty = true);
-                }
-                if self.rules.has(DiskRule::FolderSyncs) {
-                    self.folder_syncs.tie(from, to);
-                }
-
-                // ext4 writes a file's content before a rename that replaces another file.
-                if to.symlink_metadata().is_ok() {
-                    self.replace_with(from)?;
-                }
-                Ok(())
-            }
+            Notice::Name { from, to } => self.note_rename_or_link(from, to),
         }
+    }
+
+    /// Notes that writes to the file at `path` sync themselves, as with `O_SYNC` or `O_DSYNC`.
+    fn note_write_through(&mut self, path: &Path, scope: Scope) -> io::Result<()> {
+        if let Some(file) = self.journal.file(path)? {
+            self.write_through(file, scope);
+        } else if let Some(future) = resolve_parent(path)
+            && !future.exists()
+        {
+            // The call has yet to create the file.
+            self.pending_write_through.insert(future, scope);
+        }
+        Ok(())
+    }
+
+    /// Notes that the file at `from` is about to get the name `to`.
+    fn note_rename_or_link(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        // First account for earlier writes to `O_SYNC` and `O_DSYNC` files, so that they do
+        // not seem to have committed the new name.
+        self.sync_write_through(Status::has_changed)?;
+        for metadata in [from, to].into_iter().flat_map(fs::metadata) {
+            self.with_status(id(&metadata), |status| status.is_dirty = true);
+        }
+        if self.rules.has(DiskRule::FolderSyncs) {
+            self.folder_syncs.tie(from, to);
+        }
+
+        // ext4 writes a file's content before a rename that replaces another file.
+        if to.symlink_metadata().is_ok() {
+            self.replace_with(from)?;
+        }
+        Ok(())
     }
 
     /// Under the rule `failed-syncs`, drops the unsynced pages of a file whose sync is about to
     /// fail. They leave the file at once: Linux marks them clean, and may then evict them at any
     /// time.
-    pub(crate) fn fail_sync(&mut self, path: &Path, seen: &Metadata) -> io::Result<()> {
+    pub(crate) fn fail_sync(&mut self, path: &Path, metadata: &Metadata) -> io::Result<()> {
         if !self.rules.has(DiskRule::FailedSyncs) {
             return Ok(());
         }
-        self.find_awaited()?;
-        let file = self.journal.seen_file(path, seen)?;
+        self.track_new_write_through_files()?;
+        let file = self.journal.seen_file(path, metadata)?;
         let Some(file) = file.filter(|file| !self.write_through.contains_key(file)) else {
             return Ok(());
         };
@@ -211,7 +217,7 @@ impl Shadow {
         {
             let paths = self.journal.paths(Names::Committed).into_iter();
             let paths = paths.filter(|(_, id)| *id == file).map(|(path, _)| path);
-            self.blame(DiskRule::FailedSyncs, paths);
+            self.record_rule_effect(DiskRule::FailedSyncs, paths);
         }
         Ok(())
     }
@@ -245,23 +251,16 @@ impl Shadow {
     pub(crate) fn lose(&mut self, written_back: u32, chance: &mut Chance) -> io::Result<Loss> {
         // The lab does not see single writes to `O_SYNC` and `O_DSYNC` files, so all of them count
         // as synced.
-        self.find_awaited()?;
+        self.track_new_write_through_files()?;
         let writes_through = !self.write_through.is_empty();
         self.sync_write_through(|_, _| true)?;
         // Pages that were written back may have made a file longer, which takes a commit.
         if written_back > 0 {
             self.commit()?;
         }
-        self.update_all(Content::resolve_doubt)?;
+        self.update_all(Content::finish_last_sync)?;
 
-        // The stricter rules apply on top of what ext4 would leave, to tell what each has changed.
-        let mut after = self.image(Names::Committed)?;
-        if self.rules.has(DiskRule::FolderSyncs) && written_back == 0 {
-            let committed = std::mem::replace(&mut after, self.image(Names::Synced)?);
-            let undone = committed.names_unlike(&after).into_iter().cloned();
-            self.blame(DiskRule::FolderSyncs, undone);
-        }
-        self.strip_replaced(&mut after);
+        let mut after = self.durable_image(written_back)?;
 
         // Count everything as synced, so that the next image shows the folder as it was before the
         // power loss.
@@ -273,7 +272,7 @@ impl Shadow {
 
         let forgotten = Forgotten {
             writes_through,
-            outside: self.outside(),
+            outside: self.synced_paths_outside(),
             ..before.lost_in(&after)
         };
         Ok(Loss {
@@ -281,6 +280,19 @@ impl Shadow {
             after,
             forgotten,
         })
+    }
+
+    /// Takes an image of the durable state. The stricter disk rules apply on top of what ext4 would
+    /// leave, so that the effect of each can be recorded.
+    fn durable_image(&mut self, written_back: u32) -> io::Result<Image> {
+        let mut after = self.image(Names::Committed)?;
+        if self.rules.has(DiskRule::FolderSyncs) && written_back == 0 {
+            let committed = std::mem::replace(&mut after, self.image(Names::Synced)?);
+            let undone = committed.names_unlike(&after).into_iter().cloned();
+            self.record_rule_effect(DiskRule::FolderSyncs, undone);
+        }
+        self.strip_replaced(&mut after);
+        Ok(after)
     }
 
     /// Gives the folder its state after the loss, reads it back, and goes on from there.
@@ -308,8 +320,9 @@ impl Shadow {
         };
         // Skip a file whose content is already due at the next commit: it may have been synced
         // while it had no name.
-        if self.journal.ordered.insert(file) && self.rules.has(DiskRule::BareRenames) {
-            self.update(file, Content::resolve_doubt)?;
+        if self.journal.durable_at_next_commit.insert(file) && self.rules.has(DiskRule::BareRenames)
+        {
+            self.update(file, Content::finish_last_sync)?;
             self.with_content(file, |content| {
                 content.bare.get_or_insert_with(|| content.durable.clone());
             });
@@ -324,26 +337,27 @@ impl Shadow {
             let inode = self.journal.inodes.get(&entry.id());
             let bare = inode.and_then(|inode| inode.content.bare.clone());
             // A file whose truncation is not committed still has its old content.
-            let bare =
-                bare.filter(|pages| *pages != entry.pages && !self.cut.contains_key(&entry.id()));
+            let bare = bare.filter(|pages| {
+                *pages != entry.pages && !self.pending_truncations.contains_key(&entry.id())
+            });
             if let Some(bare) = bare {
                 entry.pages = bare;
-                self.blame(DiskRule::BareRenames, [path.clone()]);
+                self.record_rule_effect(DiskRule::BareRenames, [path.clone()]);
             }
         }
     }
 
     /// Records that a stricter rule has changed what a loss leaves of these paths.
-    fn blame(&mut self, rule: DiskRule, paths: impl IntoIterator<Item = PathBuf>) {
+    fn record_rule_effect(&mut self, rule: DiskRule, paths: impl IntoIterator<Item = PathBuf>) {
         for path in paths {
             self.effects.entry(rule).or_default().insert(path);
         }
     }
 
-    fn sync(&mut self, path: &Path, seen: &Metadata, scope: Scope) -> io::Result<()> {
-        match self.journal.seen_file(path, seen)? {
-            Some(file) => self.sync_file(file, seen, scope),
-            None => self.sync_folder(id(seen)),
+    fn sync(&mut self, path: &Path, metadata: &Metadata, scope: Scope) -> io::Result<()> {
+        match self.journal.seen_file(path, metadata)? {
+            Some(file) => self.sync_file(file, metadata, scope),
+            None => self.sync_folder(id(metadata)),
         }
     }
 
@@ -357,7 +371,7 @@ impl Shadow {
     }
 
     /// Makes a file's content durable, and commits the journal if ext4 would.
-    fn sync_file(&mut self, file: Id, seen: &Metadata, scope: Scope) -> io::Result<()> {
+    fn sync_file(&mut self, file: Id, metadata: &Metadata, scope: Scope) -> io::Result<()> {
         self.with_content(file, |content| content.bare = None);
         // Assume a commit for a file without a durable name: it is new, or lies outside the tracked
         // folder.
@@ -366,19 +380,20 @@ impl Shadow {
             .inodes
             .get(&file)
             .is_some_and(|inode| inode.is_named);
-        let is_resized = self.cut.contains_key(&file) || self.extended.contains_key(&file);
+        let is_resized = self.pending_truncations.contains_key(&file)
+            || self.pending_extensions.contains_key(&file);
         let surely_commits = !is_named || is_resized;
         if surely_commits {
             self.commit()?;
         }
-        let matters =
-            !(self.cut.is_empty() && self.extended.is_empty()) || self.journal.has_changes()?;
+        let matters = !(self.pending_truncations.is_empty() && self.pending_extensions.is_empty())
+            || self.journal.has_changes()?;
         match self.update(file, |content, file| {
-            content.sync(file, seen, scope, matters)
+            content.sync(file, metadata, scope, matters)
         })? {
             Some(true) if matters && !surely_commits => self.commit()?,
             Some(_) => {}
-            None => drop(self.journal.ordered.insert(file)),
+            None => drop(self.journal.durable_at_next_commit.insert(file)),
         }
         Ok(())
     }
@@ -387,7 +402,7 @@ impl Shadow {
     /// does not see their single writes.
     fn sync_write_through(&mut self, wanted: fn(&Status, &Metadata) -> bool) -> io::Result<()> {
         let mut files = self.write_through_files(wanted)?.into_iter();
-        files.try_for_each(|(file, seen, scope)| self.sync_file(file, &seen, scope))
+        files.try_for_each(|(file, metadata, scope)| self.sync_file(file, &metadata, scope))
     }
 
     fn write_through_files(
@@ -397,8 +412,10 @@ impl Shadow {
         let mut files = Vec::new();
         for (file, scope) in &self.write_through {
             if let Some(inode) = self.journal.inodes.get(file) {
-                let seen = inode.file.metadata()?;
-                files.extend(wanted(&inode.content.status, &seen).then_some((*file, seen, *scope)));
+                let metadata = inode.file.metadata()?;
+                files.extend(
+                    wanted(&inode.content.status, &metadata).then_some((*file, metadata, *scope)),
+                );
             }
         }
         Ok(files)
@@ -425,8 +442,9 @@ impl Shadow {
     /// content that ext4 writes before them.
     fn commit(&mut self) -> io::Result<()> {
         self.since_commit = Duration::ZERO;
-        if self.journal.commit()? {
-            self.held = held(&self.journal);
+        let have_names_changed = self.journal.commit()?;
+        if have_names_changed {
+            self.pages_in_memory = pages_in_memory(&self.journal);
             self.folder_syncs.adopt(&mut self.journal);
             // Count the writes so far to `O_SYNC` and `O_DSYNC` files as part of this commit. A
             // later commit for them would also make later names durable.
@@ -437,31 +455,48 @@ impl Shadow {
             }
         }
 
-        // A call is reported before it runs. So a truncation or an extension that does not show yet
-        // stays noted for the next commit.
-        for (file, stamp_before_cut) in take(&mut self.cut) {
-            if self.stamp(file) == Some(stamp_before_cut) {
-                self.cut.insert(file, stamp_before_cut);
+        self.commit_truncations()?;
+        self.commit_extensions()?;
+        self.commit_ordered_content()
+    }
+
+    /// Makes the content of truncated files durable. A call is reported before it runs, so a
+    /// truncation that does not show yet stays pending for the next commit.
+    fn commit_truncations(&mut self) -> io::Result<()> {
+        for (file, earlier_stamp) in take(&mut self.pending_truncations) {
+            if self.stamp(file) == Some(earlier_stamp) {
+                self.pending_truncations.insert(file, earlier_stamp);
                 // The file is unchanged, so its truncation may have failed. A power loss must then
                 // not empty it.
                 self.with_content(file, |content| content.bare = None);
             }
             self.update(file, Content::save)?;
         }
-        for (file, size) in take(&mut self.extended) {
+        Ok(())
+    }
+
+    /// Makes the sizes of extended files durable. An extension that does not show yet stays pending
+    /// for the next commit.
+    fn commit_extensions(&mut self) -> io::Result<()> {
+        for (file, size) in take(&mut self.pending_extensions) {
             if self.stamp(file).is_some_and(|stamp| stamp.size < size) {
-                self.extended.insert(file, size);
+                self.pending_extensions.insert(file, size);
             } else if let Some(inode) = self.journal.inodes.get_mut(&file) {
-                inode.content.resolve_doubt(&inode.file)?;
+                inode.content.finish_last_sync(&inode.file)?;
                 let durable = &mut inode.content.durable;
                 durable.resize(size.max(durable.size()));
             }
         }
 
-        // A file without a name in the folder waits for the commit that finds one.
-        for file in take(&mut self.journal.ordered) {
+        Ok(())
+    }
+
+    /// Makes the content durable that ext4 writes before a commit. A file without a name in the
+    /// folder waits for the commit that finds one.
+    fn commit_ordered_content(&mut self) -> io::Result<()> {
+        for file in take(&mut self.journal.durable_at_next_commit) {
             if self.update(file, Content::save)?.is_none() {
-                self.journal.ordered.insert(file);
+                self.journal.durable_at_next_commit.insert(file);
             }
         }
         Ok(())
@@ -469,11 +504,11 @@ impl Shadow {
 
     /// If the file is about to grow to `size`, notes the new size for the next journal commit, and
     /// marks the file as preallocated.
-    fn extend(&mut self, path: &Path, size: u64) -> io::Result<()> {
+    fn note_extension(&mut self, path: &Path, size: u64) -> io::Result<()> {
         if let Some(file) = self.journal.file(path)?
             && self.stamp(file).is_some_and(|stamp| stamp.size < size)
         {
-            self.extended.insert(file, size);
+            self.pending_extensions.insert(file, size);
             self.preallocate(path)?;
         }
         Ok(())
@@ -498,14 +533,14 @@ impl Shadow {
 
     /// Notes that a file is about to be truncated to `size`, or with `None` to lose a range. The
     /// next journal commit makes that durable.
-    fn cut(&mut self, path: &Path, size: Option<u64>) -> io::Result<()> {
+    fn note_truncation(&mut self, path: &Path, size: Option<u64>) -> io::Result<()> {
         let Some(file) = self.journal.file(path)? else {
             return Ok(());
         };
         if let Some(stamp) = self.stamp(file).filter(|stamp| size < Some(stamp.size)) {
-            self.update(file, Content::resolve_doubt)?;
-            self.extended.remove(&file);
-            self.cut.insert(file, stamp);
+            self.update(file, Content::finish_last_sync)?;
+            self.pending_extensions.remove(&file);
+            self.pending_truncations.insert(file, stamp);
         }
         if size == Some(0) && self.rules.has(DiskRule::BareRenames) {
             self.with_content(file, |content| content.bare = Some(Pages::default()));
@@ -519,11 +554,11 @@ impl Shadow {
     }
 
     /// Starts tracking the write-through files that have been created since their `open` was seen.
-    fn find_awaited(&mut self) -> io::Result<()> {
-        for (path, scope) in take(&mut self.awaited) {
+    fn track_new_write_through_files(&mut self) -> io::Result<()> {
+        for (path, scope) in take(&mut self.pending_write_through) {
             match self.journal.file(&path)? {
                 Some(file) => self.write_through(file, scope),
-                None => self.awaited.extend([(path, scope)]),
+                None => self.pending_write_through.extend([(path, scope)]),
             }
         }
         Ok(())
@@ -539,10 +574,12 @@ impl Shadow {
         let Some(inode) = inode.filter(|inode| inode.is_file && inode.is_named) else {
             return Ok(None);
         };
-        let others = self.held.saturating_sub(inode.content.durable.held());
+        let others = self
+            .pages_in_memory
+            .saturating_sub(inode.content.durable.pages_in_memory());
         let result = update(&mut inode.content, &inode.file)?;
-        self.held = others + inode.content.durable.held();
-        fits(self.held).map(|()| Some(result))
+        self.pages_in_memory = others + inode.content.durable.pages_in_memory();
+        check_memory_limit(self.pages_in_memory).map(|()| Some(result))
     }
 
     fn update_all(&mut self, update: fn(&mut Content, &File) -> io::Result<()>) -> io::Result<()> {
@@ -580,10 +617,10 @@ impl Shadow {
 
     /// The paths of a few files that the programs meant to make durable, but that lie outside the
     /// tracked folder.
-    fn outside(&self) -> Vec<String> {
+    fn synced_paths_outside(&self) -> Vec<String> {
         let strays = self
             .journal
-            .ordered
+            .durable_at_next_commit
             .iter()
             .filter_map(|id| self.journal.inodes.get(id));
         let kept = strays.filter(|inode| !inode.is_deleted());
@@ -595,11 +632,11 @@ impl Shadow {
     }
 }
 
-fn held(journal: &FileSystemJournal) -> usize {
+fn pages_in_memory(journal: &FileSystemJournal) -> usize {
     journal
         .inodes
         .values()
-        .map(|inode| inode.content.durable.held())
+        .map(|inode| inode.content.durable.pages_in_memory())
         .sum()
 }
 

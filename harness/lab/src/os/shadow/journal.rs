@@ -22,7 +22,7 @@ const ROUNDS_MAX: usize = 100;
 const STRAYS_MAX: usize = 1_024;
 /// If a newly found file's mtime is over this many seconds before its ctime, the kernel has already
 /// written its content back.
-const AGED: i64 = 30;
+const WRITE_BACK_AGE_SECONDS: i64 = 30;
 
 /// A file, folder or symbolic link. It stays open, so no other file gets its number.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ pub(super) struct FileSystemJournal {
     root: Id,
     pub(super) inodes: BTreeMap<Id, Inode>,
     /// Files whose content becomes durable with the first commit that finds a name for them.
-    pub(super) ordered: BTreeSet<Id>,
+    pub(super) durable_at_next_commit: BTreeSet<Id>,
     /// Files that may get a name yet, such as those of `O_TMPFILE`; the oldest first.
     strays: VecDeque<Id>,
     inotify: OwnedFd,
@@ -67,7 +67,7 @@ impl FileSystemJournal {
         let mut journal = FileSystemJournal {
             root: Id::default(),
             inodes: BTreeMap::new(),
-            ordered: BTreeSet::new(),
+            durable_at_next_commit: BTreeSet::new(),
             strays: VecDeque::new(),
             inotify: inotify::init(flags).map_err(inotify_error)?,
             watches: BTreeMap::new(),
@@ -102,7 +102,7 @@ impl FileSystemJournal {
     pub(super) fn has_changes(&mut self) -> io::Result<bool> {
         self.read_events()?;
         let is_named = |file| self.inodes.get(file).is_some_and(|inode| inode.is_named);
-        Ok(!self.dirty.is_empty() || self.ordered.iter().any(is_named))
+        Ok(!self.dirty.is_empty() || self.durable_at_next_commit.iter().any(is_named))
     }
 
     /// The regular file at `path`, inside the folder or not.
@@ -140,18 +140,18 @@ impl FileSystemJournal {
     }
 
     /// Whether the journal remembers too many files without a name.
-    pub(super) fn is_crowded(&self) -> bool {
+    pub(super) fn has_too_many_unnamed_files(&self) -> bool {
         self.strays.len() > STRAYS_MAX
     }
 
     /// Forgets the older half of the files without a name. Call it right after a commit.
-    pub(super) fn make_room(&mut self) {
+    pub(super) fn forget_old_unnamed_files(&mut self) {
         let listed = self.listed();
         for stray in self.strays.drain(..self.strays.len() / 2) {
             if !listed.contains(&stray) {
                 self.inodes.remove(&stray);
             }
-            self.ordered.remove(&stray);
+            self.durable_at_next_commit.remove(&stray);
         }
     }
 
@@ -161,7 +161,8 @@ impl FileSystemJournal {
         self.inodes
             .retain(|id, inode| listed.contains(id) || !inode.is_deleted());
         self.strays.retain(|stray| self.inodes.contains_key(stray));
-        self.ordered.retain(|file| self.inodes.contains_key(file));
+        self.durable_at_next_commit
+            .retain(|file| self.inodes.contains_key(file));
     }
 
     /// Watches a file, so that the first commit after a writer closes it makes its content durable.
@@ -198,12 +199,12 @@ impl FileSystemJournal {
 
     /// Opens an inode and starts tracking it, unless it is known. A folder is watched for changes,
     /// and scanned at the next commit.
-    fn track(&mut self, path: &Path, seen: &Metadata) -> io::Result<Id> {
-        if self.inodes.contains_key(&id(seen)) {
-            return Ok(id(seen));
+    fn track(&mut self, path: &Path, path_metadata: &Metadata) -> io::Result<Id> {
+        if self.inodes.contains_key(&id(path_metadata)) {
+            return Ok(id(path_metadata));
         }
 
-        let access = if seen.is_symlink() {
+        let access = if path_metadata.is_symlink() {
             OFlags::PATH | OFlags::NOFOLLOW
         } else {
             OFlags::RDONLY | OFlags::NONBLOCK
@@ -213,8 +214,8 @@ impl FileSystemJournal {
         // Read-ahead would fill preallocated space with cached zeros, which count as data.
         let _ = fadvise(&file, 0, None, Advice::Random);
 
-        let found = id(&metadata);
-        self.inodes.entry(found).or_insert(Inode {
+        let inode_id = id(&metadata);
+        self.inodes.entry(inode_id).or_insert(Inode {
             file,
             is_file: metadata.is_file(),
             content: Content::default(),
@@ -225,15 +226,17 @@ impl FileSystemJournal {
 
         if metadata.is_dir() {
             self.watch(
-                found,
+                inode_id,
                 WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVE,
             )?;
-            self.dirty.insert(found);
-        } else if metadata.is_file() && metadata.ctime().saturating_sub(metadata.mtime()) > AGED {
+            self.dirty.insert(inode_id);
+        } else if metadata.is_file()
+            && metadata.ctime().saturating_sub(metadata.mtime()) > WRITE_BACK_AGE_SECONDS
+        {
             // The kernel has already written back content that is this old.
-            self.ordered.insert(found);
+            self.durable_at_next_commit.insert(inode_id);
         }
-        Ok(found)
+        Ok(inode_id)
     }
 
     fn watch(&mut self, inode: Id, events: WatchFlags) -> io::Result<()> {
@@ -262,7 +265,7 @@ impl FileSystemJournal {
             };
             for (_, watched) in self.watches.range(watches) {
                 match self.inodes.get(watched) {
-                    Some(inode) if inode.is_file => self.ordered.insert(*watched),
+                    Some(inode) if inode.is_file => self.durable_at_next_commit.insert(*watched),
                     Some(_) => self.dirty.insert(*watched),
                     None => false,
                 };
@@ -327,7 +330,8 @@ impl FileSystemJournal {
             self.strays.extend(moved.then_some(*id));
             moved || listed.contains(id)
         });
-        self.ordered.retain(|file| self.inodes.contains_key(file));
+        self.durable_at_next_commit
+            .retain(|file| self.inodes.contains_key(file));
     }
 }
 

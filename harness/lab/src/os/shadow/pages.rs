@@ -46,7 +46,7 @@ impl Pages {
     }
 
     /// How many pages are held in memory. Pages of zeros are not.
-    pub(super) fn held(&self) -> usize {
+    pub(super) fn pages_in_memory(&self) -> usize {
         self.pages.len()
     }
 
@@ -88,17 +88,17 @@ impl Pages {
         Ok(changed)
     }
 
-    /// Like [`Self::read`] for the first [`CHUNK`] pages of the range, usually with one system
-    /// call.
+    /// Updates this in-memory copy from `file`, for the first [`CHUNK`] page numbers of `range`.
+    /// Returns the pages that have changed. This usually takes one system call.
     pub(super) fn read_chunk(
         &mut self,
         file: &File,
         range: Range<u64>,
     ) -> io::Result<Vec<ChangedPage>> {
-        fits(self.held())?;
+        check_memory_limit(self.pages_in_memory())?;
 
         let mut buffer = [0; CHUNK_LEN];
-        let wanted = self.left(range.start, CHUNK_LEN);
+        let wanted = self.bytes_from_page(range.start, CHUNK_LEN);
         let mut filled = 0;
         while filled < wanted {
             let offset = range.start * PAGE + filled as u64;
@@ -198,18 +198,18 @@ impl Pages {
 
     /// How many bytes of a page lie within the file.
     fn used(&self, number: u64) -> usize {
-        self.left(number, PAGE_LEN)
+        self.bytes_from_page(number, PAGE_LEN)
     }
 
     /// How many bytes the file has from the start of a page on, up to `most`.
-    fn left(&self, number: u64, most: usize) -> usize {
+    fn bytes_from_page(&self, number: u64, most: usize) -> usize {
         let left = self.size.saturating_sub(number * PAGE);
         usize::try_from(left).map_or(most, |left| left.min(most))
     }
 }
 
 /// Fails if a folder has more pages than the lab keeps in memory.
-pub(super) fn fits(pages: usize) -> io::Result<()> {
+pub(super) fn check_memory_limit(pages: usize) -> io::Result<()> {
     if pages <= PAGES_MAX {
         Ok(())
     } else {

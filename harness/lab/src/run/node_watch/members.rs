@@ -24,7 +24,7 @@ struct MemberAnswer {
 impl MemberRequests {
     /// Reports finished requests to add a member to the monitor, and starts those that it asks for.
     /// Each times out after `limit`.
-    pub(super) fn look(
+    pub(super) fn poll(
         &mut self,
         now: Nanos,
         monitor: &mut Monitor,

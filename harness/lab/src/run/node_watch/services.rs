@@ -22,7 +22,7 @@ pub(super) struct ServiceWatch {
 }
 
 impl ServiceWatch {
-    pub(super) fn look(&mut self, now: Nanos, monitor: &mut Monitor, lab: &Arc<dyn Lab>) {
+    pub(super) fn poll(&mut self, now: Nanos, monitor: &mut Monitor, lab: &Arc<dyn Lab>) {
         if !monitor.asks_services(now) {
             self.question = JoinSet::new();
             return;

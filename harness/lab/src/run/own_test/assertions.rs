@@ -78,17 +78,17 @@ impl AssertionWatch {
         self.last_met_by_test
     }
 
-    /// Reads the assertions that each program has written, as far as `lines_of` returns them, and
-    /// reports their findings to the monitor.
+    /// Parses the new lines that `read_new_lines` returns from each program's file of assertions.
+    /// Reports failed assertions and unreadable lines to the monitor.
     fn read_lines(
         &mut self,
         now: Nanos,
         monitor: &mut Monitor,
-        lines_of: fn(&mut AssertingProgram) -> Result<String, String>,
+        read_new_lines: fn(&mut AssertingProgram) -> Result<String, String>,
     ) {
-        for writer in &mut self.writers {
-            let lines = lines_of(writer);
-            let name = writer.name.as_str();
+        for program in &mut self.writers {
+            let lines = read_new_lines(program);
+            let name = program.name.as_str();
             let text = match lines {
                 Ok(text) => text,
                 Err(why) => {
@@ -96,11 +96,13 @@ impl AssertionWatch {
                     String::new()
                 }
             };
-            self.has_sdk |= !text.is_empty();
+            if !text.is_empty() {
+                self.has_sdk = true;
+            }
 
             let hits_before = self.seen.hits();
             for line in self.secrets.redact(&text).lines() {
-                match self.seen.read(now, (name, writer.node.as_ref()), line) {
+                match self.seen.read(now, (name, program.node.as_ref()), line) {
                     Ok(findings) => {
                         for finding in findings {
                             monitor.report(finding);
@@ -111,7 +113,7 @@ impl AssertionWatch {
             }
 
             // An assertion that a node meets does not show that the workload works.
-            if writer.is_of_test && self.seen.hits() > hits_before {
+            if program.is_of_test && self.seen.hits() > hits_before {
                 self.last_met_by_test = Some(now);
             }
         }

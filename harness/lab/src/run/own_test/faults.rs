@@ -34,7 +34,7 @@ pub(in crate::run) fn prepare(
         node: node.clone(),
         processes: context.lab.processes(node).unwrap_or_default(),
         limit,
-        trouble: String::new(),
+        timeout_reason: String::new(),
         exit_note: None,
     };
     Some(if action.is_instant() {
@@ -69,7 +69,7 @@ struct DeclaredInjection {
     processes: Vec<u32>,
     limit: Duration,
     /// Why the fault or its heal has not been verified yet.
-    trouble: String,
+    timeout_reason: String,
     /// The note that the node has exited, which verified the fault. It is set while the injection
     /// waits for the restart.
     exit_note: Option<String>,
@@ -139,10 +139,9 @@ impl DeclaredInjection {
     }
 
     /// Runs the `inject` step of a user's fault, and waits until `verify` succeeds or the node has
-    /// exited. This has no time limit of its own, so `self.trouble` always says why the fault is
-    /// not verified yet.
+    /// exited. The caller cancels this at its time limit, and then reports `self.timeout_reason`.
     async fn apply(&mut self) -> Seen {
-        self.trouble = "`inject` did not end".to_owned();
+        self.timeout_reason = "`inject` did not end".to_owned();
         let injected = self.run(&self.fault.inject).await;
         // If the fault may end the node, a failed `inject` step is no error yet: the node may have
         // exited before it answered.
@@ -150,7 +149,7 @@ impl DeclaredInjection {
             return injected;
         }
 
-        self.trouble = "`verify` did not end".to_owned();
+        self.timeout_reason = "`verify` did not end".to_owned();
         while !self.has_exited() {
             let verified = if injected.is_ok() {
                 self.verify().await
@@ -159,19 +158,19 @@ impl DeclaredInjection {
             };
             match verified {
                 Ok(note) => return Ok(note),
-                Err(why) => self.trouble = why,
+                Err(why) => self.timeout_reason = why,
             }
             sleep(RETRY_INTERVAL).await;
         }
 
         // Wait until the node has restarted, so that the next fault does not find it down.
         self.exit_note = Some(format!("{} exited", self.node));
-        while self
+        while !self
             .context
             .lab
             .status(&self.node)
             .await
-            .is_none_or(|status| !status.alive)
+            .is_some_and(|status| status.alive)
         {
             sleep(RETRY_INTERVAL).await;
         }
@@ -179,7 +178,7 @@ impl DeclaredInjection {
     }
 
     async fn undo(&mut self) -> Seen {
-        self.trouble = "`heal` did not end".to_owned();
+        self.timeout_reason = "`heal` did not end".to_owned();
         while let Some(heal) = &self.fault.heal
             && let Err(why) = self.run(heal).await
         {
@@ -188,12 +187,12 @@ impl DeclaredInjection {
             if self.context.plan.external.is_some() {
                 return Err(why);
             }
-            self.trouble = why;
+            self.timeout_reason = why;
             sleep(RETRY_INTERVAL).await;
         }
-        self.trouble = "its verification did not end".to_owned();
+        self.timeout_reason = "its verification did not end".to_owned();
         loop {
-            let trouble = match (&self.fault.verify_heal, &self.fault.verify) {
+            let timeout_reason = match (&self.fault.verify_heal, &self.fault.verify) {
                 (Some(step), _) => self.run(step).await.err(),
                 (None, Some(step)) => self
                     .run(step)
@@ -202,8 +201,10 @@ impl DeclaredInjection {
                     .map(|_| "`verify` still succeeds".to_owned()),
                 (None, None) => None,
             };
-            let Some(why) = trouble else { return Ok(None) };
-            self.trouble = why;
+            let Some(why) = timeout_reason else {
+                return Ok(None);
+            };
+            self.timeout_reason = why;
             sleep(RETRY_INTERVAL).await;
         }
     }
@@ -222,7 +223,7 @@ impl DeclaredInjection {
         Err(format!(
             "{}: {}",
             too_late(what, self.patience()),
-            self.trouble
+            self.timeout_reason
         ))
     }
 }

@@ -274,34 +274,39 @@ pub(super) fn check_program(
     Ok(reader)
 }
 
-/// Replaces the run's history at `path` by one that has the program's events too, and shows each of
-/// those to `count`.
+/// Merges the events that the workload program has recorded into the run's history at `path`, in
+/// the order of their times. Calls `on_program_event` for each of them.
 pub(super) fn merge(
     path: &Path,
-    mut of_program: HistoryReader,
-    mut count: impl FnMut(&Event),
+    mut program_history: HistoryReader,
+    mut on_program_event: impl FnMut(&Event),
 ) -> io::Result<()> {
     let options = ReadOptions {
         format: Some(Format::JsonLines),
         ..ReadOptions::default()
     };
     // The lab ran no clients, so its own history holds only the faults.
-    let of_lab = read(&fs::read(path)?, &options).map_err(io::Error::other)?;
-    let mut faults = of_lab.events.into_iter().peekable();
-    let end = of_program.clock.known_time;
+    let lab_history = read(&fs::read(path)?, &options).map_err(io::Error::other)?;
+    let mut faults = lab_history.events.into_iter().peekable();
+    let end_time = program_history.clock.known_time;
     let unreadable = |why| io::Error::other(format!("{HISTORY} cannot be read again: {why}"));
 
     // The header is read on the way to the first event.
-    let mut next = of_program.next_event(end).map_err(unreadable)?;
-    let program_header = of_program.pass.lines.header().cloned().unwrap_or_default();
-    let mut header = of_lab.header;
+    let mut next = program_history.next_event(end_time).map_err(unreadable)?;
+    let program_header = program_history
+        .pass
+        .lines
+        .header()
+        .cloned()
+        .unwrap_or_default();
+    let mut header = lab_history.header;
     header.initial = program_header.initial;
     for (key, value) in program_header.extra {
         header.set(&key, value);
     }
 
-    let fresh = path.with_file_name(".history.jsonl");
-    let mut out = BufWriter::new(File::create(&fresh)?);
+    let temporary_path = path.with_file_name(".history.jsonl");
+    let mut out = BufWriter::new(File::create(&temporary_path)?);
     let mut writer = EventWriter::new(&header, &mut out);
     let mut index = 0;
     let mut append = |mut event: Event| {
@@ -313,14 +318,14 @@ pub(super) fn merge(
         while let Some(fault) = faults.next_if(|fault| fault.time < event.time) {
             append(fault)?;
         }
-        count(&event);
+        on_program_event(&event);
         append(event)?;
-        next = of_program.next_event(end).map_err(unreadable)?;
+        next = program_history.next_event(end_time).map_err(unreadable)?;
     }
     faults.try_for_each(append)?;
     writer.finish()?;
     out.flush()?;
-    fs::rename(fresh, path)
+    fs::rename(temporary_path, path)
 }
 
 #[cfg(test)]

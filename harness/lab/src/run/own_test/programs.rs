@@ -9,7 +9,9 @@ use testimony_engine::finding::own::of_exit;
 use testimony_engine::finding::{Finding, FindingKind, Monitor};
 use testimony_engine::proof::{Excuse, Proof};
 use testimony_engine::scenario::own_test::TestProgram;
-use testimony_engine::{ClusterStatus, Conductor, Nanos, OperationCounts, Phase, RunSummary, span};
+use testimony_engine::{
+    ClusterStatus, Conductor, Nanos, OperationCounts, Phase, RunSummary, Stretch, span,
+};
 use tokio::task::JoinSet;
 
 use super::assertions::AssertionWatch;
@@ -40,13 +42,13 @@ pub(in crate::run) struct TestPrograms {
     recorded: Option<HistoryReader>,
     completed_lines: u64,
     /// How much the workload program had written before the faults.
-    early_bytes: u64,
+    output_size_before_faults: u64,
     /// How much the workload program had written when the last heal was over.
-    bytes_before_end: Option<u64>,
+    output_size_at_heal: Option<u64>,
     /// The program's history as far as it was read while the run waited for an operation.
     followed: Option<FollowedHistory>,
     /// Whether the wait for a completed operation after the last heal has timed out.
-    has_used_patience: bool,
+    has_recovery_timed_out: bool,
     was_told_to_stop: bool,
 }
 
@@ -59,9 +61,9 @@ struct FollowedHistory {
 #[derive(Clone, Copy, PartialEq)]
 enum Activity {
     Served,
-    Unserved,
+    Stalled,
     /// The program has not written any operation yet.
-    Hidden,
+    Unknown,
 }
 
 struct RunningProgram {
@@ -80,10 +82,10 @@ impl TestPrograms {
             faults: None,
             recorded: None,
             completed_lines: 0,
-            early_bytes: 0,
-            bytes_before_end: None,
+            output_size_before_faults: 0,
+            output_size_at_heal: None,
             followed: None,
-            has_used_patience: false,
+            has_recovery_timed_out: false,
             was_told_to_stop: false,
         }
     }
@@ -107,23 +109,26 @@ impl TestPrograms {
         Some(self.context.program_process.load(Ordering::Relaxed))
     }
 
-    /// Whether the workload program has to go on, because it has not yet shown that the cluster
-    /// serves after the last heal. The run has no clients of its own that could show that.
+    /// Returns whether the user's workload program has to keep running, because it has not yet
+    /// completed an operation since the last heal and still has time for one. Only that operation
+    /// shows that the cluster serves again.
     pub(in crate::run) fn awaits_service(
         &mut self,
         now: Nanos,
         assertions: &AssertionWatch,
         conductor: &mut Conductor,
     ) -> bool {
-        let is_due = self.running.is_some() && conductor.has_recovered();
-        let Some(stretch) = conductor.stretch() else {
+        if self.running.is_none() || !conductor.has_recovered() {
+            return false;
+        }
+        let Some(time_limits) = conductor.stretch() else {
             return false;
         };
         let monitor = conductor.monitor();
         let Some(healed_at) = monitor.healed_at() else {
             return false;
         };
-        if !is_due || monitor.is_decided() {
+        if monitor.is_decided() {
             return false;
         }
 
@@ -132,39 +137,46 @@ impl TestPrograms {
             return false;
         }
 
-        // If the lack of service can become a finding, the cluster gets all of the monitor's
-        // patience.
-        let is_repeat = monitor.rules().recurred.contains(&Proof::Service);
-        if (activity == Activity::Unserved && monitor.rules().stall) || is_repeat {
-            self.has_used_patience = !monitor.is_patient_after_heal(now);
-            return !self.has_used_patience;
+        // If a stall would be reported as a finding, wait for the monitor's whole time limit.
+        let stalled_in_earlier_run = monitor.rules().recurred.contains(&Proof::Service);
+        let is_reportable_stall = activity == Activity::Stalled && monitor.rules().stall;
+        if is_reportable_stall || stalled_in_earlier_run {
+            let has_time_left = monitor.is_patient_after_heal(now);
+            self.has_recovery_timed_out = !has_time_left;
+            return has_time_left;
         }
 
+        self.is_in_grace_period(now, healed_at, &time_limits, monitor)
+    }
+
+    /// Whether the workload program still gets time for an operation, when a stall would be no
+    /// finding.
+    fn is_in_grace_period(
+        &self,
+        now: Nanos,
+        healed_at: Nanos,
+        time_limits: &Stretch,
+        monitor: &Monitor,
+    ) -> bool {
         // A shrunk plan ends soon after its last fault, perhaps before the program is at work.
         if self.context.plan.keys().shrunk {
-            return now < healed_at + stretch.recovery;
+            return now < healed_at + time_limits.recovery;
         }
 
         // Otherwise the program gets some time after the last fault, and more while no node leads.
         let lacks_leader = !self.context.lab.is_leaderless() && self.context.leader().is_none();
-        let wait = (stretch.recovery / BLIND_WAIT_PARTS).max(stretch.first_start * 2);
+        let wait = (time_limits.recovery / BLIND_WAIT_PARTS).max(time_limits.first_start * 2);
         let has_just_healed = monitor
             .last_fault_at()
             .is_some_and(|time| now < time + wait);
-        has_just_healed || (lacks_leader && now < healed_at + stretch.recovery)
+        has_just_healed || (lacks_leader && now < healed_at + time_limits.recovery)
     }
 
     /// Whether the workload program has completed an operation since `healed_at`, judged by its
     /// history, or else by its output or assertions.
     fn activity(&mut self, now: Nanos, healed_at: Nanos, assertions: &AssertionWatch) -> Activity {
         if !self.context.plan.has_history() {
-            return match self.completed_at_end() {
-                Some(1..) => Activity::Served,
-                // The program has printed successes, but none since the heal.
-                Some(0) if self.completed_after(0) > Some(0) => Activity::Unserved,
-                None if assertions.last_met_by_test() >= Some(healed_at) => Activity::Served,
-                _ => Activity::Hidden,
-            };
+            return self.activity_in_output(healed_at, assertions);
         }
 
         // The history is read in parts, so that a long one does not hold up the run loop.
@@ -179,16 +191,34 @@ impl TestPrograms {
                 Ok(None) => break,
                 // Ignore the error now. The whole history is read again when the program has ended,
                 // and the error is reported then.
-                Err(_) => return Activity::Hidden,
+                Err(_) => return Activity::Unknown,
             }
         }
 
         if followed.calls.has_served_since(healed_at) {
             Activity::Served
         } else if followed.calls.has_completed() {
-            Activity::Unserved
+            Activity::Stalled
         } else {
-            Activity::Hidden
+            Activity::Unknown
+        }
+    }
+
+    /// Like [`Self::activity`], for a program without a history. It counts the lines that match the
+    /// `completed` pattern, or else looks for an assertion that was met.
+    fn activity_in_output(&self, healed_at: Nanos, assertions: &AssertionWatch) -> Activity {
+        let Some(completed_since_heal) = self.completed_since_heal() else {
+            return match assertions.last_met_by_test() {
+                Some(met_at) if met_at >= healed_at => Activity::Served,
+                _ => Activity::Unknown,
+            };
+        };
+        if completed_since_heal > 0 {
+            Activity::Served
+        } else if self.completed_in_total().is_some_and(|count| count > 0) {
+            Activity::Stalled
+        } else {
+            Activity::Unknown
         }
     }
 
@@ -233,7 +263,7 @@ impl TestPrograms {
 
     /// Notes the leader and the progress of the faults, and handles the running program's exit or
     /// timeout. It is called ten times a second.
-    pub(in crate::run) fn look(
+    pub(in crate::run) fn poll(
         &mut self,
         now: Nanos,
         status: &ClusterStatus,
@@ -241,30 +271,19 @@ impl TestPrograms {
     ) {
         *self.context.leader() = status.leader().cloned();
 
-        // What the workload program has printed before the faults does not show that it worked
-        // under them.
         if conductor.phase() == Phase::Faults {
-            if self.faults.is_none() && self.context.plan.fault_kinds().next().is_some() {
-                let output = self.context.output(FindingKind::Workload);
-                self.early_bytes = output.metadata().map_or(0, |output| output.len());
-            }
-            self.faults.get_or_insert(now..now).end = now;
+            self.extend_fault_phase(now);
         }
+        let monitor = conductor.monitor();
+        if self.running.is_some() && monitor.healed_at().is_some() {
+            self.mark_output_at_heal();
+        }
+
         let Some(running) = &mut self.running else {
             return;
         };
 
-        // Likewise, only its output after the last heal shows that the cluster serves again.
-        let monitor = conductor.monitor();
-        let workload = self.context.plan.workload_program();
-        let counts_lines = workload.is_some_and(|workload| workload.completed.is_some());
-        if counts_lines && self.bytes_before_end.is_none() && monitor.healed_at().is_some() {
-            let output = self.context.output(FindingKind::Workload);
-            catch_up(&output);
-            self.bytes_before_end = output.metadata().ok().map(|output| output.len());
-        }
-
-        let Some(joined) = running.task.try_join_next() else {
+        let Some(task_result) = running.task.try_join_next() else {
             if running.deadline.is_some_and(|deadline| now >= deadline) {
                 self.time_out(now, monitor);
             }
@@ -272,7 +291,7 @@ impl TestPrograms {
         };
 
         let is_early = self.is_early(now, conductor.phase());
-        let ended = match joined {
+        let ended = match task_result {
             Ok(Ok(exit)) if exit.code == Some(0) && is_early => Err(
                 "ended before half of the time of faults: let it work until the file \
                  $TESTIMONY_STOP exists, set `repeat = true`, or shorten `time`"
@@ -282,6 +301,28 @@ impl TestPrograms {
             Err(error) => Err(format!("could not be awaited: {error}")),
         };
         self.end(now, ended, conductor.monitor());
+    }
+
+    /// Extends the phase of faults to `now`. At its start, notes the size of the workload program's
+    /// output, since earlier lines do not show that it worked under faults.
+    fn extend_fault_phase(&mut self, now: Nanos) {
+        if self.faults.is_none() && self.context.plan.fault_kinds().next().is_some() {
+            let output = self.context.output(FindingKind::Workload);
+            self.output_size_before_faults = output.metadata().map_or(0, |output| output.len());
+        }
+        self.faults.get_or_insert(now..now).end = now;
+    }
+
+    /// Notes the size of the workload program's output once, after the last heal. Only later lines
+    /// show that the cluster serves again.
+    fn mark_output_at_heal(&mut self) {
+        let workload = self.context.plan.workload_program();
+        let counts_lines = workload.is_some_and(|workload| workload.completed.is_some());
+        if counts_lines && self.output_size_at_heal.is_none() {
+            let output = self.context.output(FindingKind::Workload);
+            catch_up(&output);
+            self.output_size_at_heal = output.metadata().ok().map(|output| output.len());
+        }
     }
 
     /// Kills the program, which has run past its `timeout`.
@@ -339,21 +380,27 @@ impl TestPrograms {
         };
 
         if kind == FindingKind::Workload {
-            let is_unlisted = finding.excuse == Some(Excuse::UnlistedExit);
-            if finding.is_violation() && self.completed_after(0) == Some(0) {
-                finding = finding.with_excuse(Excuse::NeverWorked);
-            } else if is_unlisted && monitor.is_under_fault() {
-                // Do not count an unexpected exit during a fault as a bug: a script that dies of a
-                // refused connection would do so in every repeated run.
-                finding = finding.with_excuse(Excuse::UnderFault);
-            }
+            finding = self.excuse_inconclusive_failure(finding, monitor);
         }
         monitor.report(finding);
     }
 
+    /// Adds an excuse to a failure of the workload program that does not show a bug in the cluster.
+    fn excuse_inconclusive_failure(&self, finding: Finding, monitor: &Monitor) -> Finding {
+        if finding.is_violation() && self.completed_in_total() == Some(0) {
+            return finding.with_excuse(Excuse::NeverWorked);
+        }
+        // Do not count an unexpected exit during a fault as a bug: a script that dies of a refused
+        // connection would do so in every repeated run.
+        if finding.excuse == Some(Excuse::UnlistedExit) && monitor.is_under_fault() {
+            return finding.with_excuse(Excuse::UnderFault);
+        }
+        finding
+    }
+
     /// How many lines of the workload program's output after the offset `bytes` match its
     /// `completed` pattern, if it has one.
-    fn completed_after(&self, bytes: u64) -> Option<u64> {
+    fn completed_after_offset(&self, bytes: u64) -> Option<u64> {
         let pattern = self.context.plan.workload_program()?.completed.as_ref()?;
         let output = tail_within(&self.context.output(FindingKind::Workload), bytes, u64::MAX);
         Some(
@@ -365,9 +412,14 @@ impl TestPrograms {
         )
     }
 
+    /// How many lines of the whole output match `completed`, if that is set.
+    fn completed_in_total(&self) -> Option<u64> {
+        self.completed_after_offset(0)
+    }
+
     /// How many lines match `completed` that were written after the last heal, if that is set.
-    fn completed_at_end(&self) -> Option<u64> {
-        self.completed_after(self.bytes_before_end?)
+    fn completed_since_heal(&self) -> Option<u64> {
+        self.completed_after_offset(self.output_size_at_heal?)
     }
 
     /// Kills a program that still runs.
@@ -391,7 +443,7 @@ impl TestPrograms {
         conductor: &mut Conductor,
     ) {
         let Some(start) = self.started_at else { return };
-        self.completed_lines = self.completed_after(0).unwrap_or(0);
+        self.completed_lines = self.completed_in_total().unwrap_or(0);
 
         let has_recovered = conductor.has_recovered();
         let monitor = conductor.monitor();
@@ -405,7 +457,7 @@ impl TestPrograms {
             Ok(ServiceAtEnd::Served) => return monitor.saw(Proof::Service),
             Ok(_) if !has_recovered => return,
             Ok(ServiceAtEnd::Refused) => {
-                return monitor.workload_stalled(now, self.has_used_patience);
+                return monitor.workload_stalled(now, self.has_recovery_timed_out);
             }
             Ok(ServiceAtEnd::NotAsked) => {
                 "The workload program showed no operation after the last heal: let it work until \
@@ -439,10 +491,12 @@ impl TestPrograms {
         Ok(calls.at_end(monitor.last_fault_at().unwrap_or_default(), healed_at))
     }
 
-    /// Reads from the program's output or assertions whether the cluster served at the end.
+    /// Decides whether the cluster served the workload program after the last fault, for a program
+    /// that records no history. The evidence is its output lines that match the user's `completed`
+    /// pattern, or else its assertions.
     ///
     /// # Errors
-    /// Why the output and the assertions of the program do not show that it worked.
+    /// Returns a message for the user if nothing shows that the program worked at all.
     fn service_in_output(
         &self,
         assertions: &AssertionWatch,
@@ -456,12 +510,8 @@ impl TestPrograms {
 
         // Without a `completed` pattern, only an assertion can show that the program worked.
         let last_fault = monitor.last_fault_at();
-        let Some(completed) = self.completed_after(self.early_bytes) else {
-            return match assertions.last_met_by_test() {
-                Some(met) if Some(met) >= last_fault => Ok(ServiceAtEnd::Served),
-                Some(_) => Ok(ServiceAtEnd::NotAsked),
-                None => Err(NO_SIGN_OF_WORK.to_owned()),
-            };
+        let Some(completed) = self.completed_after_offset(self.output_size_before_faults) else {
+            return service_in_assertions(assertions, last_fault);
         };
         if completed == 0 {
             let problem =
@@ -469,8 +519,8 @@ impl TestPrograms {
             return Err(problem.to_owned());
         }
 
-        if self.bytes_before_end.is_some() {
-            if self.completed_at_end() > Some(0) {
+        if let Some(completed_since_heal) = self.completed_since_heal() {
+            if completed_since_heal > 0 {
                 return Ok(ServiceAtEnd::Served);
             }
             if self.was_told_to_stop {
@@ -514,5 +564,20 @@ impl TestPrograms {
             summary.count_recorded(std::slice::from_ref(event), &faults);
         })
         .map_err(LabError::write(&path))
+    }
+}
+
+/// Decides whether the cluster served at the end, from when the workload program last met an
+/// assertion. Fails if it never met one.
+fn service_in_assertions(
+    assertions: &AssertionWatch,
+    last_fault: Option<Nanos>,
+) -> Result<ServiceAtEnd, String> {
+    let Some(met_at) = assertions.last_met_by_test() else {
+        return Err(NO_SIGN_OF_WORK.to_owned());
+    };
+    match last_fault {
+        Some(fault_at) if met_at < fault_at => Ok(ServiceAtEnd::NotAsked),
+        _ => Ok(ServiceAtEnd::Served),
     }
 }

@@ -71,7 +71,7 @@ impl RunLoop {
         while holds(self) {
             match self.next_event().await {
                 LoopEvent::Tick => drop(self.observe(self.clock.now())?),
-                LoopEvent::Death(death) => self.died(death),
+                LoopEvent::Death(death) => self.record_death(death),
                 LoopEvent::Break(error) => return Err(error),
                 LoopEvent::Interrupt => return Ok(false),
                 LoopEvent::Signal(_) | LoopEvent::Work(_) => {}

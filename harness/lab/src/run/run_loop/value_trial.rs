@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::RunLoop;
 use crate::lab::Lab;
+use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::lab::sightings::Sighting;
 use crate::run::processes::padding::Padding;
@@ -35,7 +36,7 @@ pub(super) struct PaddingTrial {
 }
 
 /// What became of the padded value.
-enum ValueFate {
+enum TrialOutcome {
     Stored,
     /// The write or the read failed for this reason.
     Refused(String),
@@ -45,49 +46,50 @@ enum ValueFate {
 }
 
 impl RunLoop {
-    /// After a finding the run goes on, and ends as any run with a finding does.
+    /// Checks before the workload starts that the system can store a value that is padded to the
+    /// plan's size, by writing one and reading it back.
+    ///
+    /// It is an error if the value is refused or changed. A hang, a crash or a logged violation is
+    /// a finding instead: this then returns `Ok`, and the run ends as any run with a finding does.
     pub(super) async fn try_padding(&mut self) -> Result<(), LabError> {
         let Some(mut trial) = self.trial.take() else {
             return Ok(());
         };
         let lab = Arc::clone(&self.lab);
         let bytes = trial.padding.bytes();
-        let patience = self.conductor.monitor().limit();
-        let is_examined = self.behaviours.records_everything;
-        if is_examined {
-            self.await_setup_step(Box::pin(trial.write_small(&*lab, patience)), LabError::Form)
-                .await?;
+        let time_limit = self.conductor.monitor().limit();
+
+        // Only older stored runs skip the diagnosis. A small write shows that the cluster serves at
+        // all.
+        let diagnoses_failures = self.behaviours.records_everything;
+        if diagnoses_failures {
+            self.await_setup_step(
+                Box::pin(trial.write_small(&*lab, time_limit)),
+                LabError::Form,
+            )
+            .await?;
         }
 
         let step = async {
-            Ok(match trial.repeat(&*lab).await {
-                ValueFate::Refused(_) if is_examined => {
-                    trial.examine_refusal(&*lab, patience).await
-                }
-                fate => fate,
-            })
+            Ok(trial
+                .write_and_read_back(&*lab, time_limit, diagnoses_failures)
+                .await)
         };
         let failure = match self.await_setup_step(Box::pin(step), LabError::Form).await {
-            Ok(ValueFate::Stored) => return Ok(()),
-            Ok(ValueFate::Changed(read)) => return Err(LabError::ValueChanged { bytes, read }),
-            Ok(ValueFate::Refused(_)) if is_examined && self.has_logged_violation() => {
+            Ok(TrialOutcome::Stored) => return Ok(()),
+            Ok(TrialOutcome::Changed(read)) => return Err(LabError::ValueChanged { bytes, read }),
+            Ok(TrialOutcome::Refused(_)) if diagnoses_failures && self.has_logged_violation() => {
                 return Ok(());
             }
-            Ok(ValueFate::Refused(why)) => LabError::Form(why),
-            Ok(ValueFate::Hung) => {
+            Ok(TrialOutcome::Refused(why)) => LabError::Form(why),
+            Ok(TrialOutcome::Hung) => {
                 self.conductor
                     .monitor()
                     .hung_on_value(self.clock.now(), bytes);
                 return Ok(());
             }
-            Err(LabError::DiedAtStart(death)) if is_examined => {
-                let sighting = Sighting::Exit {
-                    node: death.node.clone(),
-                    exit: death.exit,
-                    occasion: Occasion::PaddedValue,
-                };
-                self.watch
-                    .sighted(self.clock.now(), &mut self.conductor, sighting);
+            Err(LabError::DiedAtStart(death)) if diagnoses_failures => {
+                self.report_exit_on_padded_value(&death);
                 if self.conductor.monitor().is_decided() {
                     self.deaths.push(*death);
                     return Ok(());
@@ -102,6 +104,17 @@ impl RunLoop {
             bytes,
             failure: Box::new(failure),
         })
+    }
+
+    /// Tells the monitor that a node has exited during the test write.
+    fn report_exit_on_padded_value(&mut self, death: &Death) {
+        let sighting = Sighting::Exit {
+            node: death.node.clone(),
+            exit: death.exit,
+            occasion: Occasion::PaddedValue,
+        };
+        self.watch
+            .sighted(self.clock.now(), &mut self.conductor, sighting);
     }
 
     /// A call that fails with a forbidden line or a failed assertion is no refusal.
@@ -125,15 +138,31 @@ impl PaddingTrial {
         })
     }
 
+    /// Writes the padded value and reads it back. If it `diagnoses_failures`, a failed call is
+    /// tried again with `time_limit`, to tell a refusal from a hang.
+    async fn write_and_read_back(
+        &mut self,
+        lab: &dyn Lab,
+        time_limit: Duration,
+        diagnoses_failures: bool,
+    ) -> TrialOutcome {
+        match self.repeat(lab).await {
+            TrialOutcome::Refused(_) if diagnoses_failures => {
+                self.examine_refusal(lab, time_limit).await
+            }
+            outcome => outcome,
+        }
+    }
+
     /// Tries each node in turn until `verify_timeout`, since a new cluster may refuse calls.
-    async fn repeat(&mut self, lab: &dyn Lab) -> ValueFate {
+    async fn repeat(&mut self, lab: &dyn Lab) -> TrialOutcome {
         let deadline = Instant::now() + self.plan.verify_timeout;
-        let mut worst = ValueFate::Stored;
+        let mut worst = TrialOutcome::Stored;
         for node in self.plan.node_names().iter().cycle() {
             match self.attempt(lab, node, self.plan.call_timeout).await {
-                ValueFate::Stored => return ValueFate::Stored,
-                ValueFate::Refused(_) if matches!(worst, ValueFate::Changed(_)) => {}
-                fate => worst = fate,
+                TrialOutcome::Stored => return TrialOutcome::Stored,
+                TrialOutcome::Refused(_) if matches!(worst, TrialOutcome::Changed(_)) => {}
+                outcome => worst = outcome,
             }
             if Instant::now() > deadline {
                 break;
@@ -145,31 +174,31 @@ impl PaddingTrial {
 
     /// A failed call is a refusal if every node answers it when given time, and if the cluster
     /// still serves afterwards.
-    async fn examine_refusal(&mut self, lab: &dyn Lab, patience: Duration) -> ValueFate {
+    async fn examine_refusal(&mut self, lab: &dyn Lab, patience: Duration) -> TrialOutcome {
         let mut refusal = String::new();
         for node in self.plan.node_names() {
             let began = Instant::now();
             let attempt = self.attempt(lab, &node, patience.saturating_mul(2));
             match timeout(patience, attempt).await {
-                Ok(ValueFate::Stored) if began.elapsed() > self.plan.call_timeout => {
-                    return ValueFate::Refused("it takes longer than `call_timeout`".to_owned());
+                Ok(TrialOutcome::Stored) if began.elapsed() > self.plan.call_timeout => {
+                    return TrialOutcome::Refused("it takes longer than `call_timeout`".to_owned());
                 }
-                Ok(ValueFate::Refused(why)) => refusal = why,
-                Ok(fate) => return fate,
-                Err(_) => return ValueFate::Hung,
+                Ok(TrialOutcome::Refused(why)) => refusal = why,
+                Ok(outcome) => return outcome,
+                Err(_) => return TrialOutcome::Hung,
             }
         }
 
         match self.write_small(lab, patience).await {
             Ok(()) if self.was_acknowledged => self.read_again(lab).await,
-            Ok(()) => ValueFate::Refused(refusal),
-            Err(_) => ValueFate::Hung,
+            Ok(()) => TrialOutcome::Refused(refusal),
+            Err(_) => TrialOutcome::Hung,
         }
     }
 
     /// Reads an acknowledged value at each node in turn, until `verify_timeout`. The earlier reads
     /// came right after a write, and a server that limits its rate refuses those.
-    async fn read_again(&mut self, lab: &dyn Lab) -> ValueFate {
+    async fn read_again(&mut self, lab: &dyn Lab) -> TrialOutcome {
         let deadline = Instant::now() + self.plan.verify_timeout;
         let mut pause = PAUSE;
         let mut read = String::new();
@@ -179,16 +208,16 @@ impl PaddingTrial {
 
             for node in self.plan.node_names() {
                 read = match self.read(lab, &node, self.plan.call_timeout).await {
-                    Ending::Ok(answer) if has_trial_value(&answer) => return ValueFate::Stored,
+                    Ending::Ok(answer) if has_trial_value(&answer) => return TrialOutcome::Stored,
                     Ending::Ok(answer) => answer.value.unwrap_or_default().to_string(),
                     Ending::Fail(why) | Ending::Info(why) if self.may_read_only_numbers() => {
-                        return ValueFate::Refused(format!("the read ended with: {why:.300}"));
+                        return TrialOutcome::Refused(format!("the read ended with: {why:.300}"));
                     }
                     Ending::Fail(why) | Ending::Info(why) => format!("an error ({why})"),
                 };
             }
         }
-        ValueFate::Changed(format!("{read:.300}"))
+        TrialOutcome::Changed(format!("{read:.300}"))
     }
 
     /// Whether the last read's error may come from the scenario's pointer or the user's client
@@ -210,7 +239,7 @@ impl PaddingTrial {
         self.call(lab, node, &read, limit, Some(self.padding)).await
     }
 
-    async fn attempt(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> ValueFate {
+    async fn attempt(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> TrialOutcome {
         let write = self.write(TRIAL);
         let written = self
             .call(lab, node, &write, limit, Some(self.padding))
@@ -221,16 +250,18 @@ impl PaddingTrial {
         // If writes take effect only after their time-out, the run would complete no update.
         let is_in_time = self.was_acknowledged || !self.plan.behaviours().records_everything;
         match (written, read) {
-            (_, Ending::Ok(answer)) if is_in_time && has_trial_value(&answer) => ValueFate::Stored,
+            (_, Ending::Ok(answer)) if is_in_time && has_trial_value(&answer) => {
+                TrialOutcome::Stored
+            }
             (Ending::Fail(why) | Ending::Info(why), _) => {
-                ValueFate::Refused(format!("the write ended with: {why:.300}"))
+                TrialOutcome::Refused(format!("the write ended with: {why:.300}"))
             }
             (_, Ending::Fail(why) | Ending::Info(why)) => {
-                ValueFate::Refused(format!("the read ended with: {why:.300}"))
+                TrialOutcome::Refused(format!("the read ended with: {why:.300}"))
             }
             (_, Ending::Ok(answer)) => {
                 let read = answer.value.unwrap_or_default().to_string();
-                ValueFate::Changed(format!("{read:.300}"))
+                TrialOutcome::Changed(format!("{read:.300}"))
             }
         }
     }

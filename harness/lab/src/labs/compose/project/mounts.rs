@@ -33,31 +33,17 @@ impl Project {
     /// [`copy_files`](Self::copy_files), and a large one becomes read-only. Returns a sentence for
     /// each mount that has to be refused.
     pub(super) fn replace_bind_mounts(&mut self) -> Vec<String> {
-        let writable_sources: BTreeSet<PathBuf> = entries(&self.model["services"])
-            .flat_map(|(_, service)| items(&service["volumes"]))
-            .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true)
-            .map(|mount| PathBuf::from(plain(&mount["source"])))
-            .collect();
-        let mut problems = self.nested_mounts(&writable_sources);
+        let writable_sources = self.writable_bind_sources();
+        let mut problems = self.check_nested_mounts(&writable_sources);
 
-        let mut volumes = Vec::new();
+        let mut volume_indexes = Vec::new();
         for (name, service) in entries_mut(&mut self.model["services"]) {
             let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
             for mount in mounts.filter(|mount| mount["type"] == "bind") {
                 let source = PathBuf::from(plain(&mount["source"]));
                 let path = source.display();
                 if !writable_sources.contains(&source) {
-                    // The engine would create a missing source, as root.
-                    if source.try_exists().is_ok_and(|exists| !exists) {
-                        problems.push(refusal(name, &source, "which does not exist"));
-                    }
-                    // A read-only mount does not keep a container from connecting.
-                    if source
-                        .metadata()
-                        .is_ok_and(|metadata| metadata.file_type().is_socket())
-                    {
-                        problems.push(refusal(name, &source, SOCKET));
-                    }
+                    problems.extend(check_read_only_source(name, &source));
                 } else if is_small_file(&source) {
                     self.notes
                         .push(format!("containers write to a copy of {path}"));
@@ -66,28 +52,17 @@ impl Project {
                     mount["read_only"] = true.into();
                     self.notes.push(format!("{path} is mounted read-only"));
                 } else {
-                    // The engine copies into a volume only where it is writable.
-                    let is_copied = self.copies.iter().any(|copy| copy.source == source);
-                    if mount["read_only"] != true && !is_copied {
-                        match has_content(&source) {
-                            Err(why) => problems.push(refusal(name, &source, &why)),
-                            Ok(false) => {}
-                            Ok(true) => self.copies.push(FolderCopy {
-                                source: source.clone(),
-                                service: name.clone(),
-                                target: plain(&mount["target"]),
-                            }),
-                        }
+                    if let Err(why) = plan_folder_copy(&mut self.copies, name, &source, mount) {
+                        problems.push(refusal(name, &source, &why));
                     }
 
-                    // All mounts of one folder share a volume, which is named after the folder's
-                    // place.
-                    let place = writable_sources
+                    // All mounts of one folder share a volume, named after the folder's index.
+                    let index = writable_sources
                         .iter()
                         .take_while(|other| **other != source)
                         .count();
-                    *mount = as_volume(mount, place);
-                    volumes.push(place);
+                    *mount = as_volume(mount, index);
+                    volume_indexes.push(index);
                 }
             }
         }
@@ -97,17 +72,26 @@ impl Project {
             self.notes
                 .push(format!("containers write to a copy of {path}"));
         }
-        for place in volumes {
-            self.model["volumes"][volume_name(place)] = json!({});
+        for index in volume_indexes {
+            self.model["volumes"][volume_name(index)] = json!({});
         }
         problems
+    }
+
+    /// The paths of this machine that any service mounts writable.
+    fn writable_bind_sources(&self) -> BTreeSet<PathBuf> {
+        entries(&self.model["services"])
+            .flat_map(|(_, service)| items(&service["volumes"]))
+            .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true)
+            .map(|mount| PathBuf::from(plain(&mount["source"])))
+            .collect()
     }
 
     /// Checks bind mounts that lie inside each other. Each gets its own copy, and so misses writes
     /// through the other. Returns an error text where two services seem to share data that way.
     /// Other cases get only a note, because many compose files mount the whole project, or a file
     /// of it, only to read it.
-    fn nested_mounts(&mut self, written: &BTreeSet<PathBuf>) -> Vec<String> {
+    fn check_nested_mounts(&mut self, written: &BTreeSet<PathBuf>) -> Vec<String> {
         let mut mounts = BTreeSet::new();
         for (name, service) in entries(&self.model["services"]) {
             let binds = items(&service["volumes"]).filter(|mount| mount["type"] == "bind");
@@ -174,15 +158,15 @@ impl Project {
         service["environment"][assertion_files::VARIABLE] = format!("{ASSERTIONS}/{name}").into();
     }
 
-    /// Names a node's anonymous volumes, and those that its image `declares`. They then have the
-    /// run's label, and survive an upgrade. Returns whether the node has a volume to write to.
+    /// Names a node's anonymous volumes, and those that its image has `declared`. They then have
+    /// the run's label, and survive an upgrade. Returns whether the node has a volume to write to.
     pub(crate) fn name_volumes(&mut self, node: &str, declared: &[String]) -> bool {
         let project = self.name.clone();
         let service = self.service(node);
 
         // With `volumes_from`, another service may provide the declared volumes.
-        let borrows = items(&service["volumes_from"]).next().is_some();
-        if !borrows {
+        let has_volumes_from = items(&service["volumes_from"]).next().is_some();
+        if !has_volumes_from {
             for target in declared {
                 if !has_mount_at(service, target) {
                     let mount = json!({ "type": "volume", "target": escaped(target) });
@@ -192,7 +176,7 @@ impl Project {
         }
 
         let mut names = Vec::new();
-        let mut has_writable = borrows;
+        let mut has_writable = has_volumes_from;
         let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
         for mount in mounts.filter(|mount| mount["type"] == "volume") {
             has_writable |= mount["read_only"] != true;
@@ -235,16 +219,16 @@ fn is_small_file(path: &Path) -> bool {
     path.metadata().is_ok_and(is_small) && fs::File::open(path).is_ok()
 }
 
-fn volume_name(place: usize) -> String {
-    format!("testimony-folder-{}", place + 1)
+fn volume_name(index: usize) -> String {
+    format!("testimony-folder-{}", index + 1)
 }
 
-fn as_volume(mount: &Value, place: usize) -> Value {
+fn as_volume(mount: &Value, index: usize) -> Value {
     let is_empty =
         fs::read_dir(plain(&mount["source"])).map_or(true, |mut entries| entries.next().is_none());
     json!({
         "type": "volume",
-        "source": volume_name(place),
+        "source": volume_name(index),
         "target": mount["target"],
         "read_only": mount["read_only"] == true,
         // A mounted folder with content hides the image's files at that path. An empty folder takes
@@ -288,4 +272,44 @@ fn has_content(source: &Path) -> Result<bool, String> {
         }
     }
     Ok(files > 0)
+}
+
+/// Returns a sentence for each reason why a service cannot mount `source` even read-only.
+fn check_read_only_source(service: &str, source: &Path) -> Vec<String> {
+    let mut problems = Vec::new();
+    // The engine would create a missing source, as root.
+    if source.try_exists().is_ok_and(|exists| !exists) {
+        problems.push(refusal(service, source, "which does not exist"));
+    }
+    // A read-only mount does not keep a container from connecting.
+    if source
+        .metadata()
+        .is_ok_and(|metadata| metadata.file_type().is_socket())
+    {
+        problems.push(refusal(service, source, SOCKET));
+    }
+    problems
+}
+
+/// Adds the folder that a service mounts to `copies`, unless it is empty or already listed. The
+/// error says why it cannot be copied.
+fn plan_folder_copy(
+    copies: &mut Vec<FolderCopy>,
+    service: &str,
+    source: &Path,
+    mount: &Value,
+) -> Result<(), String> {
+    let is_listed = copies.iter().any(|copy| copy.source == source);
+    // The engine copies into a volume only where it is writable.
+    if is_listed || mount["read_only"] == true {
+        return Ok(());
+    }
+    if has_content(source)? {
+        copies.push(FolderCopy {
+            source: source.to_owned(),
+            service: service.to_owned(),
+            target: plain(&mount["target"]),
+        });
+    }
+    Ok(())
 }

@@ -71,7 +71,8 @@ fn check_service(service: &Value) -> Vec<String> {
     found
 }
 
-/// Why the links of a node, or of a service that `[compose]` lists, cannot be disturbed.
+/// Checks that the lab can inject network faults at the service `name`. Returns the first problem
+/// as a phrase to follow that name, or `None` if there is none.
 fn check_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
     let is_node = nodes.iter().any(|node| node == name);
     let role = if is_node {
@@ -109,8 +110,9 @@ fn check_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
         }
         let peer = &model["services"][other];
         let has_network = networks(peer).next().is_some();
-        let shares_one = networks(peer).any(|theirs| networks(service).any(|own| own == theirs));
-        if has_network && !shares_one {
+        let shares_network =
+            networks(peer).any(|theirs| networks(service).any(|own| own == theirs));
+        if has_network && !shares_network {
             return Some(format!(
                 "shares no network with the node `{other}`, so there is no link to cut"
             ));

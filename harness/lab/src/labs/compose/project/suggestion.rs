@@ -85,34 +85,13 @@ struct GroupRank {
 }
 
 impl Suggestion {
-    /// `None` if the file has no service. `exposed` gives the ports that a service's image exposes.
+    /// Guesses which services of a compose file are the nodes of a cluster, and their client ports.
+    /// `exposed` gives the ports that a service's image exposes. Returns `None` if no service could
+    /// be a node.
     pub(crate) fn guess(model: &Value, exposed: &dyn Fn(&Value) -> Vec<u16>) -> Option<Self> {
         let services = &model["services"];
 
-        let mut groups: Vec<Vec<NamedService<'_>>> = Vec::new();
-        for (name, service) in entries(services) {
-            // A service whose end another one waits for is a job, and no replica.
-            let is_job = entries(services).any(|(_, other)| {
-                other["depends_on"][name]["condition"] == "service_completed_successfully"
-            });
-            if is_job {
-                continue;
-            }
-
-            let service = NamedService { name, service };
-            match groups
-                .iter_mut()
-                .find(|group| group.iter().any(|member| is_alike(*member, service)))
-            {
-                Some(group) => group.push(service),
-                None => groups.push(vec![service]),
-            }
-        }
-
-        // Shorter names come first, so that `node2` stands before `node10`.
-        for group in &mut groups {
-            group.sort_by_key(|member| (member.name.len(), member.name));
-        }
+        let mut groups = group_similar_services(services);
 
         // The group with the highest rank is taken for the nodes.
         let all = groups.clone();
@@ -223,6 +202,35 @@ fn program(service: &Value) -> Option<String> {
     let mut names = command.iter().filter_map(|word| word.rsplit('/').next());
     let first = names.find(|name| !["sh", "bash", "-c", "-ec", "exec"].contains(name))?;
     (!first.starts_with('-')).then(|| first.replace(char::is_numeric, ""))
+}
+
+/// Groups the services that look like replicas of each other, and sorts each group by name.
+fn group_similar_services(services: &Value) -> Vec<Vec<NamedService<'_>>> {
+    let mut groups: Vec<Vec<NamedService<'_>>> = Vec::new();
+    for (name, service) in entries(services) {
+        // A service whose end another one waits for is a job, and no replica.
+        let is_job = entries(services).any(|(_, other)| {
+            other["depends_on"][name]["condition"] == "service_completed_successfully"
+        });
+        if is_job {
+            continue;
+        }
+
+        let service = NamedService { name, service };
+        match groups
+            .iter_mut()
+            .find(|group| group.iter().any(|member| is_alike(*member, service)))
+        {
+            Some(group) => group.push(service),
+            None => groups.push(vec![service]),
+        }
+    }
+
+    // Shorter names come first, so that `node2` stands before `node10`.
+    for group in &mut groups {
+        group.sort_by_key(|member| (member.name.len(), member.name));
+    }
+    groups
 }
 
 #[cfg(test)]

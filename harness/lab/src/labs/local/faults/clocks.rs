@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::processes::NodeGroup;
 use crate::lab::injection::Injection;
-use crate::lab::verification::{Seen, all, at};
+use crate::lab::verification::{Seen, all, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 use crate::namespaces::clocks::{self, Skew};
 use crate::os::process::has_become_its_program;
@@ -51,12 +51,12 @@ impl Injection for ClockSkew {
         let NodeGroup { local, nodes } = &self.group;
         local.skews().retain(|node, _| !nodes.contains(node));
         Box::pin(all(nodes, move |node| async move {
-            let _turn = local.turn(node).await;
+            let _node_lock = local.lock_node(node).await;
             for process in local.nodes.processes(node) {
                 if let Err(error) = change(process, None).await
                     && local.nodes.processes(node).contains(&process)
                 {
-                    return Err(at(node)(error));
+                    return Err(prefix_error(node)(error));
                 }
             }
             Ok(())
@@ -74,7 +74,7 @@ impl LocalCluster {
         for process in self.nodes.processes(node) {
             while let Err(error) = self.skew_one(node, process, skew).await {
                 if Instant::now() > deadline {
-                    return Err(at(node)(error));
+                    return Err(prefix_error(node)(error));
                 }
                 sleep(POLL_INTERVAL).await;
             }
@@ -83,7 +83,7 @@ impl LocalCluster {
     }
 
     async fn skew_one(&self, node: &NodeName, process: u32, skew: Skew) -> Result<(), String> {
-        let _turn = self.turn(node).await;
+        let _node_lock = self.lock_node(node).await;
         if !has_become_its_program(process).map_err(|error| error.to_string())? {
             return Err("the node's program has not started".to_owned());
         }

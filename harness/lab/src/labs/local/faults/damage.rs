@@ -14,7 +14,7 @@ use testimony_engine::{BoxFuture, Chance, Damage, NodeName};
 use tokio::task::spawn_blocking;
 
 use crate::lab::injection::{Injection, UNSUPPORTED};
-use crate::lab::verification::{Seen, at};
+use crate::lab::verification::{Seen, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 use crate::labs::local::nodes::Handling;
 use files::Change;
@@ -38,15 +38,15 @@ impl Injection for DamagedData {
             local.nodes.mark_damaged(&node);
             // The blocking task goes on if the injection times out, so it holds the node's lock,
             // which the heal waits for.
-            let turn = local.turn(&node).await;
+            let node_lock = local.lock_node(&node).await;
             let how = self.how;
             let mut chance = self.chance.clone();
             let work = spawn_blocking(move || {
-                let _turn = turn;
+                let _node_lock = node_lock;
                 damage(&local, &node, how, &mut chance)
             });
-            let done = work.await.map_err(at(&self.node))?;
-            let (note, change) = done.map_err(at(&self.node))?;
+            let done = work.await.map_err(prefix_error(&self.node))?;
+            let (note, change) = done.map_err(prefix_error(&self.node))?;
             self.change = change;
             Ok(Some(note))
         })
@@ -56,35 +56,39 @@ impl Injection for DamagedData {
     /// again. Returns a note on what happened.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
-            let local = &*self.local;
+            let cluster = &*self.local;
             let node = &self.node;
 
             // An injection that has timed out may still be damaging the folder, and holds this
             // lock.
-            drop(local.turn(node).await);
+            drop(cluster.lock_node(node).await);
 
             let mut note = format!("{node} started on the damaged data");
-            if let Some(change) = &self.change {
+            if let Some(damage) = &self.change {
                 // A node may refuse damaged data, so an exit at this start belongs to the fault.
-                local
+                cluster
                     .nodes
                     .set_handling(node, Handling::Fault(Occasion::DamagedData));
-                local.restart(node).await?;
-                if let Some(exit) = local.nodes.exit(node) {
-                    local.nodes.kill_now(node);
-                    note = if change.undo().map_err(at(node))? {
+                cluster.restart(node).await?;
+                if let Some(exit) = cluster.nodes.exit(node) {
+                    cluster.nodes.kill_now(node);
+                    note = if damage.undo().map_err(prefix_error(node))? {
                         format!("{node} refused the damaged data ({exit}); it was repaired")
                     } else {
                         format!("{node} changed the damaged data and ended ({exit})")
                     };
-                    local.equipment.settle(node).map_err(at(node))?;
+                    cluster
+                        .equipment
+                        .mark_all_synced(node)
+                        .map_err(prefix_error(node))?;
                 }
-                local.nodes.set_handling(node, Handling::None);
+                cluster.nodes.set_handling(node, Handling::None);
                 self.change = None;
             }
 
-            local.restart(node).await?;
-            Ok(Some(match local.nodes.exit(node) {
+            // This starts the node only if it is not running yet.
+            cluster.restart(node).await?;
+            Ok(Some(match cluster.nodes.exit(node) {
                 Some(exit) => format!("{node} refuses to run ({exit}) and stays down"),
                 None => note,
             }))
@@ -131,6 +135,6 @@ fn damage(
         _ => return Err(io::Error::other(UNSUPPORTED)),
     };
     // Count the damage as synced, so that a later power loss does not undo it.
-    local.equipment.settle(node)?;
+    local.equipment.mark_all_synced(node)?;
     Ok((what, change))
 }

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::processes::NodeGroup;
 use crate::lab::injection::Injection;
 use crate::lab::sightings::Sighting;
-use crate::lab::verification::{Seen, all, at};
+use crate::lab::verification::{Seen, all, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 use crate::labs::local::nodes::Handling;
 use crate::namespaces::disks::{SaveCounts, Saves, SmallDisk, Supervisor};
@@ -22,7 +22,7 @@ const END_WATCH: Duration = Duration::from_millis(500);
 /// How long a heal waits for the next sync.
 const SAVE_WATCH: Duration = Duration::from_millis(500);
 /// A node that has outlived a fault of its disk answers within this time, or it is restarted.
-const PATIENCE: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Every sync of the nodes takes longer by `delay`.
 pub(super) struct SlowDisk {
@@ -81,9 +81,9 @@ pub(super) struct BrokenDisk {
 
 struct AffectedNode {
     /// How often the node had logged the disk error before the fault.
-    logged_before: usize,
+    errors_before_fault: usize,
     /// A sentence on whether the node exited, went on or stopped answering. The heal sets it.
-    fate: OnceLock<String>,
+    reaction: OnceLock<String>,
 }
 
 impl Injection for BrokenDisk {
@@ -94,8 +94,8 @@ impl Injection for BrokenDisk {
                 .nodes
                 .set_handling(node, Handling::Fault(Occasion::BrokenDisk));
             let before = AffectedNode {
-                logged_before: self.logged_errors(node),
-                fate: OnceLock::new(),
+                errors_before_fault: self.logged_errors(node),
+                reaction: OnceLock::new(),
             };
             self.nodes.insert(node.clone(), before);
         }
@@ -113,8 +113,8 @@ impl Injection for BrokenDisk {
         let this = &*self;
         Box::pin(async move {
             all(&this.group.nodes, |node| this.heal_one(node)).await?;
-            let fates = this.nodes.values().filter_map(|node| node.fate.get());
-            Ok(Some(Vec::from_iter(fates.cloned()).join(", ")))
+            let reactions = this.nodes.values().filter_map(|node| node.reaction.get());
+            Ok(Some(Vec::from_iter(reactions.cloned()).join(", ")))
         })
     }
 }
@@ -128,51 +128,63 @@ impl BrokenDisk {
         }
     }
 
-    /// Repairs one node's disk, notes how the node has taken the fault, and restarts it if it is
-    /// down.
+    /// Repairs one node's disk, records how the node has reacted to the fault, and restarts it if
+    /// it is down.
     async fn heal_one(&self, node: &NodeName) -> Result<(), String> {
         let local = &*self.group.local;
         match self.error {
             DiskError::Failing => supervisor(local, node)?.decide(node, Saves::AsUsual),
             DiskError::FailingOnce => supervisor(local, node)?.fail_none(),
-            DiskError::Full => disk(local, node)?.make_room().map_err(at(node))?,
-            DiskError::ReadOnly => disk(local, node)?.unlock().map_err(at(node))?,
+            DiskError::Full => disk(local, node)?.make_room().map_err(prefix_error(node))?,
+            DiskError::ReadOnly => disk(local, node)?.unlock().map_err(prefix_error(node))?,
         }
 
-        let mut is_left_hanging = false;
-        // Check on the node only in the first heal: a repeated heal must not kill a node that is
-        // slow to start.
-        if let Some(AffectedNode {
-            logged_before,
-            fate,
-        }) = self.nodes.get(node)
-            && fate.get().is_none()
-        {
-            let logged = if self.logged_errors(node) > *logged_before {
-                "logged the disk error, and "
-            } else {
-                ""
-            };
-            let outcome = if !local.nodes.is_running(node) {
-                "ended"
-            } else if let Ok(Ok(())) = timeout(PATIENCE, local.answers(node)).await {
-                "went on"
-            } else {
-                is_left_hanging = leave_or_kill(local, node).await?;
-                "stopped answering"
-            };
-            fate.get_or_init(|| format!("{node} {logged}{outcome}"));
-        }
+        let is_left_hanging = self.record_reaction(node).await?;
 
         local
             .nodes
             .set_handling(node, Handling::Fault(Occasion::HealedDisk));
-        // The run gives a node that hangs its patience, and so the heal need not wait for it.
+        // The run has its own time limit for a node that hangs, so the heal need not wait for it.
         if !is_left_hanging {
             local.restart(node).await?;
         }
         local.nodes.set_handling(node, Handling::None);
         Ok(())
+    }
+
+    /// Records whether the node has exited, gone on or stopped answering. Returns true if it does
+    /// not answer and was left running.
+    async fn record_reaction(&self, node: &NodeName) -> Result<bool, String> {
+        let Some(AffectedNode {
+            errors_before_fault,
+            reaction,
+        }) = self.nodes.get(node)
+        else {
+            return Ok(false);
+        };
+        // Check on the node only in the first heal: a repeated heal must not kill a node that is
+        // slow to start.
+        if reaction.get().is_some() {
+            return Ok(false);
+        }
+
+        let local = &*self.group.local;
+        let mut is_left_hanging = false;
+        let logged = if self.logged_errors(node) > *errors_before_fault {
+            "logged the disk error, and "
+        } else {
+            ""
+        };
+        let outcome = if !local.nodes.is_running(node) {
+            "ended"
+        } else if let Ok(Ok(())) = timeout(ANSWER_TIMEOUT, local.answers(node)).await {
+            "went on"
+        } else {
+            is_left_hanging = leave_or_kill(local, node).await?;
+            "stopped answering"
+        };
+        reaction.get_or_init(|| format!("{node} {logged}{outcome}"));
+        Ok(is_left_hanging)
     }
 
     /// How often the node has logged the kernel's text for this disk error. Only such a line shows
@@ -229,7 +241,7 @@ async fn fill(group: &NodeGroup) -> Seen {
     let NodeGroup { local, nodes } = group;
     let mut notes = Vec::new();
     for node in nodes {
-        let used = disk(local, node)?.fill().map_err(at(node))?;
+        let used = disk(local, node)?.fill().map_err(prefix_error(node))?;
         notes.push(format!("{node} has no room beyond {} KiB", used / 1_024));
     }
     Ok(Some(notes.join(", ")))
@@ -239,12 +251,15 @@ async fn fill(group: &NodeGroup) -> Seen {
 /// disk read-only while a file is open for writing.
 async fn lock(local: &LocalCluster, node: &NodeName) -> Result<(), String> {
     if local.nodes.is_running(node) {
-        local.nodes.kill(node).await.map_err(at(node))?;
+        local.nodes.kill(node).await.map_err(prefix_error(node))?;
     }
     // Count the node's files as synced, because a real remount syncs them too.
-    local.equipment.settle(node).map_err(at(node))?;
-    disk(local, node)?.lock().map_err(at(node))?;
-    local.nodes.start(node).await.map_err(at(node))?;
+    local
+        .equipment
+        .mark_all_synced(node)
+        .map_err(prefix_error(node))?;
+    disk(local, node)?.lock().map_err(prefix_error(node))?;
+    local.nodes.start(node).await.map_err(prefix_error(node))?;
     // The node may have exited already.
     let _ = local.apply_skew(node).await;
     Ok(())
@@ -257,7 +272,7 @@ async fn leave_or_kill(local: &LocalCluster, node: &NodeName) -> Result<bool, St
         return Ok(is_running);
     }
 
-    local.nodes.kill(node).await.map_err(at(node))?;
+    local.nodes.kill(node).await.map_err(prefix_error(node))?;
     let sighting = Sighting::SilentAfterDisk { node: node.clone() };
     local.nodes.sightings.add(sighting);
     Ok(false)

@@ -77,7 +77,8 @@ impl Injection for PowerLoss {
 
 impl Power {
     /// Simulates a power loss: blocks the nodes' syncs, kills their processes, and rolls back
-    /// unsynced changes in their folders.
+    /// unsynced changes in their folders. `written_back` is the percentage of unsynced pages that
+    /// survive.
     async fn cut(
         self: &Arc<Self>,
         injection: u64,
@@ -90,7 +91,7 @@ impl Power {
 
         // Lock the nodes against clock faults, which stop all threads: a thread in a blocked sync
         // would never stop.
-        let turns = join_all(nodes.iter().map(|node| self.local.turn(node))).await;
+        let node_locks = join_all(nodes.iter().map(|node| self.local.lock_node(node))).await;
 
         // A sync takes microseconds. Without a stall, a node that acknowledges just before it syncs
         // would hardly ever be caught.
@@ -99,30 +100,33 @@ impl Power {
         }
         sleep(STALL).await;
 
-        let cuts = nodes.iter().zip(turns).map(|(node, turn)| async move {
-            self.kill(node).await?;
-            let power = Arc::clone(self);
-            let node = node.clone();
-            let at = self.clock.now();
-            // The rollback goes on if the injection times out, so it holds the node's lock, which
-            // the heal waits for.
-            let work = spawn_blocking(move || {
-                let _turn = turn;
-                let outage = power.roll_back(injection, &node, at, written_back);
-                outage.map_err(|error| format!("cannot put back the folder of {node}: {error}"))
+        let rollbacks = nodes
+            .iter()
+            .zip(node_locks)
+            .map(|(node, node_lock)| async move {
+                self.kill(node).await?;
+                let power = Arc::clone(self);
+                let node = node.clone();
+                let lost_at = self.clock.now();
+                // The rollback goes on if the injection times out, so it holds the node's lock,
+                // which the heal waits for.
+                let task = spawn_blocking(move || {
+                    let _node_lock = node_lock;
+                    let outage = power.roll_back(injection, &node, lost_at, written_back);
+                    outage.map_err(|error| format!("cannot put back the folder of {node}: {error}"))
+                });
+                task.await.map_err(|error| error.to_string())?
             });
-            work.await.map_err(|error| error.to_string())?
-        });
-        let outages: Result<Vec<Outage>, String> = join_all(cuts).await.into_iter().collect();
+        let outages: Result<Vec<Outage>, String> = join_all(rollbacks).await.into_iter().collect();
         self.verify(&outages?)
     }
 
     /// Restarts a node after a power loss, and waits until it answers. A node that has exited by
     /// itself stays down, to be investigated after the run.
     async fn restore(&self, node: &NodeName) -> Result<(), String> {
-        drop(self.local.turn(node).await);
+        drop(self.local.lock_node(node).await);
         supervisor(&self.local, node)?.stall(false);
-        let stage = self.latest().get(node).map(|latest| latest.stage);
+        let stage = self.latest_losses().get(node).map(|latest| latest.stage);
         match (stage, self.local.nodes.exit(node)) {
             (Some(PowerStage::Damaged), _) => {
                 return Err(format!("the lab has damaged the folder of {node}"));
@@ -137,7 +141,7 @@ impl Power {
 
     /// Whether the node has had a power loss.
     pub(crate) fn was_lost_by(&self, node: &NodeName) -> bool {
-        self.latest().contains_key(node)
+        self.latest_losses().contains_key(node)
     }
 
     /// Finds out whether a power loss is the reason why nodes are down at the end of the run.
@@ -187,7 +191,8 @@ impl Power {
         }
     }
 
-    /// Rolls back unsynced changes in a killed node's folder, and records what was lost. Blocks.
+    /// Rolls back unsynced changes in a killed node's folder, and records what was lost. A random
+    /// `written_back` percent of the unsynced pages survive. This does blocking I/O.
     fn roll_back(
         &self,
         injection: u64,
@@ -200,9 +205,9 @@ impl Power {
             .disk()
             .ok_or_else(|| io::Error::other(UNSUPPORTED))?;
 
-        self.latest().remove(node);
-        let mut chance = Chance::new(self.seed, &format!("power loss {injection} of {node}"));
-        let loss = disk.lose(written_back, &mut chance)?;
+        self.latest_losses().remove(node);
+        let mut rng = Chance::new(self.seed, &format!("power loss {injection} of {node}"));
+        let loss = disk.lose(written_back, &mut rng)?;
         let outage = Outage {
             injection,
             node: node.clone(),
@@ -213,8 +218,8 @@ impl Power {
 
         // The loss is remembered even if the folder cannot be written, so that the node is not
         // started from a folder that the lab has damaged.
-        let put_back = disk.put_back(&loss);
-        let stage = if put_back.is_ok() {
+        let write_result = disk.put_back(&loss);
+        let stage = if write_result.is_ok() {
             PowerStage::Off
         } else {
             PowerStage::Damaged
@@ -224,8 +229,8 @@ impl Power {
             loss,
             stage,
         };
-        self.latest().insert(node.clone(), latest);
-        put_back?;
+        self.latest_losses().insert(node.clone(), latest);
+        write_result?;
 
         self.record(Outage::FILE, &outage)?;
         Ok(outage)
@@ -233,7 +238,7 @@ impl Power {
 
     /// Describes the outages. Fails if all folders were empty, since the loss was then only a kill.
     fn verify(&self, outages: &[Outage]) -> Seen {
-        let latest = self.latest();
+        let latest = self.latest_losses();
         let mut losses = outages.iter().filter_map(|outage| latest.get(&outage.node));
         if !losses.any(|latest| latest.loss.before.has_files()) {
             let text = "the data folders are empty: have the nodes keep their files in `{data}`";
@@ -252,12 +257,12 @@ impl Power {
     }
 
     fn set_stage(&self, node: &NodeName, stage: PowerStage) {
-        if let Some(latest) = self.latest().get_mut(node) {
+        if let Some(latest) = self.latest_losses().get_mut(node) {
             latest.stage = stage;
         }
     }
 
-    fn latest(&self) -> MutexGuard<'_, BTreeMap<NodeName, LatestLoss>> {
+    fn latest_losses(&self) -> MutexGuard<'_, BTreeMap<NodeName, LatestLoss>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,7 +10,7 @@ use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::{sleep, timeout};
 
 use crate::lab::injection::Injection;
-use crate::lab::verification::{Seen, all, at};
+use crate::lab::verification::{Seen, all, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 
 /// How often a node is asked whether it is back.
@@ -102,9 +102,9 @@ impl Injection for Pause {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let NodeGroup { local, nodes } = &self.0;
         Box::pin(all(nodes, move |node| async move {
-            let _turn = local.turn(node).await;
+            let _node_lock = local.lock_node(node).await;
             let processes = local.service(node).unwrap_or(&local.nodes);
-            processes.pause(node).await.map_err(at(node))
+            processes.pause(node).await.map_err(prefix_error(node))
         }))
     }
 
@@ -131,11 +131,15 @@ impl NodeGroup {
     pub(super) async fn resume(&self) -> Seen {
         all(&self.nodes, |node| async move {
             if let Some(service) = self.local.service(node) {
-                return service.resume(node).await.map_err(at(node));
+                return service.resume(node).await.map_err(prefix_error(node));
             }
-            let turn = self.local.turn(node).await;
-            self.local.nodes.resume(node).await.map_err(at(node))?;
-            drop(turn);
+            let node_lock = self.local.lock_node(node).await;
+            self.local
+                .nodes
+                .resume(node)
+                .await
+                .map_err(prefix_error(node))?;
+            drop(node_lock);
             self.local.answers(node).await
         })
         .await
@@ -145,7 +149,7 @@ impl NodeGroup {
 impl LocalCluster {
     /// Verified when every process is reaped and the node's port refuses clients.
     pub(super) async fn kill(&self, node: &NodeName) -> Result<(), String> {
-        self.nodes.kill(node).await.map_err(at(node))?;
+        self.nodes.kill(node).await.map_err(prefix_error(node))?;
         self.verify_kill(node).await
     }
 
@@ -153,12 +157,19 @@ impl LocalCluster {
     /// the children too: the main process was an unknown wrapper, or the children are workers that
     /// serve.
     async fn kill_main(&self, node: &NodeName) -> Seen {
-        let spared = self.nodes.kill_main(node).await.map_err(at(node))?;
+        let spared = self
+            .nodes
+            .kill_main(node)
+            .await
+            .map_err(prefix_error(node))?;
         let status = timeout(ANSWER_WATCH, self.status(node)).await;
         if !status.ok().flatten().is_some_and(|status| status.alive) {
             return Ok((spared > 0).then(|| format!("{spared} of {node}'s children went on")));
         }
-        self.nodes.kill_orphans(node).await.map_err(at(node))?;
+        self.nodes
+            .kill_orphans(node)
+            .await
+            .map_err(prefix_error(node))?;
         self.verify_kill(node).await?;
         Ok(Some(format!(
             "{node}'s children still served and were killed too"
@@ -179,9 +190,11 @@ impl LocalCluster {
     pub(crate) async fn restart(&self, node: &NodeName) -> Result<(), String> {
         if !self.nodes.is_running(node) {
             if let Some(programs) = self.target.restart(&self.cluster, node) {
-                self.nodes.replace(node, programs).map_err(at(node))?;
+                self.nodes
+                    .replace(node, programs)
+                    .map_err(prefix_error(node))?;
             }
-            self.nodes.start(node).await.map_err(at(node))?;
+            self.nodes.start(node).await.map_err(prefix_error(node))?;
         }
         let is_back = async {
             self.apply_skew(node).await?;

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::processes::NodeGroup;
 use crate::lab::injection::Injection;
-use crate::lab::verification::{Seen, at};
+use crate::lab::verification::{Seen, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 
 const PERIOD: Duration = Duration::from_millis(100);
@@ -109,7 +109,7 @@ async fn starve(local: Arc<LocalCluster>, node: NodeName, percent: u32, out: wat
 
 /// Stops the node once. Returns how long it really was stopped.
 async fn stop(local: &LocalCluster, node: &NodeName, time: Duration) -> io::Result<Duration> {
-    let _turn = local.turn(node).await;
+    let _node_lock = local.lock_node(node).await;
     local.nodes.pause(node).await?;
     let since = Instant::now();
     sleep(time.min(STOP_MAX)).await;
@@ -124,10 +124,10 @@ async fn verify(
     mut stops: watch::Receiver<Stops>,
 ) -> Result<String, String> {
     loop {
-        stops.changed().await.map_err(at(node))?;
+        stops.changed().await.map_err(prefix_error(node))?;
         let stops = stops.borrow_and_update().clone();
         if let Some(failure) = stops.failure {
-            return Err(at(node)(failure));
+            return Err(prefix_error(node)(failure));
         }
         let stopped = stops.stopped.as_millis();
         let passed = stops.passed.as_millis();

@@ -13,7 +13,7 @@ use super::{Network, UsedLinks};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{Injection, Prepared};
 use crate::lab::packet_faults::{self, PacketLinks, PacketNetwork};
-use crate::lab::verification::{Seen, text};
+use crate::lab::verification::{Seen, error_text};
 use crate::link::LinkFault;
 use crate::namespaces::netns::{BridgeNetwork, ClientThread, LinkCounts};
 use crate::namespaces::packets::{Counts, Treatment};
@@ -58,7 +58,7 @@ impl Bridge {
         let needed = UsedLinks::of(fault, &self.services);
         let mut used = self.used.lock().await;
         if !used.iter().any(|link| needed.contains(link)) {
-            let mut passed = self.links.net.counts().await.map_err(text)?.passed;
+            let mut passed = self.links.net.counts().await.map_err(error_text)?.passed;
             passed.retain(|_, packets| *packets > 0);
             used.extend(passed.into_keys());
         }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::{Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
-use crate::lab::verification::{Seen, text};
+use crate::lab::verification::{Seen, error_text};
 use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, Shape, Traffic};
 
 /// How long to watch that a probe's byte does not cross a newly cut link. On a healthy link, a byte
@@ -237,24 +237,24 @@ impl Proxies {
     }
 
     fn traffic(&self, fault: &LinkFault) -> Result<BTreeMap<Link, Traffic>, String> {
-        let of = |link: &Link| Ok((link.clone(), self.links.traffic(link).map_err(text)?));
+        let of = |link: &Link| Ok((link.clone(), self.links.traffic(link).map_err(error_text)?));
         fault.links.iter().map(of).collect()
     }
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
         let set = |(link, effect): (Link, Effect)| self.links.set(&link, effect.shape);
-        effects.into_iter().try_for_each(set).map_err(text)
+        effects.into_iter().try_for_each(set).map_err(error_text)
     }
 
     /// Sends bytes through each probe, and fails if they arrive sooner than the fault's delay and
     /// rate allow.
     async fn verify_delay(&self, shape: Shape, probes: Probes) -> Seen {
         let bytes = shape.piece().map_or(1, |piece| piece * THROTTLE_PIECES);
-        let bytes = usize::try_from(bytes).map_err(text)?;
+        let bytes = usize::try_from(bytes).map_err(error_text)?;
         let least = shape.time_min(bytes);
         let measures = probes.into_iter().map(|(link, mut probe)| async move {
             let since = Instant::now();
-            probe.send(bytes).await.map_err(text)?;
+            probe.send(bytes).await.map_err(error_text)?;
             let what = match probe.hear(bytes, least + LATE_ENOUGH).await {
                 Some(_) => "let pass",
                 None => "could not be measured by",
@@ -278,9 +278,9 @@ impl Proxies {
     /// Waits until the waiting byte or a new one crosses the link, unless another fault cuts it.
     async fn passes(&self, link: &Link, mut probe: Option<Probe>) -> Result<(), String> {
         if probe.is_none() {
-            probe = self.links.probe(link).await.map_err(text)?;
+            probe = self.links.probe(link).await.map_err(error_text)?;
             if let Some(probe) = &mut probe {
-                probe.send(1).await.map_err(text)?;
+                probe.send(1).await.map_err(error_text)?;
             }
         }
         let left = self.faults.on(link).shape;
@@ -305,7 +305,7 @@ impl Proxies {
     fn check_nothing_passed(&self, since: &BTreeMap<Link, Traffic>) -> Result<u64, String> {
         let mut waiting = 0;
         for (link, then) in since {
-            let now = self.links.traffic(link).map_err(text)?;
+            let now = self.links.traffic(link).map_err(error_text)?;
             let passed = now.passed_bytes - then.passed_bytes;
             if passed > 0 {
                 return Err(format!("{link} passed {passed} bytes while it was cut"));

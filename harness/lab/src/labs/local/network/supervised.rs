@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use super::{Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared};
-use crate::lab::verification::{Seen, text};
+use crate::lab::verification::{Seen, error_text};
 use crate::link::{Effect, LinkFault, LinkFaults};
 use crate::namespaces::netns::ClientThread;
 use crate::os::process::path_of_host;
@@ -91,12 +91,12 @@ impl Supervised {
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
         let set = |(link, effect)| Some((self.route(&link)?, conditions(effect)));
-        inside::set_links(effects.into_iter().filter_map(set).collect()).map_err(text)
+        inside::set_links(effects.into_iter().filter_map(set).collect()).map_err(error_text)
     }
 
     /// The bytes that have reached the fault's links, and those that have crossed them.
     fn counts(&self, fault: &LinkFault) -> Result<ByteCounts, String> {
-        let count = |what| inside::count(what, self.routes(fault)).map_err(text);
+        let count = |what| inside::count(what, self.routes(fault)).map_err(error_text);
         Ok(ByteCounts {
             sent: count(Count::Sent)?,
             crossed: count(Count::Crossed)?,

@@ -27,7 +27,7 @@ pub(super) struct LocalNode {
     spec: NodeSpec,
     /// The programs for the node's next start.
     programs: Mutex<Vec<Program>>,
-    place: Place,
+    place: NodeEnvironment,
     pub(super) prepared: AtomicBool,
     /// Whether a fault has ever damaged the node's data.
     pub(super) damaged: AtomicBool,
@@ -38,7 +38,7 @@ pub(super) struct LocalNode {
 
 /// A node's folders, network namespace and sync supervisor.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct NodeEnvironment {
     /// Where the node's output is appended.
     pub(crate) folder: PathBuf,
     /// Where the node keeps its data.
@@ -51,7 +51,7 @@ pub(crate) struct Place {
 }
 
 impl LocalNode {
-    pub(super) fn new(spec: NodeSpec, place: Place) -> Self {
+    pub(super) fn new(spec: NodeSpec, place: NodeEnvironment) -> Self {
         LocalNode {
             programs: Mutex::new(spec.programs.clone()),
             spec,
@@ -358,7 +358,7 @@ mod tests {
     #[test]
     fn what_a_node_says_is_found_in_both_its_outputs() {
         let folder = tempfile::tempdir().unwrap();
-        let place = Place {
+        let place = NodeEnvironment {
             folder: folder.path().to_owned(),
             data: folder.path().join("data"),
             net: None,

@@ -11,7 +11,7 @@ use testimony_engine::trigger::DiskCall;
 use super::{Supervisor, SupervisorThread};
 use crate::namespaces::disks::notices;
 use crate::os::kernel::StoppedCall;
-use crate::os::seccomp::{is_rename, is_save};
+use crate::os::seccomp::{is_rename, is_sync_call};
 
 /// Is given a call's id, kind and files, and returns whether to hold it.
 type Holder = Box<dyn Fn(u64, DiskCall, Vec<PathBuf>) -> bool + Send>;
@@ -61,7 +61,7 @@ impl Holding {
 
 impl Supervisor {
     /// Also intercepts the renames of the programs that start from now on.
-    pub(crate) fn stop_renames(&self) {
+    pub(crate) fn intercept_renames(&self) {
         self.shared.orders().holding.stops_renames = true;
     }
 
@@ -123,10 +123,10 @@ impl SupervisorThread {
     /// Handles a newly intercepted system call: marks it to fail, holds it for a trigger, or
     /// applies the node's usual policy.
     pub(super) fn admit(&mut self, node: &NodeName, listener: &Arc<OwnedFd>, call: StoppedCall) {
-        let kind = match (is_save(&call), is_rename(&call)) {
+        let kind = match (is_sync_call(&call), is_rename(&call)) {
             (true, _) => DiskCall::Sync,
             (_, true) => DiskCall::Rename,
-            _ => return self.save(node, listener, call),
+            _ => return self.apply_sync_policy(node, listener, call),
         };
         // The lock keeps a release from coming before the call is listed.
         let mut orders = self.shared.orders();
@@ -138,7 +138,7 @@ impl SupervisorThread {
             CallFate::Waits
         } else {
             drop(orders);
-            return self.save(node, listener, call);
+            return self.apply_sync_policy(node, listener, call);
         };
         holding.calls.push(HeldCall {
             node: node.clone(),
@@ -168,7 +168,7 @@ impl SupervisorThread {
                     .or_default()
                     .failed += 1;
             } else {
-                self.save(&held.node, &held.listener, held.call);
+                self.apply_sync_policy(&held.node, &held.listener, held.call);
             }
         }
     }

@@ -71,11 +71,11 @@ impl KeptFolder {
     }
 
     /// Whether this is `/dev/shm` itself, which the namespaces then have to share.
-    pub(super) fn is_all(&self) -> bool {
+    pub(super) fn is_whole_dev_shm(&self) -> bool {
         fs::canonicalize(PATH).is_ok_and(|root| root == self.path)
     }
 
-    pub(super) fn show_again(&self) -> io::Result<()> {
+    pub(super) fn mount_again(&self) -> io::Result<()> {
         fs::create_dir_all(&self.path)?;
         let hidden = format!("/proc/self/fd/{}", self.opened.as_raw_fd());
         Ok(mount_bind_recursive(hidden, &self.path)?)

@@ -49,15 +49,16 @@ struct RestartTrial {
 }
 
 impl Power {
-    /// Starts each node that is down since a power loss twice: from its data after the loss, and
-    /// before it. Records a failed restart if only the data after the loss keep it from starting.
+    /// Finds out whether a power loss is why nodes are down. Each such node is started twice: from
+    /// its data after the loss, and from its data before it. Records a failed restart if only the
+    /// second start works.
     pub(super) async fn check_restarts(&self) -> io::Result<()> {
-        let suspects = self.suspects().await;
-        if suspects.is_empty() {
+        let down_nodes = self.nodes_down_since_loss().await;
+        if down_nodes.is_empty() {
             return Ok(());
         }
 
-        for (node, latest) in &suspects {
+        for (node, latest) in &down_nodes {
             tracing::warn!(
                 "{node} is down since a power loss: trying to start it from its data before and \
                  after the loss"
@@ -68,12 +69,16 @@ impl Power {
             after.write_to(&folder.join(FailedRestart::AFTER))?;
         }
 
-        let after = self.try_all(&suspects, |loss| &loss.after).await?;
-        let before = self.try_all(&suspects, |loss| &loss.before).await?;
+        let after = self
+            .try_starting_from(&down_nodes, |loss| &loss.after)
+            .await?;
+        let before = self
+            .try_starting_from(&down_nodes, |loss| &loss.before)
+            .await?;
 
         let trials = after.into_iter().zip(before);
-        for ((node, latest), (after, before)) in suspects.into_iter().zip(trials) {
-            match failure(after.result, before.result) {
+        for ((node, latest), (after, before)) in down_nodes.into_iter().zip(trials) {
+            match prove_failure(after.result, before.result) {
                 Ok(failure) => {
                     let failed = FailedRestart {
                         injection: latest.injection,
@@ -83,15 +88,15 @@ impl Power {
                     };
                     self.record(FailedRestart::FILE, &failed)?;
                 }
-                Err(doubt) => tracing::warn!("no finding: {node} {doubt}"),
+                Err(why_unproven) => tracing::warn!("no finding: {node} {why_unproven}"),
             }
         }
         Ok(())
     }
 
     /// The nodes that have exited or have never answered since their latest power loss.
-    async fn suspects(&self) -> Vec<(NodeName, LatestLoss)> {
-        let all = std::mem::take(&mut *self.latest());
+    async fn nodes_down_since_loss(&self) -> Vec<(NodeName, LatestLoss)> {
+        let all = std::mem::take(&mut *self.latest_losses());
         let mut suspects = Vec::new();
         for (node, latest) in all {
             let is_down = match latest.stage {
@@ -111,7 +116,7 @@ impl Power {
 
     /// Starts the `suspects` from the chosen image of their data, all at once since one may need
     /// the others. Returns each node's result and last log lines.
-    async fn try_all(
+    async fn try_starting_from(
         &self,
         suspects: &[(NodeName, LatestLoss)],
         image: fn(&Loss) -> &Image,
@@ -188,7 +193,7 @@ async fn detect_hang(patience: Duration, is_busy: &(dyn Fn() -> bool + Sync)) ->
 
 /// Compares the starts from the folder `after` and `before` the loss. Returns how the loss makes
 /// the node fail, or why that is not proven. Either text follows the node's name in a sentence.
-fn failure(after: StartResult, before: StartResult) -> Result<String, &'static str> {
+fn prove_failure(after: StartResult, before: StartResult) -> Result<String, &'static str> {
     match (after, before) {
         (StartResult::Answered(_), _) => Err("starts from its synced data at the second attempt"),
         // The kernel kills with this signal when the machine is out of memory.
@@ -223,7 +228,7 @@ mod tests {
             for (b, before) in starts.into_iter().enumerate() {
                 let is_finding = matches!((a, b), (2, 0 | 1) | (3, 0));
                 assert_eq!(
-                    failure(after, before).is_ok(),
+                    prove_failure(after, before).is_ok(),
                     is_finding,
                     "{after:?} {before:?}"
                 );
