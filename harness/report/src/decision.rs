@@ -201,46 +201,38 @@ impl Decision {
 }
 
 /// Derives a run's outcome from the checker's verdict, its findings, and the requirements for a
-/// pass (*proofs*) that follow from its plan. A run passes only if it met all of them.
+/// pass (*proofs*) that follow from its plan. A run passes only if it met all of them. A *gap* is
+/// one reason why it missed a requirement, such as too few calls.
 pub fn decide(evidence: &Evidence<'_>) -> Decision {
-    let mut findings = findings::weighed(evidence);
+    let mut findings = findings::apply_rules(evidence);
     let mut gaps = gaps::find_all(evidence, &findings);
-    findings::accuse_recurrence(evidence, &mut findings, &mut gaps);
+    findings::escalate_recurring_symptom(evidence, &mut findings, &mut gaps);
 
-    // A requirement starts as met if the run finished the step that checks it. Gaps, which are the
-    // reasons against a pass, and then violations override that.
-    let has_violation = findings.iter().any(Finding::is_violation);
+    // A requirement starts as met if the run finished the step that checks it.
     let mut proofs = BTreeMap::new();
     let mut skipped_checks = Vec::new();
-    for proof in owed::by(evidence) {
-        match owed::gap_in(proof, evidence) {
+    for proof in owed::required_proofs(evidence) {
+        match owed::gap_if_skipped(proof, evidence) {
             Some(gap) => skipped_checks.push(gap),
-            None => drop(proofs.insert(proof, ProofState::Seen)),
+            None => {
+                proofs.insert(proof, ProofState::Seen);
+            }
         }
     }
 
-    // If a requirement is unmet for several reasons, the first real symptom decides its state. It
-    // is `Thin` (too little tested) only if all reasons are.
-    for gap in gaps.iter().chain(&skipped_checks).rev() {
-        let state = proofs.entry(gap.proof).or_insert(gap.state);
-        if gap.state != ProofState::Thin || *state == ProofState::Seen {
-            *state = gap.state;
-        }
+    for gap in gaps.iter().chain(&skipped_checks) {
+        apply_gap(&mut proofs, gap);
     }
 
-    for finding in findings.iter().filter(|finding| finding.is_violation()) {
-        proofs.insert(owed::contradicted_by(finding), ProofState::Failed);
-    }
-    match evidence.history {
-        Standing::VIOLATED => proofs.insert(Proof::History, ProofState::Failed),
-        Standing::Undecided => proofs.insert(Proof::History, ProofState::Thin),
-        Standing::Holds => None,
-    };
+    apply_verdicts(&mut proofs, &findings, evidence.history);
 
     // A lab skips its remaining checks once a run cannot pass. So skipped checks are reported only
     // if nothing else explains them.
-    let is_explained = |gap: &Gap| gap.state != ProofState::Thin || gap.proof == Proof::Recording;
-    if !has_violation && evidence.history != Standing::VIOLATED && !gaps.iter().any(is_explained) {
+    let has_violation = findings.iter().any(Finding::is_violation);
+    let are_skips_explained = has_violation
+        || evidence.history == Standing::VIOLATED
+        || gaps.iter().any(explains_skipped_checks);
+    if !are_skips_explained {
         gaps.extend(skipped_checks);
     }
 
@@ -252,6 +244,37 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
         proofs,
         gaps,
     }
+}
+
+/// Marks the gap's requirement as unmet. Of several gaps, the first in which something went wrong
+/// decides the state. So the state is `Thin` (too little tested) only if all gaps are.
+fn apply_gap(proofs: &mut BTreeMap<Proof, ProofState>, gap: &Gap) {
+    let state = proofs.entry(gap.proof).or_insert(gap.state);
+    if matches!(state, ProofState::Seen | ProofState::Thin) {
+        *state = gap.state;
+    }
+}
+
+/// Overrides the state of each requirement that a violation contradicts, and that of the history if
+/// the checker did not pass it.
+fn apply_verdicts(
+    proofs: &mut BTreeMap<Proof, ProofState>,
+    findings: &[Finding],
+    history: Standing,
+) {
+    for finding in findings.iter().filter(|finding| finding.is_violation()) {
+        proofs.insert(owed::contradicted_by(finding), ProofState::Failed);
+    }
+    match history {
+        Standing::VIOLATED => proofs.insert(Proof::History, ProofState::Failed),
+        Standing::Undecided => proofs.insert(Proof::History, ProofState::Thin),
+        Standing::Holds => None,
+    };
+}
+
+/// Whether the gap says that something went wrong, or that the run was cut short.
+fn explains_skipped_checks(gap: &Gap) -> bool {
+    gap.state != ProofState::Thin || gap.proof == Proof::Recording
 }
 
 #[cfg(test)]

@@ -64,7 +64,8 @@ pub fn contradiction_lines(found: &Contradiction, recording: &Recording) -> Stri
     }
     header.set_first_values(found.first_values.clone());
     header.extra.retain(|(key, _)| **key != *"excerpt");
-    let evidence = Recording::from_events(header, events(&found.evidence, recording));
+    let evidence =
+        Recording::from_events(header, counterexample_events(&found.evidence, recording));
     let mut bytes = Vec::new();
     lines::write(&evidence, &mut bytes).expect("writing to memory cannot fail");
     String::from_utf8_lossy(&bytes).into_owned()
@@ -111,7 +112,15 @@ pub(crate) fn excerpt(
     initial: Option<&Value>,
 ) -> Recording {
     let header = marked(&recording.header, model, initial);
-    Recording::from_events(header, events(found, recording))
+    Recording::from_events(header, counterexample_events(found, recording))
+}
+
+/// The events of a counterexample before they are sorted and merged.
+struct UnorderedEvents {
+    /// The calls and returns.
+    lines: Vec<Line>,
+    /// The `info` event of each operation of unknown outcome, by the operation's number.
+    info_events: HashMap<usize, Event>,
 }
 
 /// One event to be written, with its place in the order.
@@ -128,58 +137,63 @@ impl Line {
     }
 }
 
-/// The events of a counterexample, ordered and timed so that a reader finds the same concurrency.
+/// Converts a counterexample into the events of a history file, so that checking that file finds
+/// the same operations concurrent.
 ///
-/// In a file, equal times mean concurrent and the order of lines counts otherwise. The recorded
-/// times are kept where they say exactly what the positions say; else they stand aside as
+/// A file's times decide its order, but shrinking may have changed the order (the *positions*) of
+/// calls and returns. If the recorded times no longer give that order, they move to the field
 /// `time_recorded`.
-fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
+fn counterexample_events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     let originals: HashMap<u64, &Event> = recording
         .events
         .iter()
         .map(|event| (event.index, event))
         .collect();
     let operations = &drains::joined(found.operations.operations());
-    let (mut lines, mut unknown) = lines(found, operations, &originals);
+    let UnorderedEvents {
+        mut lines,
+        mut info_events,
+    } = build_events(found, operations, &originals);
     lines.sort_by_key(|line| (line.position, line.is_return()));
 
-    // Evidence has the times of the file, not those that people are shown.
-    let zero = crate::findings::understanding::time_zero(recording).unwrap_or(0);
+    // Reports may show times from a later zero, but evidence has the file's own times.
+    let start_time = crate::findings::understanding::time_zero(recording).unwrap_or(0);
     for event in lines
         .iter_mut()
         .map(|line| &mut line.event)
-        .chain(unknown.values_mut())
+        .chain(info_events.values_mut())
     {
-        event.time = event.time.map(|time| time.saturating_add(zero));
+        event.time = event.time.map(|time| time.saturating_add(start_time));
     }
 
     // With a clock error, which the header keeps, the positions follow from the recorded times.
     let has_times = lines.iter().all(|line| line.event.time.is_some());
     let has_clock_error = has_times && recording.header.clock_error() > 0;
-    if !has_clock_error && !times_tell_the_order(&lines) {
+    let keeps_times = has_clock_error || times_match_positions(&lines);
+    if !keeps_times {
         for line in &mut lines {
-            set_time_aside(&mut line.event);
+            move_time_to_extra_field(&mut line.event);
         }
-        for info in unknown.values_mut() {
-            set_time_aside(info);
+        for info in info_events.values_mut() {
+            move_time_to_extra_field(info);
         }
         // Only equal times can say that a process returned and called again at one position.
         if operations.iter().any(|operation| operation.after.is_some()) {
-            count_bursts(&mut lines);
+            assign_logical_times(&mut lines);
         }
     }
 
-    let timed = lines.first().is_some_and(|line| line.event.time.is_some());
-    if timed {
+    let is_timed = lines.first().is_some_and(|line| line.event.time.is_some());
+    if is_timed {
         lines.sort_by_key(|line| (line.event.time, line.operation, line.is_return()));
     }
-    with_info_events(lines, unknown, timed)
+    merge_info_events(lines, info_events, is_timed)
 }
 
 /// Replaces each time by the number of its burst: consecutive calls and the returns that follow
 /// them, which are all concurrent. That keeps the order of the positions, and lets one process
 /// call, return and call again at one time.
-fn count_bursts(lines: &mut [Line]) {
+fn assign_logical_times(lines: &mut [Line]) {
     let mut burst = 0;
     let mut returning = false;
     for line in lines {
@@ -195,7 +209,7 @@ fn count_bursts(lines: &mut [Line]) {
 /// what the old one completed at the same time. Only a process of the same name says so. Where
 /// shrinking gave such a tie up, the two operations are concurrent: the later one then needs an
 /// unused name, since no process calls while its call is open.
-fn processes(operations: &[Operation<Call, Answer>]) -> Vec<u64> {
+fn assign_process_ids(operations: &[Operation<Call, Answer>]) -> Vec<u64> {
     let taken: HashSet<u64> = operations.iter().map(|op| op.process).collect();
     let mut unused = (0..).filter(|name| !taken.contains(name));
     let mut names: HashMap<u64, u64> = HashMap::new();
@@ -217,24 +231,26 @@ fn processes(operations: &[Operation<Call, Answer>]) -> Vec<u64> {
     of
 }
 
-/// The calls and answers, and the `info` event of each operation of unknown outcome.
-fn lines(
+/// Builds two events for each operation: its invocation, and its `ok`, `fail` or `info`.
+/// `originals` has the recorded events by index, which supply nodes, errors and the values from
+/// before shrinking.
+fn build_events(
     found: &Counterexample,
     operations: &[Operation<Call, Answer>],
     originals: &HashMap<u64, &Event>,
-) -> (Vec<Line>, HashMap<usize, Event>) {
+) -> UnorderedEvents {
     // An operation without a recorded end gets an index beyond all others for its last event.
-    let own_indices = operations
+    let end_indices = operations
         .iter()
         .map(|operation| operation.end.unwrap_or(operation.call).index);
-    let last_index = originals.keys().copied().chain(own_indices).max();
+    let last_index = originals.keys().copied().chain(end_indices).max();
     let mut unused_index = last_index.map_or(0, |last| last + 1);
 
     let mut lines = Vec::new();
-    let mut unknown = HashMap::new();
-    let processes = processes(operations);
+    let mut info_events = HashMap::new();
+    let processes = assign_process_ids(operations);
     for (number, operation) in operations.iter().enumerate() {
-        // An aborted read needs the transaction that failed.
+        // A failed operation has no effect. A failed transaction stays, to prove an aborted read.
         if operation.outcome == Outcome::Failed && operation.input.f != Function::Txn {
             continue;
         }
@@ -251,7 +267,7 @@ fn lines(
         match (&operation.outcome, operation.returned) {
             (Outcome::Completed(answer), Some(position)) => {
                 let mut event = completion(operation, &call, answer, end_index, original_end);
-                add_recorded(&mut event, original_end);
+                add_recorded_fields(&mut event, original_end);
                 lines.push(Line {
                     position,
                     operation: number,
@@ -271,38 +287,39 @@ fn lines(
             }
             _ => {
                 let info = info_event(operation, &call, end_index, original_end);
-                unknown.insert(number, info);
+                info_events.insert(number, info);
             }
         }
 
         // The end copies fields of the call, so the call gets its `*_recorded` fields only now.
-        add_recorded(&mut call, original_call);
+        add_recorded_fields(&mut call, original_call);
         lines.push(Line {
             position: operation.called,
             operation: number,
             event: call,
         });
     }
-    (lines, unknown)
+    UnorderedEvents { lines, info_events }
 }
 
-/// Inserts the `info` events: each before the next call of its process, or else at the end. Their
-/// place has no effect on the order of operations.
-fn with_info_events(
+/// Merges `lines` with the `info` events, which end the operations of unknown outcome and are keyed
+/// by operation. Each goes before the next call of its process, or else at the end. If `is_timed`,
+/// it gets a time that fits its place.
+fn merge_info_events(
     lines: Vec<Line>,
-    mut unknown: HashMap<usize, Event>,
-    timed: bool,
+    mut info_events: HashMap<usize, Event>,
+    is_timed: bool,
 ) -> Vec<Event> {
-    let mut events: Vec<Event> = Vec::with_capacity(lines.len() + unknown.len());
-    let mut open: HashMap<Process, usize> = HashMap::new();
+    let mut events: Vec<Event> = Vec::with_capacity(lines.len() + info_events.len());
+    let mut last_operation_by_process: HashMap<Process, usize> = HashMap::new();
     for line in lines {
         let event = line.event;
         if event.kind == Kind::Invoke {
-            let previous = open.insert(event.process.clone(), line.operation);
+            let previous = last_operation_by_process.insert(event.process.clone(), line.operation);
             if let Some(previous) = previous
-                && let Some(mut info) = unknown.remove(&previous)
+                && let Some(mut info) = info_events.remove(&previous)
             {
-                if timed {
+                if is_timed {
                     info.time = event.time;
                 }
                 events.push(info);
@@ -312,13 +329,13 @@ fn with_info_events(
     }
 
     // The remaining events go to the end, with times that never decrease.
-    let mut latest = events.iter().filter_map(|event| event.time).max();
-    let mut rest: Vec<Event> = unknown.into_values().collect();
-    rest.sort_by_key(|event| (event.time, event.index));
-    for mut info in rest {
-        latest = latest.max(info.time);
-        if timed {
-            info.time = latest;
+    let mut latest_time = events.iter().filter_map(|event| event.time).max();
+    let mut remaining: Vec<Event> = info_events.into_values().collect();
+    remaining.sort_by_key(|event| (event.time, event.index));
+    for mut info in remaining {
+        latest_time = latest_time.max(info.time);
+        if is_timed {
+            info.time = latest_time;
         }
         events.push(info);
     }
@@ -395,7 +412,7 @@ fn info_event(
 }
 
 /// Whether the recorded times alone imply the order of `lines`, which are sorted by position.
-fn times_tell_the_order(lines: &[Line]) -> bool {
+fn times_match_positions(lines: &[Line]) -> bool {
     let agrees = |pair: &[Line]| match (pair[0].event.time, pair[1].event.time) {
         (Some(a), Some(b)) if a == b => pair[0].is_return() <= pair[1].is_return(),
         (Some(a), Some(b)) => a < b,
@@ -405,7 +422,7 @@ fn times_tell_the_order(lines: &[Line]) -> bool {
     first.is_none_or(|line| line.event.time.is_some()) && lines.windows(2).all(agrees)
 }
 
-fn set_time_aside(event: &mut Event) {
+fn move_time_to_extra_field(event: &mut Event) {
     if let Some(time) = event.time.take() {
         let time = i64::try_from(time).map_or(Value::Null, Value::Int);
         add(event, "time_recorded", time);
@@ -414,7 +431,7 @@ fn set_time_aside(event: &mut Event) {
 
 /// Keeps the original function, value and result in `*_recorded` fields, where shrinking has
 /// changed them.
-fn add_recorded(event: &mut Event, original: Option<&Event>) {
+fn add_recorded_fields(event: &mut Event, original: Option<&Event>) {
     let Some(original) = original else {
         return;
     };

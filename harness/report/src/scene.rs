@@ -86,9 +86,9 @@ pub(crate) struct Scene {
     pub(crate) operations: Vec<Shown>,
     /// How many operations are not shown since their outcome is open and no answer shows their
     /// value.
-    pub(crate) unseen: usize,
+    pub(crate) omitted_as_unobserved: usize,
     /// How many operations are not shown because there are too many.
-    pub(crate) hidden: usize,
+    pub(crate) omitted_for_space: usize,
     /// The cycle of "must come before" edges, if the contradiction is one.
     pub(crate) cycle: Vec<Because>,
     /// Whether the cycle is only drawn, and not told in words as well.
@@ -146,10 +146,17 @@ impl Shown {
     pub(crate) fn is_open(&self) -> bool {
         self.returned.is_none()
     }
+
+    /// Whether the operation has a row in the counterexample's table, and is not only its context.
+    pub(crate) fn is_numbered(&self) -> bool {
+        self.number != 0
+    }
 }
 
 impl Scene {
-    /// The scene of a counterexample found in `recording`, a history of this model, among `faults`.
+    /// Prepares a counterexample for display: its explanation, a numbered row for each operation
+    /// worth showing, and the `faults` that were active around them. The rows show the operations
+    /// as `recording` has them, before shrinking.
     pub(crate) fn new(
         found: &Counterexample,
         model: Option<Model>,
@@ -161,15 +168,16 @@ impl Scene {
         }
 
         let records = Records::look_up(found, model, recording);
-        let (chosen, unseen) = chosen(found, &records);
-        let hidden = found.operations.operations().len() - unseen - chosen.len();
-        let operations = shown(found, &chosen, &records);
+        let (selected, omitted_as_unobserved) = select_operations(found, &records);
+        let omitted_for_space =
+            found.operations.operations().len() - omitted_as_unobserved - selected.len();
+        let operations = build_rows(found, &selected, &records);
 
         let cycle = found.explanation.cycle.as_deref().unwrap_or_default();
-        // The cycle is told only if all its operations are shown.
+        // The cycle is described only if all its operations are shown.
         let edges: Option<Vec<Because>> = cycle
             .iter()
-            .map(|edge| because(edge, &operations))
+            .map(|edge| describe_edge(edge, &operations))
             .collect();
         // The cycle of a stale answer only says again what the headline and the table show.
         let repeats_headline = cycle
@@ -178,7 +186,7 @@ impl Scene {
             .eq([Why::RealTime, Why::WriteOrder]);
 
         let mut sentences = found.explanation.sentences.clone();
-        sentences.extend(records.threads(&chosen));
+        sentences.extend(records.explain_renamed_processes(&selected));
 
         Scene {
             repeats_headline,
@@ -186,9 +194,9 @@ impl Scene {
             sentences,
             cycle: edges.unwrap_or_default(),
             letter: "",
-            unseen,
-            hidden,
-            faults: around(&operations, faults),
+            omitted_as_unobserved,
+            omitted_for_space,
+            faults: faults_around(&operations, faults),
             operations,
         }
     }
@@ -232,27 +240,24 @@ impl Scene {
         Instants::telling_apart(times.flatten())
     }
 
-    /// The cells "called" and "returned" of an operation's row.
+    /// Formats the cells "called" and "returned" of an operation's row. They hold times if the
+    /// scene has usable ones, and otherwise places in the file. An operation that never returned is
+    /// "open".
     pub(crate) fn span(&self, shown: &Shown) -> (String, String) {
         if let Some(from) = shown.from
             && self.is_timed()
         {
             let instants = self.instants();
-            let to = match shown.returned.and(shown.to) {
-                Some(to) => instants.say(to),
-                None => "open".to_owned(),
+            let to = match shown.to {
+                Some(to) if !shown.is_open() => instants.say(to),
+                _ => "open".to_owned(),
             };
             return (instants.say(from), to);
         }
 
         // Formats without times list whole transactions, and have no events to name.
-        let line = shown.invocation.line;
-        let ending_on_line = self
-            .operations
-            .iter()
-            .filter(|other| other.end.is_some_and(|end| end.line == line))
-            .map(|other| other.number);
-        if shown.call.f == Function::Txn && ending_on_line.eq([shown.number]) {
+        if shown.call.f == Function::Txn && self.is_alone_on_one_line(shown) {
+            let line = shown.invocation.line;
             return (format!("line {line}"), String::new());
         }
 
@@ -262,29 +267,51 @@ impl Scene {
             .iter()
             .flat_map(|other| other.end.into_iter().chain([other.invocation]));
         let naming = Naming::of(origins);
-        let end = match shown.returned.and(shown.end) {
-            Some(end) => naming.name(&end),
-            None => "open".to_owned(),
+        let end = match shown.end {
+            Some(end) if !shown.is_open() => naming.name(&end),
+            _ => "open".to_owned(),
         };
         (naming.name(&shown.invocation), end)
+    }
+
+    /// Whether the operation ends on the line of the file on which it begins, and no other does.
+    fn is_alone_on_one_line(&self, shown: &Shown) -> bool {
+        let line = shown.invocation.line;
+        let ending_on_line = self
+            .operations
+            .iter()
+            .filter(|other| other.end.is_some_and(|end| end.line == line))
+            .map(|other| other.number);
+        ending_on_line.eq([shown.number])
     }
 
     /// Sentences on the operations that are not shown.
     pub(crate) fn omitted(&self) -> Vec<String> {
         let operations = |number: usize| phrase::counted(number as u64, "operation");
-        let unseen = (self.unseen > 0).then(|| {
+        let unobserved = (self.omitted_as_unobserved > 0).then(|| {
             let what = "whose outcome is unknown and whose effect no answer shows";
-            format!("Not shown: {} {what}.", operations(self.unseen))
+            format!(
+                "Not shown: {} {what}.",
+                operations(self.omitted_as_unobserved)
+            )
         });
-        let hidden = (self.hidden > 0)
-            .then(|| format!("Not shown, to save space: {}.", operations(self.hidden)));
+        let for_space = (self.omitted_for_space > 0).then(|| {
+            format!(
+                "Not shown, to save space: {}.",
+                operations(self.omitted_for_space)
+            )
+        });
         let is_erased = self
             .operations
             .iter()
             .any(|shown| shown.call.f == Function::Txn);
         let erased = is_erased
             .then(|| "Not shown: the steps and list elements that play no part.".to_owned());
-        unseen.into_iter().chain(hidden).chain(erased).collect()
+        unobserved
+            .into_iter()
+            .chain(for_space)
+            .chain(erased)
+            .collect()
     }
 
     /// The processes, in ascending order.
@@ -297,7 +324,7 @@ impl Scene {
 }
 
 /// An edge of the cycle between numbered rows; `None` if one of its operations is not shown.
-fn because(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
+fn describe_edge(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
     let from = operations
         .iter()
         .find(|shown| shown.invocation.index == edge.from)?;
@@ -313,7 +340,10 @@ fn because(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
 
 /// Chooses the operations to show, preferring those that the explanation names. Also returns how
 /// many were left out because their outcome is unknown and no answer shows their effect.
-fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Recorded>, usize) {
+fn select_operations<'a>(
+    found: &'a Counterexample,
+    records: &Records<'_>,
+) -> (Vec<&'a Recorded>, usize) {
     let named = named_by_explanation(found);
     let all = found.operations.operations();
     let seen: HashSet<&Value> = all.iter().flat_map(seen).collect();
@@ -321,11 +351,15 @@ fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Reco
         let recorded = records.recorded(operation);
         !named.contains(&operation.call.index) && is_unseen(recorded, &seen)
     };
-    let unseen = all.iter().filter(says_little).count();
-    let unseen = if unseen > UNSEEN_MAX { unseen } else { 0 };
+    let unobserved = all.iter().filter(says_little).count();
+    let unobserved = if unobserved > UNSEEN_MAX {
+        unobserved
+    } else {
+        0
+    };
     let mut chosen: Vec<&Recorded> = all
         .iter()
-        .filter(|operation| unseen == 0 || !says_little(operation))
+        .filter(|operation| unobserved == 0 || !says_little(operation))
         .collect();
     chosen.sort_by_key(|operation| (!named.contains(&operation.call.index), operation.called));
     // A counter's counterexample includes every add. If they are many, show only the operations
@@ -336,7 +370,7 @@ fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Reco
     }
     chosen.truncate(OPERATIONS_MAX);
     chosen.sort_by_key(|operation| operation.called);
-    (chosen, unseen)
+    (chosen, unobserved)
 }
 
 /// The operations that the explanation is about, by the index of the invocation.
@@ -378,17 +412,18 @@ fn is_unseen(operation: &Recorded, seen: &HashSet<&Value>) -> bool {
     }
 }
 
-/// The numbered rows for the chosen operations, and for any failed updates that would explain the
-/// violation.
-fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) -> Vec<Shown> {
+/// Builds the table of a counterexample, numbered in the order of calls: a row for each `chosen`
+/// operation, and for each failed update that would explain the violation. A row is *marked* if it
+/// is part of the contradiction.
+fn build_rows(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) -> Vec<Shown> {
     let marked: HashSet<u64> = found.explanation.marked.iter().copied().collect();
 
     let mut rows = Vec::new();
-    for operation in chosen.iter().copied().chain(&records.denied) {
+    for operation in chosen.iter().copied().chain(&records.failed_updates) {
         // Shrinking drops answers that the proof does not need, so a row shows what was recorded.
         let recorded = records.recorded(operation);
-        let (outcome, left_out) = records::shortened(recorded, operation);
-        let (called, returned) = records.span(recorded);
+        let (outcome, left_out) = records::without_irrelevant_elements(recorded, operation);
+        let (called, returned) = records.call_and_return_positions(recorded);
         let key = recorded.input.key.clone().or_else(|| found.key.clone());
         rows.push(Shown {
             process: operation.process,
@@ -407,7 +442,8 @@ fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) ->
         });
     }
 
-    // The dequeues of a drain are one row, marked if any of them is.
+    // A drain, which empties a queue, was checked as many dequeues. Keep one row for it, and prefer
+    // a marked one.
     rows.sort_by_key(|row| (row.called, !row.marked));
     rows.dedup_by(|next, first| first.call.f.is_drain() && first.invocation == next.invocation);
 
@@ -418,7 +454,7 @@ fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) ->
 }
 
 /// The faults that were active while the marked operations ran, or had just ended.
-fn around(operations: &[Shown], faults: &[Band]) -> Vec<Band> {
+fn faults_around(operations: &[Shown], faults: &[Band]) -> Vec<Band> {
     let any_marked = operations.iter().any(|shown| shown.marked);
     let times = || {
         let counts = operations

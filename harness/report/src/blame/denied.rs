@@ -40,12 +40,13 @@ pub struct Denied {
     /// How many failed updates would explain the counterexample.
     count: usize,
     /// How the value was observed, such as "was read". `None` if another update may be its source.
-    seen: Option<&'static str>,
+    how_observed: Option<&'static str>,
 }
 
 impl Denied {
-    /// Finds the failed updates that would explain a counterexample from `history`, where each
-    /// object starts as `initial`. O(n) for n operations.
+    /// Finds updates that were recorded as failed, but would explain the counterexample if they had
+    /// taken effect, as when a client reports a time-out as a failure. Returns `None` if there are
+    /// none. Each object of `history` starts as `initial`. O(n) for n operations.
     pub fn of(
         found: &Counterexample,
         history: &CompactHistory,
@@ -56,19 +57,22 @@ impl Denied {
 
         // Failed updates are certainly to blame if nothing else explains what an operation saw.
         for (observer, observation) in &observations {
-            let denied = updates.denied(observation, *observer);
-            if denied.is_empty() {
+            let culprits = updates.failed_sole_sources(observation, *observer);
+            if culprits.is_empty() {
                 continue;
             }
-            let count = denied.len();
-            let latest = &denied[count.saturating_sub(NAMED_MAX)..];
+            let count = culprits.len();
+            let latest = &culprits[count.saturating_sub(NAMED_MAX)..];
             return Some(Denied {
                 updates: latest
                     .iter()
                     .map(|&number| history.operation(number))
                     .collect(),
                 count,
-                seen: Some(seen(history.model(), &history.call(*observer).f)),
+                how_observed: Some(describe_observation(
+                    history.model(),
+                    &history.call(*observer).f,
+                )),
             });
         }
 
@@ -76,42 +80,49 @@ impl Denied {
         // the counterexample passes with it.
         let candidates: BTreeSet<usize> = observations
             .iter()
-            .flat_map(|(observer, observation)| updates.candidates(observation, *observer))
+            .flat_map(|(observer, observation)| {
+                updates.failed_possible_sources(observation, *observer)
+            })
             .collect();
         let update = candidates
             .into_iter()
             .rev()
             .take(RETRIALS_MAX)
-            .find(|&number| retrial::is_cleared(found, history, number, initial))?;
+            .find(|&number| retrial::passes_with_update(found, history, number, initial))?;
         Some(Denied {
             updates: vec![history.operation(update)],
             count: 1,
-            seen: None,
+            how_observed: None,
         })
     }
 
     /// Adds to the explanation of `found` that an update recorded as failed would explain it.
     /// `events` must include the events of those updates.
     pub fn blame(&self, found: &mut Counterexample, events: &[Event]) {
-        let Some(last) = self.updates.last() else {
+        let Some(last_update) = self.updates.last() else {
             return;
         };
 
-        let end_index = last.end.map(|end| end.index);
+        let end_index = last_update.end.map(|end| end.index);
         let error = events
             .iter()
             .find(|event| Some(event.index) == end_index)
             .and_then(|event| event.error.as_ref())
             .map(|error| phrase::shorten(&phrase::plainly(error), TEXT_MAX));
-        let update = format!("p{}'s {}", process(last, events), noun(&last.input));
-        let circumstances = circumstances(last, error.as_deref());
+        let update = format!(
+            "p{}'s {}",
+            process(last_update, events),
+            describe_update(&last_update.input)
+        );
+        let circumstances = describe_failure(last_update, error.as_deref());
 
         let explanation = &mut found.explanation;
-        if let Some(seen) = self.seen {
+        if let Some(how_observed) = self.how_observed {
             // Nothing else explains what was seen, so the failed update becomes the headline.
-            let headline = self.headline(&update, &circumstances, seen, error.is_some());
+            let headline = self.headline(&update, &circumstances, how_observed, error.is_some());
             let old_headline = std::mem::replace(&mut explanation.headline, headline);
-            if explanation.sentences.len() < 2 {
+            let has_details = explanation.sentences.len() > 1;
+            if !has_details {
                 explanation.sentences.clear();
             }
             let opening = format!("{}.", phrase::sentence(&old_headline));
@@ -124,18 +135,25 @@ impl Denied {
         }
         explanation.sentences.push(advice(error.as_deref()));
 
+        // Highlight the failed updates in the table of operations.
         for update in &self.updates {
             explanation.marked.push(update.call.index);
         }
         explanation.marked.sort_unstable();
     }
 
-    fn headline(&self, update: &str, circumstances: &str, seen: &str, has_error: bool) -> String {
+    fn headline(
+        &self,
+        update: &str,
+        circumstances: &str,
+        how_observed: &str,
+        has_error: bool,
+    ) -> String {
         let failed = match self.count {
-            1 => format!("{update} was recorded as failed ({circumstances}), and {seen}"),
+            1 => format!("{update} was recorded as failed ({circumstances}), and {how_observed}"),
             many => format!(
                 "{many} updates were recorded as failed, the last of them {update} \
-                 ({circumstances}), and one of them {seen}"
+                 ({circumstances}), and one of them {how_observed}"
             ),
         };
         let doubt = if has_error {
@@ -166,7 +184,7 @@ fn observations(found: &Counterexample, history: &CompactHistory) -> Vec<(usize,
 }
 
 /// Why an update is said to have failed, and when.
-fn circumstances(update: &Operation<Call, Answer>, error: Option<&str>) -> String {
+fn describe_failure(update: &Operation<Call, Answer>, error: Option<&str>) -> String {
     let when = update.end.map(|end| match end.time {
         Some(time) => format!("{} s", Instants::telling_apart([]).say(time)),
         None => Naming::of([update.call, end]).name(&end),
@@ -218,7 +236,7 @@ pub(super) fn process(operation: &Operation<Call, Answer>, events: &[Event]) -> 
 }
 
 /// An update as a noun: `write of x=5`.
-fn noun(call: &Call) -> String {
+fn describe_update(call: &Call) -> String {
     let value = call
         .value
         .as_ref()
@@ -241,7 +259,7 @@ fn noun(call: &Call) -> String {
 }
 
 /// The phrase for how the function `by` observed a value, such as "was read".
-fn seen(model: Model, by: &Function) -> &'static str {
+fn describe_observation(model: Model, by: &Function) -> &'static str {
     match (model.contents(), by) {
         (Contents::Number, _) => "was counted",
         (_, Function::Read) => "was read",

@@ -25,8 +25,9 @@ const LINES_MAX: usize = 3;
 /// The most paths that a sentence names for one rule of a disk.
 const PATHS_MAX: usize = 3;
 
-/// If a power loss separates an acknowledged update of the contradiction from its last operation,
-/// names the update and says what the nodes had synced or forgot.
+/// Adds to the explanation of `found` that a power loss may have undone an acknowledged update. The
+/// sentences name the update, and say what the nodes had synced or forgot. Nothing is added unless
+/// power was lost between that update and the counterexample's last return.
 pub fn explain(
     found: &mut Counterexample,
     history: &CompactHistory,
@@ -38,71 +39,95 @@ pub fn explain(
     }
 
     let evidence = found.operations.operations();
-    // Transactions are not in `history`, and reports number them.
-    let of_transactions = history.is_empty();
-    let recorded: Vec<_> = if of_transactions {
-        evidence.to_vec()
-    } else {
-        let calls: Vec<_> = evidence
-            .iter()
-            .map(|operation| operation.call.index)
-            .collect();
-        history
-            .called_at(&calls)
-            .into_iter()
-            .map(|number| history.operation(number))
-            .collect()
-    };
-    let last_return = recorded.iter().filter_map(returned).max();
+    let recorded = operations_before_shrinking(evidence, history);
+    let last_return = recorded.iter().filter_map(return_time).max();
 
-    // Of the operations before a loss, an update is best, then a marked one, then the latest.
+    // Pick an operation that a power loss followed. Prefer an update, then one that is part of the
+    // contradiction, then the latest.
     let best = recorded
         .iter()
         .filter_map(|operation| {
-            let injection = next_loss(operation, last_return, events, outages)?;
+            let injection = next_power_loss(operation, last_return, events, outages)?;
             Some((operation, injection))
         })
         .max_by_key(|(operation, _)| {
             let is_marked = found.explanation.marked.contains(&operation.call.index);
-            (has_updated(operation), is_marked, operation.call.index)
+            (
+                is_applied_update(operation),
+                is_marked,
+                operation.call.index,
+            )
         });
-    let Some((shown, injection)) = best else {
+    let Some((candidate, injection)) = best else {
         return;
     };
 
     // A counterexample of a set or a counter may have a read in place of the updates that it saw.
-    let update = if has_updated(shown) {
-        Some(shown.clone())
+    let update = if is_applied_update(candidate) {
+        Some(candidate.clone())
     } else {
-        seen_by(shown, evidence, history)
-            .filter(|update| next_loss(update, last_return, events, outages) == Some(injection))
+        update_seen_by(candidate, evidence, history).filter(|update| {
+            next_power_loss(update, last_return, events, outages) == Some(injection)
+        })
     };
-    let subject = update.as_ref().unwrap_or(shown);
-    let name = if of_transactions
-        && let Some(place) = evidence.iter().position(|other| other.call == subject.call)
-    {
-        format!("T{}", place + 1)
-    } else {
-        let call = phrase::call(&subject.input, VALUE_MAX);
-        format!("p{}'s {call}", process(subject, events))
-    };
+    let subject = update.as_ref().unwrap_or(candidate);
+
+    let name = name_operation(subject, evidence, history, events);
 
     let called = subject.call.time.unwrap_or_default();
-    let acknowledged = returned(subject).unwrap_or_default();
-    let mut loss: Vec<&Outage> = outages
+    let acknowledged = return_time(subject).unwrap_or_default();
+    let mut node_outages: Vec<&Outage> = outages
         .iter()
         .filter(|outage| outage.injection == injection)
         .collect();
-    loss.sort_by_key(|outage| &outage.node);
-    found
-        .explanation
-        .sentences
-        .extend(sentences(&name, called, acknowledged, &loss));
+    node_outages.sort_by_key(|outage| &outage.node);
+    found.explanation.sentences.extend(describe_power_loss(
+        &name,
+        called,
+        acknowledged,
+        &node_outages,
+    ));
+}
+
+/// Looks up the operations of a counterexample in `history`. That is empty for transactions, which
+/// are returned as they are.
+fn operations_before_shrinking(evidence: &[Recorded], history: &CompactHistory) -> Vec<Recorded> {
+    if history.is_empty() {
+        return evidence.to_vec();
+    }
+    let calls: Vec<_> = evidence
+        .iter()
+        .map(|operation| operation.call.index)
+        .collect();
+    history
+        .called_at(&calls)
+        .into_iter()
+        .map(|number| history.operation(number))
+        .collect()
+}
+
+/// Names an operation as the report does: `T2` for a transaction, and otherwise `p1's write x=5`.
+fn name_operation(
+    operation: &Recorded,
+    evidence: &[Recorded],
+    history: &CompactHistory,
+    events: &[Event],
+) -> String {
+    let is_transaction = history.is_empty();
+    if is_transaction
+        && let Some(index) = evidence
+            .iter()
+            .position(|other| other.call == operation.call)
+    {
+        return format!("T{}", index + 1);
+    }
+    let call = phrase::call(&operation.input, VALUE_MAX);
+    format!("p{}'s {call}", process(operation, events))
 }
 
 /// The injection of the first power loss that may have undone an acknowledged operation, if it came
 /// before the `last` return of the counterexample.
-fn next_loss(
+fn next_power_loss(
     operation: &Recorded,
     last: Option<u64>,
     events: &[Event],
@@ -111,7 +136,7 @@ fn next_loss(
     if !matches!(operation.outcome, Outcome::Completed(_)) {
         return None;
     }
-    let end = returned(operation)?;
+    let end = return_time(operation)?;
 
     for outage in outages.iter().filter(|outage| end <= outage.at.0) {
         // A loss explains nothing if its node shows the value afterwards.
@@ -127,62 +152,72 @@ fn next_loss(
 
 /// A counterexample of a set or a counter may have a read in place of the updates that it saw.
 /// Returns the one whose value the counterexample is about, or else the latest.
-fn seen_by(read: &Recorded, shown: &[Recorded], history: &CompactHistory) -> Option<Recorded> {
+fn update_seen_by(
+    read: &Recorded,
+    shown: &[Recorded],
+    history: &CompactHistory,
+) -> Option<Recorded> {
     let of_key = (0..history.len()).filter(|number| history.call(*number).key == read.input.key);
     let updates = of_key
         .map(|number| history.operation(number))
-        .filter(has_updated);
+        .filter(is_applied_update);
     let is_asked = |update: &Recorded| {
         update.input.value.is_some()
             && shown
                 .iter()
                 .any(|operation| operation.input.value == update.input.value)
     };
-    let earlier = updates.filter(|update| returned(update) <= returned(read));
+    let earlier = updates.filter(|update| return_time(update) <= return_time(read));
     earlier.max_by_key(|update| (is_asked(update), update.call.index))
 }
 
-fn returned(operation: &Recorded) -> Option<u64> {
+fn return_time(operation: &Recorded) -> Option<u64> {
     operation.end?.time
 }
 
-fn has_updated(operation: &Recorded) -> bool {
+fn is_applied_update(operation: &Recorded) -> bool {
     !steps::only_reads(&operation.input)
         && matches!(&operation.outcome, Outcome::Completed(answer) if answer.swapped != Some(false))
 }
 
-/// Two sentences: when the update and the power loss happened, and what the nodes synced or forgot.
-fn sentences(update: &str, called: u64, acknowledged: u64, loss: &[&Outage]) -> [String; 2] {
-    let at = loss
+/// Describes a power loss in two sentences: when it and the `update` happened, and what the nodes
+/// synced or forgot. `outages` has an entry for each node that lost power.
+fn describe_power_loss(
+    update: &str,
+    called: u64,
+    acknowledged: u64,
+    outages: &[&Outage],
+) -> [String; 2] {
+    let power_lost_at = outages
         .iter()
         .map(|outage| outage.at.0)
         .max()
         .unwrap_or_default();
-    let instants = Instants::telling_apart([called, acknowledged, at]);
-    let crossing = format!(
+    let instants = Instants::telling_apart([called, acknowledged, power_lost_at]);
+    let timing = format!(
         "{update} was called at {} s and acknowledged at {} s; {} lost power at {} s.",
         instants.say(called),
         instants.say(acknowledged),
-        per_node(loss, |outage| outage.node.to_string()),
-        instants.say(at),
+        per_node(outages, |outage| outage.node.to_string()),
+        instants.say(power_lost_at),
     );
 
     // The lab does not see which bytes held the update, so any sync since its call may have saved
     // it.
-    let may_have_synced = loss.iter().any(|outage| {
+    let may_have_synced = outages.iter().any(|outage| {
         outage.forgot.writes_through || outage.last_sync.is_some_and(|sync| sync.0 >= called)
     });
     if may_have_synced {
-        let forgotten = per_node(loss, Outage::to_string);
-        return [crossing, format!("At that loss {forgotten}.")];
+        let forgotten = per_node(outages, Outage::to_string);
+        return [timing, format!("At that loss {forgotten}.")];
     }
 
-    let syncs = per_node(loss, |outage| match outage.last_sync {
+    let syncs = per_node(outages, |outage| match outage.last_sync {
         Some(sync) => format!("{} last synced at {} s", outage.node, instants.say(sync.0)),
         None => format!("{} never synced", outage.node),
     });
     let unsynced = "No node that lost power then synced anything between the call and the loss";
-    [crossing, format!("{unsynced}: {syncs}.")]
+    [timing, format!("{unsynced}: {syncs}.")]
 }
 
 /// A phrase for each node that lost power, with commas between them.
@@ -290,7 +325,7 @@ mod tests {
             &outage("n1", None),
             &outage("n2", Some(Nanos::from_millis(sync_ms))),
         ];
-        let [_, account] = sentences("write 1", 2_000_000_000, 2_100_000_000, &loss);
+        let [_, account] = describe_power_loss("write 1", 2_000_000_000, 2_100_000_000, &loss);
         account
     }
 

@@ -22,7 +22,7 @@ const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 7] = [
 const SECOND: u64 = 1_000_000_000;
 
 /// The lab's findings, with all rules applied.
-pub(super) fn weighed(evidence: &Evidence<'_>) -> Vec<Finding> {
+pub(super) fn apply_rules(evidence: &Evidence<'_>) -> Vec<Finding> {
     let mut findings = evidence.findings.to_vec();
     for rule in RULES {
         rule(evidence, &mut findings);
@@ -153,10 +153,13 @@ fn excused_answers(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     findings.push(finding.with_excuse(Excuse::ExcusingFault));
 }
 
-/// Turns the run's first excused symptom into a violation if an earlier run of the plan showed it
-/// too, unless the machine, the lab or the test caused it. Later symptoms mostly follow from the
-/// first.
-pub(super) fn accuse_recurrence(
+/// Turns an excused symptom into a violation if an earlier run of the same plan showed it too,
+/// since it is then unlikely to be an accident. The symptom leaves `gaps`, the reasons against a
+/// pass, and joins the violations in `findings`.
+///
+/// Only the run's first symptom counts, because later ones mostly follow from it. It stays excused
+/// if the machine, the lab or the test caused it.
+pub(super) fn escalate_recurring_symptom(
     evidence: &Evidence<'_>,
     findings: &mut Vec<Finding>,
     gaps: &mut Vec<Gap>,
@@ -164,56 +167,59 @@ pub(super) fn accuse_recurrence(
     let first_open = gaps
         .iter()
         .position(|gap| matches!(gap.state, ProofState::Open(_)));
-    let Some(place) = first_open else {
+    let Some(gap_index) = first_open else {
         return;
     };
 
     // The plan of a repeated run names the proofs that the earlier run left open.
-    let first = &gaps[place];
-    let has_recurred = evidence
-        .plan
-        .keys()
-        .findings
-        .recurred
-        .contains(&first.proof);
-    let is_suspect = first.state == ProofState::Open(Blame::Unknown);
-    if !has_recurred || !is_suspect || evidence.summary.interrupted {
+    let gap = &gaps[gap_index];
+    let has_recurred = evidence.plan.keys().findings.recurred.contains(&gap.proof);
+    let is_cause_unknown = gap.state == ProofState::Open(Blame::Unknown);
+    if !has_recurred || !is_cause_unknown || evidence.summary.interrupted {
         return;
     }
 
     let last_time = evidence.events.last().and_then(|event| event.time);
     let end = Nanos(last_time.unwrap_or(0));
-    let mut finding = match gaps.remove(place).reason {
+    let mut finding = match gaps.remove(gap_index).reason {
         Reason::Symptom(symptom) => {
             findings.retain(|finding| *finding != *symptom);
             *symptom
         }
         Reason::Shortcoming(Shortcoming::FinalReadsMissing { keys, missing }) => {
-            let text = format!(
-                "{} of {} could not be read after the last heal, the first of them {}.",
-                missing.len(),
-                counted(keys, "key"),
-                missing.first().map_or("", String::as_str)
-            );
-            Finding::new(FindingKind::Stall, end, Vec::new(), text).showing(Symptom::UnreadKey)
+            unread_keys_finding(keys, &missing, end)
         }
-        _ => {
-            let text = "The simulation used up its events, as it does in a loop of messages.";
-            let mut finding = Finding::new(FindingKind::Stall, end, Vec::new(), text.to_owned())
-                .showing(Symptom::MessageLoop);
-            // In its remarks, the simulator names the busiest links and kinds of messages.
-            finding.lines = evidence.remarks.to_vec();
-            finding
-        }
+        // The only other gap of unknown cause is a simulation that reached its limit of events.
+        _ => message_loop_finding(evidence, end),
     };
 
     finding.severity = Severity::Violation;
     finding.text += " That is a finding, because an earlier run of this plan showed it too.";
-    if finding.excuse.take() == Some(Excuse::UnlistedExit) {
+    let former_excuse = finding.excuse.take();
+    if former_excuse == Some(Excuse::UnlistedExit) {
         finding.text += " A mistake in that program which only faults reach looks the same, so \
                          read its output first.";
     }
 
     let after_violations = findings.partition_point(Finding::is_violation);
     findings.insert(after_violations, finding);
+}
+
+fn unread_keys_finding(keys: u64, missing: &[String], end: Nanos) -> Finding {
+    let text = format!(
+        "{} of {} could not be read after the last heal, the first of them {}.",
+        missing.len(),
+        counted(keys, "key"),
+        missing.first().map_or("", String::as_str)
+    );
+    Finding::new(FindingKind::Stall, end, Vec::new(), text).showing(Symptom::UnreadKey)
+}
+
+fn message_loop_finding(evidence: &Evidence<'_>, end: Nanos) -> Finding {
+    let text = "The simulation used up its events, as it does in a loop of messages.";
+    let mut finding = Finding::new(FindingKind::Stall, end, Vec::new(), text.to_owned())
+        .showing(Symptom::MessageLoop);
+    // In its remarks, the simulator names the busiest links and kinds of messages.
+    finding.lines = evidence.remarks.to_vec();
+    finding
 }

@@ -166,7 +166,7 @@ fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
 fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let plan = evidence.plan;
     // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.
-    let needs_no_more_calls = plan.keys().shrunk
+    let allows_few_calls = plan.keys().shrunk
         && (evidence.summary.completed() > 0 || findings.iter().any(Finding::is_violation));
     let is_overloaded = evidence
         .observations()
@@ -174,7 +174,7 @@ fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
 
     let mut gaps = Vec::new();
     for shortcoming in evidence.summary.shortcomings_of(plan) {
-        let open = ProofState::Open(Blame::Test);
+        let test_went_wrong = ProofState::Open(Blame::Test);
         let (proof, state) = match shortcoming {
             Shortcoming::FewCompleted { .. }
             | Shortcoming::FewListedCompleted { .. }
@@ -182,7 +182,7 @@ fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
             | Shortcoming::FunctionMissing { .. }
             | Shortcoming::NoCasSwapped { .. }
             | Shortcoming::NothingDuringFaults => {
-                if needs_no_more_calls {
+                if allows_few_calls {
                     continue;
                 }
                 (Proof::Calls, ProofState::Thin)
@@ -199,17 +199,19 @@ fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
             {
                 (Proof::Keys, ProofState::Thin)
             }
-            Shortcoming::Unfinished => (Proof::Recording, open),
+            Shortcoming::Unfinished => (Proof::Recording, test_went_wrong),
             Shortcoming::NothingCompleted { .. } | Shortcoming::Misread { .. } => {
-                (Proof::Calls, open)
+                (Proof::Calls, test_went_wrong)
             }
-            Shortcoming::HealFailed { .. } => (Proof::Heals, open),
-            Shortcoming::NotRecovered { .. } => (Proof::Service, open),
+            Shortcoming::HealFailed { .. } => (Proof::Heals, test_went_wrong),
+            Shortcoming::NotRecovered { .. } => (Proof::Service, test_went_wrong),
             Shortcoming::FinalReadsMissing { .. } => (
                 Proof::Keys,
                 ProofState::Open(blame_for_unread_keys(evidence)),
             ),
         };
+
+        // An overloaded cluster needs other advice than one that got too few calls.
         let reason = match shortcoming {
             Shortcoming::FewCompleted { completed, needed } if is_overloaded => {
                 Reason::TooSlow { completed, needed }

@@ -6,12 +6,12 @@ use testimony_engine::{FaultKind, Recovery};
 
 use super::{Evidence, Gap, ProofState, Reason};
 
-/// The requirements that a run must meet to pass, such as verified faults and recovery. They follow
-/// from its plan, and from what its nodes show.
-pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
+/// Lists the requirements (*proofs*) that a run must meet to pass, such as verified faults and
+/// recovery. Each applies only if the plan asks for it and the lab can check it.
+pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
     let plan = evidence.plan;
-    let keys = plan.keys();
-    let rules = &keys.findings;
+    let settings = plan.keys();
+    let rules = &settings.findings;
     let is_simulated = plan.lab_kind().is_simulated();
     let has_faults = plan.fault_kinds().next().is_some();
     let removes_members = plan
@@ -20,11 +20,11 @@ pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
     let has_program = plan.workload_program().is_some();
     let has_probes = plan.script.as_ref().is_none_or(|script| script.probes);
 
-    // A run does not owe a check if the lab has recorded that it cannot make it.
+    // A check is not required if the lab has recorded that it cannot make it.
     let observations = evidence.observations();
     let can_check = |check| observations.is_none_or(|seen| !seen.unchecked.contains(&check));
 
-    let all = [
+    let candidates = [
         (Proof::Recording, true),
         (Proof::History, plan.has_history()),
         (Proof::Calls, true),
@@ -34,7 +34,7 @@ pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
         (Proof::Leaders, rules.two_leaders),
         (
             Proof::Invariants,
-            is_simulated && keys.sim.audit && can_check(Unchecked::Invariants),
+            is_simulated && settings.sim.audit && can_check(Unchecked::Invariants),
         ),
         // A simulated node that serves and has caught up has shown that it is a member.
         (Proof::Members, !is_simulated && removes_members),
@@ -48,21 +48,24 @@ pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
         (Proof::Logs, !is_simulated && !rules.log.is_empty()),
         (Proof::Assertions, !is_simulated && plan.reads_assertions()),
         (Proof::Workload, has_program),
-        (Proof::Check, keys.own_test.check.is_some()),
+        (Proof::Check, settings.own_test.check.is_some()),
     ];
-    all.into_iter()
-        .filter(|(_, is_owed)| *is_owed)
+    candidates
+        .into_iter()
+        .filter(|(_, is_required)| *is_required)
         .map(|(proof, _)| proof)
         .collect()
 }
 
-/// The reason against a pass if the run did not finish the step that checks the requirement
-/// `proof`.
-pub(super) fn gap_in(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
-    let ending = evidence.ending?;
+/// Checks that the run finished the step that tests the requirement `proof`, and returns the reason
+/// against a pass if it did not. That reason is `Thin` if the run only tested too little, and
+/// `Open` if something went wrong.
+pub(super) fn gap_if_skipped(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
+    // Without the lab's record of its final checks, no step is known to be skipped.
+    let final_checks = evidence.ending?;
     let summary = evidence.summary;
 
-    let is_seen = match proof {
+    let was_checked = match proof {
         Proof::Recording
         | Proof::History
         | Proof::Calls
@@ -75,15 +78,15 @@ pub(super) fn gap_in(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
         Proof::Service if evidence.plan.workload_program().is_none() => {
             matches!(summary.recovery, Recovery::Recovered { .. })
         }
-        _ => ending.seen.contains(&proof),
+        _ => final_checks.seen.contains(&proof),
     };
-    if is_seen {
+    if was_checked {
         return None;
     }
 
     // A node that got no update to answer, and on which no call failed, has shown no symptom.
-    let is_unasked = proof == Proof::Service && summary.recovery == Recovery::NotAsked;
-    let state = if summary.interrupted || is_unasked {
+    let was_never_probed = proof == Proof::Service && summary.recovery == Recovery::NotAsked;
+    let state = if summary.interrupted || was_never_probed {
         ProofState::Thin
     } else {
         ProofState::Open(Blame::Test)

@@ -9,19 +9,22 @@ use testimony_engine::proof::{Excuse, Proof};
 use super::{Evidence, Gap, Reason, owed};
 
 /// At least one of this many parts has to be left to judge.
-const PARTS: u32 = 10;
+const JUDGED_ONE_IN: u32 = 10;
 
-/// The reasons against a pass if the scenario's excuses have left too little of the run to judge:
-/// too few of its answers, or too little of its time.
+/// Returns the reasons against a pass if less than a tenth of the run was left to judge. A scenario
+/// may *excuse* wrong answers and other symptoms around certain faults, and a run that was excused
+/// nearly throughout has tested nothing.
 pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let mut gaps = Vec::new();
+
+    // Too few answers were judged.
     if let Some(excused) = evidence.excused
-        && excused.judged < excused.results.div_ceil(PARTS.into())
+        && excused.judged < excused.results.div_ceil(JUDGED_ONE_IN.into())
     {
         gaps.push(Gap::thin(Proof::Calls, Reason::MostlyExcused));
     }
 
-    // An excuse that no symptom has needed has hidden nothing.
+    // A symptom occurred, and its kind was excused for most of the time.
     let mut excused_findings = findings
         .iter()
         .filter(|finding| finding.excuse == Some(Excuse::ExcusingFault));
@@ -32,14 +35,15 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
         ));
     }
 
-    let unwatched = evidence
+    // The check of progress was suspended for most of the time.
+    let time_suspended = evidence
         .observations()
         .map_or(Nanos::ZERO, |seen| seen.progress_unwatched);
-    let under_faults = evidence
+    let time_under_faults = evidence
         .summary
         .worked
         .saturating_sub(evidence.plan.warm_up);
-    if leaves_too_little(unwatched.into(), under_faults) {
+    if leaves_too_little(time_suspended.into(), time_under_faults) {
         gaps.push(Gap::thin(Proof::Service, Reason::ProgressUnwatched));
     }
     gaps
@@ -67,5 +71,5 @@ fn is_mostly_excused(finding: &Finding, evidence: &Evidence<'_>) -> bool {
 }
 
 fn leaves_too_little(unwatched: Duration, whole: Duration) -> bool {
-    whole.saturating_sub(unwatched) < whole / PARTS
+    whole.saturating_sub(unwatched) < whole / JUDGED_ONE_IN
 }

@@ -105,18 +105,19 @@ fn describe_with_process(operation: &Operation<Call, RecordedAnswer>) -> String 
 
 /// Describes the operations that break a guarantee, in one sentence.
 fn example_in_words(example: &Example) -> String {
+    // In a direct violation, one process saw or wrote a value, and then saw an older one.
     if example.direct
-        && let [first, then] = &example.operations[..]
+        && let [first, second] = &example.operations[..]
     {
-        let older = if then.input.f == Function::Cas {
+        let older = if second.input.f == Function::Cas {
             "it found an older value"
         } else {
             "which is older"
         };
         let process = first.process;
         let first = describe(first);
-        let then = describe(then);
-        return format!("p{process}: {first}, then {then}, {older}");
+        let second = describe(second);
+        return format!("p{process}: {first}, then {second}, {older}");
     }
 
     let mut words: Vec<String> = example
@@ -166,15 +167,17 @@ fn missing(missing: Missing) -> Option<String> {
     })
 }
 
-/// Sentences on how many answers were stale, on the worst of them, and on their median lag.
+/// Says how many answers were stale, which was the worst, and what their median lag was. An answer
+/// is stale if its value had been overwritten before its call.
 fn stale_answers(examination: &Examination) -> Vec<String> {
     let answers = &examination.answers;
     let staleness = &examination.staleness;
     let unexplained_clause = unexplained(answers.unexplained);
-    let (Some(worst), [replacer, reader]) = (staleness.reads.first(), &staleness.worst[..]) else {
+    let (Some(worst), [overwrite, stale_read]) = (staleness.reads.first(), &staleness.worst[..])
+    else {
         return vec![format!(
             "{}{unexplained_clause}.",
-            none_stale(answers.asked)
+            describe_no_staleness(answers.asked)
         )];
     };
 
@@ -192,10 +195,10 @@ fn stale_answers(examination: &Examination) -> Vec<String> {
         format!("{subject} that could be checked {verb} stale{unexplained_clause}."),
         format!(
             "The worst: {}, called {} after {} had ended, {}.",
-            describe_with_process(reader),
+            describe_with_process(stale_read),
             worst_lag(examination),
-            describe_with_process(replacer),
-            lacking(worst.versions, examination.counted),
+            describe_with_process(overwrite),
+            describe_backlog(worst.versions, examination.counted),
         ),
     ];
 
@@ -227,7 +230,7 @@ pub(crate) fn worst_lag(examination: &Examination) -> String {
 }
 
 /// The sentence that none of the `asked` answers that could be checked was certainly stale.
-fn none_stale(asked: u64) -> String {
+fn describe_no_staleness(asked: u64) -> String {
     match asked {
         0 => "No answer could be checked for staleness".to_owned(),
         1 => "The only answer that could be checked was not surely stale".to_owned(),
@@ -239,7 +242,7 @@ fn none_stale(asked: u64) -> String {
 }
 
 /// How far behind a stale answer is, such as "3 versions behind".
-fn lacking(number: u64, counted: Counted) -> String {
+fn describe_backlog(number: u64, counted: Counted) -> String {
     let noun = match counted {
         Counted::Versions => "version",
         Counted::Elements => "element",
@@ -269,7 +272,8 @@ pub(crate) fn delta_tells_more(examination: &Examination) -> bool {
     }
 }
 
-/// Explains the least Δ in a sentence.
+/// Explains the history's Δ in a sentence. Δ measures staleness: it is the least amount by which
+/// every read would have to be called earlier for reads and writes to be linearizable.
 pub(crate) fn delta(examination: &Examination) -> String {
     let unit = examination.unit;
     match examination.delta {

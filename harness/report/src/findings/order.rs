@@ -29,7 +29,7 @@ pub struct Order {
     /// The number of operations on the keys that are not shown.
     other_operations: usize,
     /// The number of operations of unknown outcome that take no effect in this order.
-    idle: usize,
+    without_effect: usize,
 }
 
 /// The ordered operations on one object.
@@ -62,12 +62,13 @@ impl Omission {
 struct OrderStep {
     number: usize,
     operation: Operation<Call, Answer>,
-    then: Option<String>,
+    state_after: Option<String>,
 }
 
 impl Order {
-    /// The order that a witness gives the operations of `history`, where each object starts as
-    /// `initial`. O(n) for n operations.
+    /// Prepares a linearization for display. The `witness` orders the operations of each key, and
+    /// those of the first few keys are replayed from `initial` to show the state after each. The
+    /// others are only counted. O(n) for n operations.
     pub fn of(witness: &Witness, history: &CompactHistory, initial: Option<&Value>) -> Self {
         let parts: Vec<&PartitionWitness> = witness
             .partitions
@@ -76,38 +77,28 @@ impl Order {
             .collect();
         let (shown, others) = parts.split_at(parts.len().min(KEYS_MAX));
 
-        // A witness names an operation by the index of its invocation, and the history by number.
-        let mut numbers: HashMap<u64, usize> = shown
-            .iter()
-            .flat_map(|part| &part.order)
-            .map(|&index| (index, 0))
-            .collect();
-        for number in 0..history.len() {
-            if let Some(known) = numbers.get_mut(&history.index(number)) {
-                *known = number;
-            }
-        }
+        let numbers = operation_numbers_by_index(shown, history);
 
-        let most_per_key = SHOWN_MAX / shown.len().max(1);
+        let max_steps_per_key = SHOWN_MAX / shown.len().max(1);
         let mut objects = Vec::with_capacity(shown.len());
         for part in shown {
             let order = part.order.iter().map(|index| numbers[index]);
             let object = Object::starting_as(history.model(), initial);
             objects.push(ObjectOrder {
                 key: part.key.clone(),
-                ..ObjectOrder::replay(order, history, object, most_per_key)
+                ..ObjectOrder::replay(order, history, object, max_steps_per_key)
             });
         }
 
         // An operation that has not failed and has no place takes no effect in this order.
-        let possible = history
+        let not_failed = history
             .rows()
             .iter()
             .filter(|row| row.fate != Fate::Failed)
             .count();
-        let placed: usize = parts.iter().map(|part| part.order.len()).sum();
+        let linearized: usize = parts.iter().map(|part| part.order.len()).sum();
         Order {
-            idle: possible.saturating_sub(placed),
+            without_effect: not_failed.saturating_sub(linearized),
             objects,
             other_keys: others.len(),
             other_operations: others.iter().map(|part| part.order.len()).sum(),
@@ -126,14 +117,15 @@ impl Order {
         let operations = phrase::counted(self.other_operations as u64, "operation");
         let keys = (keys > 0).then(|| phrase::counted(keys as u64, "more key"));
         let keys = keys.map(|keys| format!("Left out: {keys} with {operations}."));
-        let idle = (self.idle > 0).then(|| phrase::counted(self.idle as u64, "operation"));
-        let idle = idle.map(|idle| {
+        let without_effect = (self.without_effect > 0)
+            .then(|| phrase::counted(self.without_effect as u64, "operation"));
+        let without_effect = without_effect.map(|without_effect| {
             format!(
-                "No answer needs the effect of {idle} of unknown outcome, so this order \
+                "No answer needs the effect of {without_effect} of unknown outcome, so this order \
                      assumes none."
             )
         });
-        keys.into_iter().chain(idle).collect()
+        keys.into_iter().chain(without_effect).collect()
     }
 
     /// A scene of each object's operations, and the gap in it. `events` must include those of the
@@ -155,31 +147,53 @@ impl Order {
     }
 }
 
+/// Maps the index of each invocation, by which a witness names an operation, to the operation's
+/// number in `history`.
+fn operation_numbers_by_index(
+    parts: &[&PartitionWitness],
+    history: &CompactHistory,
+) -> HashMap<u64, usize> {
+    // Enter the wanted indices first, so that one pass over the history fills in their numbers.
+    let mut numbers: HashMap<u64, usize> = parts
+        .iter()
+        .flat_map(|part| &part.order)
+        .map(|&index| (index, 0))
+        .collect();
+    for number in 0..history.len() {
+        if let Some(known) = numbers.get_mut(&history.index(number)) {
+            *known = number;
+        }
+    }
+    numbers
+}
+
 impl ObjectOrder {
-    /// Applies the operations to `object` in this order, and keeps at most `most` of them to show:
-    /// three quarters from the beginning, and a quarter from the end.
+    /// Applies the operations of `history` to `object` in the given `order`, and keeps the steps to
+    /// show, each with the state after it. Of more than `max_steps`, the middle is left out: three
+    /// quarters of those shown are from the beginning, and a quarter from the end.
     fn replay(
         order: impl ExactSizeIterator<Item = usize>,
         history: &CompactHistory,
         mut object: Object,
-        most: usize,
+        max_steps: usize,
     ) -> Self {
         let total = order.len();
-        let (head, tail) = if total <= most {
+        let (head, tail) = if total <= max_steps {
             (total, 0)
         } else {
-            (most - most / 4, most / 4)
+            (max_steps - max_steps / 4, max_steps / 4)
         };
 
         let mut shown = Vec::with_capacity(head + tail);
-        for (place, number) in order.enumerate() {
+        for (position, number) in order.enumerate() {
             // An update that is not shown still changes the state that later steps show.
-            let is_shown = place < head || place >= total - tail;
+            let is_shown = position < head || position >= total - tail;
             if !is_shown && !object::changes(history.rows()[number].action) {
                 continue;
             }
 
             let mut operation = history.operation(number);
+            // Show the client's own number: a history renames a process after an unknown outcome.
             if let Ok(number) = u32::try_from(number) {
                 operation.process = history.client(number);
             }
@@ -187,14 +201,14 @@ impl ObjectOrder {
 
             if is_shown {
                 // Only the user's program knows the states of its model.
-                let then = if history.model() == Model::Own {
+                let state_after = if history.model() == Model::Own {
                     None
                 } else {
-                    object.after(&operation)
+                    object.describe_state_after(&operation)
                 };
                 shown.push(OrderStep {
-                    number: place + 1,
-                    then,
+                    number: position + 1,
+                    state_after,
                     operation,
                 });
             }
@@ -216,8 +230,11 @@ impl OrderStep {
         let operation = &self.operation;
         let is_open = operation.outcome == Outcome::Unknown;
         let took_effect = is_open.then(|| "took effect, though no answer came".to_owned());
-        let then = self.then.as_ref().map(|then| format!("then {then}"));
-        let notes: Vec<String> = took_effect.into_iter().chain(then).collect();
+        let state_after = self
+            .state_after
+            .as_ref()
+            .map(|state_after| format!("then {state_after}"));
+        let notes: Vec<String> = took_effect.into_iter().chain(state_after).collect();
         Shown {
             number: self.number,
             route: crate::scene::Route::of(operation, |index| events.get(&index).copied()),

@@ -87,7 +87,9 @@ impl Report<'_> {
         meaning.to_owned()
     }
 
-    /// The labelled rows about a promise: its counts, undelivered elements, and the other promises.
+    /// Returns the report's rows, as label and text, about the checked *promise*: a guarantee other
+    /// than linearizability, such as at-least-once delivery. They give its statistics, the
+    /// undelivered elements, and the verdicts on other promises. A broken run has none.
     pub(crate) fn promise_rows(&self) -> Vec<(&'static str, String)> {
         if self.is_broken() {
             return Vec::new();
@@ -107,7 +109,8 @@ impl Report<'_> {
         if let Some(counts) = detail.undelivered {
             let advice = "If a dequeue without an answer takes nothing in your system, promise \
                           \"at-least-once-acked\"";
-            if counts.excused == counts.missing {
+            let unanswered_dequeues_explain_all = counts.excused == counts.missing;
+            if unanswered_dequeues_explain_all {
                 rows.push(("maybe lost", format!("{counts}. {advice}")));
             } else {
                 rows.push(("missing", counts.to_string()));

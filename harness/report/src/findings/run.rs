@@ -168,7 +168,7 @@ impl Report<'_> {
     }
 
     /// The advice after a broken run.
-    pub(crate) fn after_broken(&self) -> Option<&'static str> {
+    pub(crate) fn advice_if_broken(&self) -> Option<&'static str> {
         let run = self.run.as_ref()?;
         if !self.is_broken() {
             return None;
@@ -434,7 +434,7 @@ impl<'a> RunFacts<'a> {
         })
     }
 
-    fn answer_at_end(&self, nodes: &[&str]) -> bool {
+    fn is_any_alive_at_end(&self, nodes: &[&str]) -> bool {
         let mut last = self
             .status
             .last()
@@ -443,47 +443,11 @@ impl<'a> RunFacts<'a> {
         last.any(|(name, node)| node.alive && nodes.contains(&name.as_str()))
     }
 
-    /// How the run ended, in one line: recovery and final reads.
+    /// Says in one line how the run ended: whether it recovered, and how many keys were read.
     pub(crate) fn end_in_words(&self) -> String {
         let summary = self.summary;
         let has_program = self.spec.workload_program().is_some();
-        let served = if has_program { "answered" } else { "served" };
-        let had_faults = summary.all_injections().planned > 0 || !self.injections.is_empty();
-
-        let recovery = match &summary.recovery {
-            Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
-            Recovery::NotAsked => "recovery was not checked".to_owned(),
-            Recovery::Recovered { after } => {
-                let when = if had_faults {
-                    format!(
-                        " {} after the last heal",
-                        phrase::duration(Nanos::from(*after).0)
-                    )
-                } else {
-                    String::new()
-                };
-                // The summary may count a dead node as serving, if its clients went on to another.
-                let down = self.left_down();
-                let names = down.join(", ");
-                if down.is_empty() {
-                    format!("every node {served}{when}")
-                } else if self.answer_at_end(&down) {
-                    format!("the run did not wait for {names} to serve again")
-                } else if down.len() == self.plan.node_names().len() {
-                    format!("{names} did not come back")
-                } else {
-                    format!("{names} did not come back; the other nodes {served}{when}")
-                }
-            }
-            Recovery::NotRecovered { silent } => {
-                let when = if had_faults {
-                    "after the last heal"
-                } else {
-                    "at the end"
-                };
-                format!("{} took no update {when}", silent.join(", "))
-            }
-        };
+        let recovery = self.recovery_in_words();
 
         let last_steps = self.last_steps_in_words();
         if has_program {
@@ -503,6 +467,49 @@ impl<'a> RunFacts<'a> {
             phrase::count(read),
             phrase::counted(keys, "key")
         )
+    }
+
+    /// Says which nodes served again after the last fault was healed, and how soon.
+    fn recovery_in_words(&self) -> String {
+        let summary = self.summary;
+        let has_program = self.spec.workload_program().is_some();
+        let served = if has_program { "answered" } else { "served" };
+        let had_faults = summary.all_injections().planned > 0 || !self.injections.is_empty();
+
+        match &summary.recovery {
+            Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
+            Recovery::NotAsked => "recovery was not checked".to_owned(),
+            Recovery::Recovered { after } => {
+                let when = if had_faults {
+                    format!(
+                        " {} after the last heal",
+                        phrase::duration(Nanos::from(*after).0)
+                    )
+                } else {
+                    String::new()
+                };
+                // The summary may count a dead node as serving, if its clients went on to another.
+                let down = self.nodes_left_down();
+                let names = down.join(", ");
+                if down.is_empty() {
+                    format!("every node {served}{when}")
+                } else if self.is_any_alive_at_end(&down) {
+                    format!("the run did not wait for {names} to serve again")
+                } else if down.len() == self.plan.node_names().len() {
+                    format!("{names} did not come back")
+                } else {
+                    format!("{names} did not come back; the other nodes {served}{when}")
+                }
+            }
+            Recovery::NotRecovered { silent } => {
+                let when = if had_faults {
+                    "after the last heal"
+                } else {
+                    "at the end"
+                };
+                format!("{} took no update {when}", silent.join(", "))
+            }
+        }
     }
 
     /// What became of the replicas and of the check, each after a semicolon.
@@ -534,7 +541,7 @@ impl<'a> RunFacts<'a> {
 
     /// The nodes that died, that a fault took for good, or whose heal failed. A summary may say
     /// that they served, because their clients went on to another node.
-    fn left_down(&self) -> Vec<&str> {
+    fn nodes_left_down(&self) -> Vec<&str> {
         let faults = self.injections.iter();
         let lasting =
             faults.filter(|fault| fault.verified && (!fault.healed || fault.kind.is_for_good()));
@@ -711,13 +718,15 @@ impl<'a> RunFacts<'a> {
     }
 }
 
-fn band(injection: &InjectionRecord, end: u64, run: &RunFacts<'_>) -> Band {
+/// Converts an injected fault into the labelled time span that plots shade. A fault that was never
+/// healed lasts until `run_end`.
+fn band(injection: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) -> Band {
     let from = injection.started_at.unwrap_or(injection.requested_at).0;
     let to = match injection.ended_at {
         Some(ended) => ended.0.max(from),
         // An instant fault that was not verified has no recorded end either.
         None if injection.action.is_instant() => from,
-        None => end.max(from),
+        None => run_end.max(from),
     };
 
     let nodes = run.plan.nodes as usize;

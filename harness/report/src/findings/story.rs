@@ -1,12 +1,12 @@
 //! Narrates the events inside a simulated cluster, in numbered sentences.
 //!
-//! A run has thousands of turns. The story tells those that explain the finding: which node leads,
+//! A run has thousands of events. The story tells those that explain the finding: which node leads,
 //! which faults are injected and healed, which operations were called and what they were answered,
 //! and how many messages were lost meanwhile.
 
-mod cast;
 mod focus;
 mod late_messages;
+mod selected;
 mod stops;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,8 +18,8 @@ use crate::findings::report::Report;
 use crate::words::links;
 use crate::words::phrase::{self, Instants};
 
-pub(crate) use cast::Cast;
 pub(crate) use focus::Focus;
+pub(crate) use selected::SelectedOperations;
 use stops::{Stop, Stops};
 
 /// The most sentences of a story.
@@ -40,14 +40,14 @@ const REMARKS: [(&str, &str); 4] = [
 ];
 
 /// One event of the story, as a sentence.
-struct Turn {
+struct Sentence {
     time: u64,
     weight: Weight,
     text: String,
     /// The calling process, if this sentence tells of a call.
-    calls: Option<String>,
+    call_by: Option<String>,
     /// The calling process, if this sentence tells of an operation's end.
-    ends: Option<String>,
+    return_to: Option<String>,
     /// The outcome of the operation that ends here, in words.
     ending: Option<String>,
 }
@@ -79,30 +79,33 @@ impl Report<'_> {
     #[doc(hidden)]
     pub fn story_within(&self, room: usize) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
-        let cast = Cast::choose(self, moments);
-        let focus = Focus::find(self, moments, &cast);
+        let selected = SelectedOperations::choose(self, moments);
+        let focus = Focus::find(self, moments, &selected);
         let stops = match &self.run {
             Some(run) => Stops::attribute(moments, run.injections, run.exits),
             None => Stops::default(),
         };
-        let mut turns = joined(turns(moments, &cast, &focus, &stops));
-        if let Some(hold) = self.hold_step() {
-            let place = turns.partition_point(|turn| turn.time <= hold.time_ns);
-            turns.insert(place, Turn::new(hold.time_ns, Weight::Needed, hold.text));
+        let mut sentences = joined(narrate(moments, &selected, &focus, &stops));
+        if let Some(hold) = self.held_thread_step() {
+            let place = sentences.partition_point(|sentence| sentence.time <= hold.time_ns);
+            sentences.insert(
+                place,
+                Sentence::new(hold.time_ns, Weight::Needed, hold.text),
+            );
         }
-        turns.extend(self.last_states());
-        let turns = shortened(turns, &focus, room.max(2));
+        sentences.extend(self.last_states());
+        let sentences = shortened(sentences, &focus, room.max(2));
         let instants = Instants::telling_apart([]);
-        let numbered = turns.iter().zip(1..).map(|(turn, number)| {
-            let at = instants.say(turn.time);
-            let text = phrase::printable(&turn.text);
+        let numbered = sentences.iter().zip(1..).map(|(sentence, number)| {
+            let at = instants.say(sentence.time);
+            let text = phrase::printable(&sentence.text);
             format!("{number:>3}. {at} s  {text}")
         });
         numbered.collect()
     }
 
     /// The last status that each node reported before a stall.
-    fn last_states(&self) -> Vec<Turn> {
+    fn last_states(&self) -> Vec<Sentence> {
         let stall = self
             .finding()
             .filter(|finding| finding.kind == FindingKind::Stall && finding.time.0 > 0);
@@ -118,7 +121,7 @@ impl Report<'_> {
         let state = |node| {
             let mut said = before().filter_map(|sample| sample.nodes.get(&node));
             let words = state_in_words(said.find(|status| status.alive)?)?;
-            Some(Turn::new(
+            Some(Sentence::new(
                 stall.time.0,
                 Weight::Needed,
                 format!("{node} was last {words}"),
@@ -160,32 +163,33 @@ fn state_in_words(status: &NodeStatus) -> Option<String> {
     Some(role.to_owned() + &String::from_iter(parts.into_iter().flatten()))
 }
 
-impl Turn {
+impl Sentence {
     fn new(time: u64, weight: Weight, text: String) -> Self {
-        Turn {
+        Sentence {
             time,
             weight,
             text,
-            calls: None,
-            ends: None,
+            call_by: None,
+            return_to: None,
             ending: None,
         }
     }
 }
 
-/// Turns the run's events up to the violation into sentences. Lost messages are counted between
-/// them, and repeated remarks are dropped.
-fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Vec<Turn> {
-    // A node reports a step only once it is on disk, a little after the audit of invariants saw it.
-    // So the story goes on to the end of the millisecond.
-    let end = focus
-        .end()
-        .map_or(u64::MAX, |end| end.next_multiple_of(1_000_000));
-    let moments = &moments[..moments.partition_point(|moment| moment.time.0 <= end)];
+/// Narrates the run's events up to the violation, with a sentence for each one that matters. Lost
+/// messages are summed up in a sentence before the next event, and a node's repeated remarks, such
+/// as log lines, are dropped.
+fn narrate(
+    moments: &[Moment],
+    selected: &SelectedOperations,
+    focus: &Focus,
+    stops: &Stops<'_>,
+) -> Vec<Sentence> {
+    let moments = until_violation(moments, focus);
 
-    let mut turns = Vec::new();
-    let mut lost: BTreeMap<(&str, &str), u64> = BTreeMap::new();
-    let mut remarks = BTreeSet::new();
+    let mut sentences = Vec::new();
+    let mut lost_by_link: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+    let mut seen_remarks = BTreeSet::new();
     for moment in causes_first(moments) {
         if let Happening::Message {
             from,
@@ -193,27 +197,41 @@ fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> V
             arrived: false,
             ..
         } = &moment.what
-            && cast.has(from)
-            && cast.has(to)
+            && selected.involves(from)
+            && selected.involves(to)
         {
-            *lost.entry((from, to)).or_default() += 1;
+            *lost_by_link.entry((from, to)).or_default() += 1;
         }
 
-        let Some(turn) = turn(moment, cast, focus, stops) else {
+        let Some(sentence) = narrate_event(moment, selected, focus, stops) else {
             continue;
         };
-        if turn.weight == Weight::Remark && !remarks.insert(turn.text.clone()) {
-            continue;
+        if sentence.weight == Weight::Remark {
+            let is_new = seen_remarks.insert(sentence.text.clone());
+            if !is_new {
+                continue;
+            }
         }
 
         // Do not report lost messages before a remark or a late message, or one partition would be
         // told many times.
         if !matches!(moment.what, Happening::Says { .. } | Happening::Late { .. }) {
-            turns.extend(loss(moment.time.0, &std::mem::take(&mut lost)));
+            sentences.extend(summarize_lost_messages(moment.time.0, &lost_by_link));
+            lost_by_link.clear();
         }
-        turns.push(turn);
+        sentences.push(sentence);
     }
-    turns
+    sentences
+}
+
+/// Cuts off the events after the violation.
+fn until_violation<'a>(moments: &'a [Moment], focus: &Focus) -> &'a [Moment] {
+    // A node reports a step only once it is on disk, a little after the audit of invariants saw it.
+    // So the story goes on to the end of the millisecond.
+    let end = focus
+        .end()
+        .map_or(u64::MAX, |end| end.next_multiple_of(1_000_000));
+    &moments[..moments.partition_point(|moment| moment.time.0 <= end)]
 }
 
 /// Moves each violated invariant to the end of its millisecond. The audit sees a node's step at
@@ -229,8 +247,8 @@ fn causes_first(moments: &[Moment]) -> impl Iterator<Item = &Moment> {
     })
 }
 
-/// A sentence that counts the messages lost since the previous turn, by link.
-fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
+/// A sentence that counts the messages lost since the previous sentence, by link.
+fn summarize_lost_messages(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Sentence> {
     let all: u64 = lost.values().sum();
     if all == 0 {
         return None;
@@ -248,98 +266,119 @@ fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
         "{counted} {verb} lost meanwhile: {}{more}",
         named.join(", ")
     );
-    Some(Turn::new(time, Weight::Loss, text))
+    Some(Sentence::new(time, Weight::Loss, text))
 }
 
-/// The sentence for one event of the run, with its importance; `None` if the story leaves it out.
-fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Option<Turn> {
+/// Puts one event of the run into a sentence, with the weight that decides whether a shortened
+/// story keeps it. Returns `None` for an event that the story leaves out.
+fn narrate_event(
+    moment: &Moment,
+    selected: &SelectedOperations,
+    focus: &Focus,
+    stops: &Stops<'_>,
+) -> Option<Sentence> {
     let time = moment.time.0;
-    let mut turn = Turn::new(time, Weight::Event, String::new());
-
-    turn.text = match &moment.what {
+    let (weight, text) = match &moment.what {
+        Happening::Called { .. } | Happening::Ended { .. } => {
+            return narrate_operation(moment, selected, focus);
+        }
         Happening::Message { .. } => return None,
         // A start at time 0 is no restart.
         Happening::Started { .. } if time == 0 => return None,
+        // A sentence such as "n1 is killed" already covers this fault.
         Happening::Injected { injection, .. } | Happening::Healed { injection, .. }
-            if stops.is_told_by_its_nodes(*injection) =>
+            if stops.only_stops_nodes(*injection) =>
         {
             return None;
         }
+        Happening::Injected { injection, action } => {
+            let action = links::command(action);
+            (Weight::Event, format!("injection {injection}: {action}"))
+        }
+        Happening::Healed { injection, action } => {
+            let action = links::command(action);
+            let text = format!("injection {injection} is healed: {action}");
+            (Weight::Event, text)
+        }
         Happening::Campaigns { node, term } => {
-            turn.weight = Weight::Campaign;
-            format!("{node} starts an election for term {term}")
+            let text = format!("{node} starts an election for term {term}");
+            (Weight::Campaign, text)
         }
         Happening::Says { node, says } => {
-            turn.weight = if focus.is_relevant(time, node, says) {
+            let weight = if focus.is_relevant_remark(time, node, says) {
                 Weight::Relevant
             } else {
                 Weight::Remark
             };
-            format!("{node} {}", remark_in_words(says))
+            (weight, format!("{node} {}", remark_in_words(says)))
         }
-        Happening::Late { .. } if focus.tells_late_message(moment) => {
-            turn.weight = Weight::Cause;
-            late_messages::in_words(moment)?
+        Happening::Late { .. } if focus.is_relevant_late_message(moment) => {
+            (Weight::Cause, late_messages::in_words(moment)?)
         }
-        Happening::Injected { injection, action } => {
-            format!("injection {injection}: {}", links::command(action))
+        Happening::Unserved { nodes } => {
+            let text = format!("{} did not serve after the last heal", nodes.join(", "));
+            (Weight::Needed, text)
         }
-        Happening::Healed { injection, action } => {
-            format!(
-                "injection {injection} is healed: {}",
-                links::command(action)
-            )
+        Happening::Broken { invariant, seen } => {
+            (Weight::Needed, format!("{invariant} does not hold: {seen}"))
         }
+        _ => (Weight::Event, describe_node_change(moment, stops)?),
+    };
+    Some(Sentence::new(time, weight, text))
+}
+
+/// Puts the call or the end of a client's operation into a sentence. Returns `None` unless the
+/// operation is among those `selected` for the story.
+fn narrate_operation(
+    moment: &Moment,
+    selected: &SelectedOperations,
+    focus: &Focus,
+) -> Option<Sentence> {
+    let time = moment.time.0;
+    // The operations of the counterexample are the last to go when the story is shortened.
+    let weight = || {
+        if focus.is_in_counterexample(moment) {
+            Weight::Needed
+        } else {
+            Weight::Relevant
+        }
+    };
+
+    match &moment.what {
         Happening::Called {
             process,
             node,
             call,
-        } => {
-            if !cast.calls(process, time) {
-                return None;
-            }
-            turn.weight = Weight::Relevant;
-            turn.calls = Some(process.clone());
+        } if selected.has_call(process, time) => {
             // The history of a workload program need not name nodes.
-            if node.is_empty() {
+            let text = if node.is_empty() {
                 format!("{process} calls {call}")
             } else {
                 format!("{process} calls {call} at {node}")
-            }
+            };
+            Some(Sentence {
+                call_by: Some(process.clone()),
+                ..Sentence::new(time, weight(), text)
+            })
         }
         Happening::Ended {
             process,
             call,
             ending,
-        } => {
-            if !cast.ends(process, time) {
-                return None;
-            }
-            turn.weight = Weight::Relevant;
-            turn.ends = Some(process.clone());
-            turn.ending = Some(ending.clone());
-            format!("{process}'s {call} ends with {ending}")
+        } if selected.has_end(process, time) => {
+            let text = format!("{process}'s {call} ends with {ending}");
+            Some(Sentence {
+                return_to: Some(process.clone()),
+                ending: Some(ending.clone()),
+                ..Sentence::new(time, weight(), text)
+            })
         }
-        Happening::Unserved { nodes } => {
-            turn.weight = Weight::Needed;
-            format!("{} did not serve after the last heal", nodes.join(", "))
-        }
-        Happening::Broken { invariant, seen } => {
-            turn.weight = Weight::Needed;
-            format!("{invariant} does not hold: {seen}")
-        }
-        _ => change_of_a_node(moment, stops)?,
-    };
-
-    // The operations of the counterexample are the last to go when the story is shortened.
-    if focus.is_of_the_proof(moment) {
-        turn.weight = Weight::Needed;
+        _ => None,
     }
-    Some(turn)
 }
 
 /// The sentence for a node that stops, starts, leads or steps down.
-fn change_of_a_node(moment: &Moment, stops: &Stops<'_>) -> Option<String> {
+fn describe_node_change(moment: &Moment, stops: &Stops<'_>) -> Option<String> {
     let time = moment.time.0;
     let stopped = |node: &str, by_injection: &str, otherwise: &str| match stops.at(time, node) {
         Some(Stop::Injected(injection)) => {
@@ -369,47 +408,53 @@ fn change_of_a_node(moment: &Moment, stops: &Stops<'_>) -> Option<String> {
 }
 
 /// A call and its answer are one sentence if nothing was told between them.
-fn joined(turns: Vec<Turn>) -> Vec<Turn> {
-    let mut joined: Vec<Turn> = Vec::new();
-    for turn in turns {
+fn joined(sentences: Vec<Sentence>) -> Vec<Sentence> {
+    let mut joined: Vec<Sentence> = Vec::new();
+    for sentence in sentences {
         match joined.last_mut() {
-            Some(before) if turn.ends.is_some() && before.calls == turn.ends => {
-                let ending = turn.ending.unwrap_or_default();
+            Some(before)
+                if sentence.return_to.is_some() && before.call_by == sentence.return_to =>
+            {
+                let ending = sentence.ending.unwrap_or_default();
                 before.text = format!("{}: {ending}", before.text);
-                before.calls = None;
+                before.call_by = None;
             }
-            _ => joined.push(turn),
+            _ => joined.push(sentence),
         }
     }
     joined
 }
 
-/// Shortens the story to a readable length: the least important turns go first, and then those
-/// that are furthest from the violation.
-fn shortened(mut turns: Vec<Turn>, focus: &Focus, room: usize) -> Vec<Turn> {
+/// Shortens the story to a readable length: the least important sentences go first, and then
+/// those that are furthest from the violation.
+fn shortened(mut sentences: Vec<Sentence>, focus: &Focus, room: usize) -> Vec<Sentence> {
     for least in [Weight::Remark, Weight::Loss, Weight::Campaign] {
-        if turns.len() > room {
-            turns.retain(|turn| turn.weight != least);
+        if sentences.len() > room {
+            sentences.retain(|sentence| sentence.weight != least);
         }
     }
-    if turns.len() <= room {
-        return turns;
+    if sentences.len() <= room {
+        return sentences;
     }
-    let mut events = Vec::from_iter(turns.iter_mut().filter(|turn| turn.weight == Weight::Event));
-    events.sort_by_key(|turn| focus.distance(turn.time));
+    let mut events = Vec::from_iter(
+        sentences
+            .iter_mut()
+            .filter(|sentence| sentence.weight == Weight::Event),
+    );
+    events.sort_by_key(|sentence| focus.distance(sentence.time));
     for event in events.into_iter().take(room / 2) {
         event.weight = Weight::Cause;
     }
-    let mut ranked = Vec::from_iter(turns.into_iter().enumerate());
-    ranked.sort_by_key(|(_, turn)| (turn.weight, focus.distance(turn.time)));
+    let mut ranked = Vec::from_iter(sentences.into_iter().enumerate());
+    ranked.sort_by_key(|(_, sentence)| (sentence.weight, focus.distance(sentence.time)));
     let left_out = ranked.split_off(room - 1).len() as u64;
     ranked.sort_by_key(|(place, _)| *place);
     let text = format!(
         "({} are left out)",
         phrase::counted(left_out, "other event")
     );
-    let mut kept = Vec::from_iter(ranked.into_iter().map(|(_, turn)| turn));
-    kept.insert(0, Turn::new(kept[0].time, Weight::Needed, text));
+    let mut kept = Vec::from_iter(ranked.into_iter().map(|(_, sentence)| sentence));
+    kept.insert(0, Sentence::new(kept[0].time, Weight::Needed, text));
     kept
 }
 
@@ -432,12 +477,20 @@ mod tests {
     fn told_under(moments: &[Moment], faults: &[InjectionRecord]) -> Vec<String> {
         let focus = Focus::default();
         let stops = Stops::attribute(moments, faults, &[]);
-        let turns = shortened(
-            joined(turns(moments, &Cast::of_all(moments), &focus, &stops)),
+        let sentences = shortened(
+            joined(narrate(
+                moments,
+                &SelectedOperations::of_all(moments),
+                &focus,
+                &stops,
+            )),
             &focus,
             SENTENCES_MAX,
         );
-        turns.into_iter().map(|turn| turn.text).collect()
+        sentences
+            .into_iter()
+            .map(|sentence| sentence.text)
+            .collect()
     }
 
     fn called(time: u64, process: &str) -> Moment {

@@ -40,7 +40,7 @@ impl Report<'_> {
         if let Some(run) = &self.run {
             story(&mut out, run);
         }
-        why(&mut out, self);
+        write_reasons(&mut out, self);
         if let Some(run) = &self.run {
             coverage(&mut out, &Coverage::measure(self, run));
         }
@@ -117,12 +117,14 @@ fn coverage(out: &mut String, coverage: &Coverage) {
     }
 }
 
-fn why(out: &mut String, report: &Report<'_>) {
+/// Writes the reasons for the outcome as Markdown: the counterexample or why the checker gave up,
+/// the findings about nodes, what kept the run from passing, and advice.
+fn write_reasons(out: &mut String, report: &Report<'_>) {
     if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
-        contradiction(out, &scene);
+        write_contradiction(out, &scene);
         let _ = writeln!(out, "{}.\n", plain(&shrunk(found)));
         match &report.detail.examination {
-            Some(Ok(examination)) => consistency(out, examination),
+            Some(Ok(examination)) => write_consistency(out, examination),
             Some(Err(why)) => {
                 let _ = writeln!(out, "**How bad:** {}\n", plain(&not_examined(why)));
             }
@@ -134,14 +136,14 @@ fn why(out: &mut String, report: &Report<'_>) {
     }
 
     for finding in report.findings() {
-        if report.is_left_to_the_story(finding) {
+        if report.is_covered_by_timeline(finding) {
             continue;
         }
         let _ = writeln!(out, "{}\n", plain(&in_words(finding)));
     }
 
     for shortcoming in report.shortcomings() {
-        if !report.has_said(&shortcoming) {
+        if !report.is_stated_by_finding(&shortcoming) {
             let _ = writeln!(out, "- {}", plain(&shortcoming));
         }
     }
@@ -149,12 +151,12 @@ fn why(out: &mut String, report: &Report<'_>) {
         let _ = writeln!(out, "- {}", plain(&remark));
     }
 
-    if let Some(advice) = report.after_broken() {
+    if let Some(advice) = report.advice_if_broken() {
         let _ = writeln!(out, "\n{advice}\n");
     }
 }
 
-fn contradiction(out: &mut String, scene: &Scene) {
+fn write_contradiction(out: &mut String, scene: &Scene) {
     let _ = writeln!(out, "**{}**\n", plain(&scene.headline));
     for sentence in &scene.sentences {
         if *sentence != scene.headline {
@@ -190,7 +192,7 @@ fn contradiction(out: &mut String, scene: &Scene) {
 }
 
 /// Writes how stale the answers were, and a table of the weaker promises.
-fn consistency(out: &mut String, examination: &Examination) {
+fn write_consistency(out: &mut String, examination: &Examination) {
     let _ = writeln!(
         out,
         "**How bad:** {}\n",

@@ -35,42 +35,6 @@ impl Report<'_> {
 
 /// The top of the page: what was tested, the verdict, and sentences on what it means.
 fn banner(report: &Report<'_>) -> Banner {
-    let mut meaning = Vec::new();
-    // The reason of a broken run lists all its shortcomings anyway.
-    if let Some(run) = &report.run
-        && !report.is_broken()
-    {
-        meaning = report.shortcomings();
-        meaning.truncate(run.leading_shortcomings());
-    }
-    meaning.push(report.reason());
-    if report.counterexample().is_some()
-        && let Some(finding) = report.finding()
-        && !meaning.contains(&finding.text)
-    {
-        meaning.push(finding.text.clone());
-    }
-    if let Some(exhausted) = report.exhausted() {
-        meaning.push(advice::after_undecided(&exhausted.reason).to_owned());
-    } else if let Some(advice) = report.after_broken() {
-        meaning.push(advice.to_owned());
-    }
-    meaning.extend(report.remarks_in_sentences());
-
-    let outcome = report.outcome();
-    let word = phrase::sentence(outcome.name());
-    let title = if report.run.is_some() {
-        format!("{word}: {}", report.title())
-    } else {
-        match (outcome, report.claim()) {
-            (RunOutcome::Broken, _) => "Broken: nothing was tested".to_owned(),
-            (_, Some(claim)) => format!("{word}: the history {claim}"),
-            (RunOutcome::Violation, None) => "Violation: not linearizable".to_owned(),
-            (RunOutcome::Undecided, None) => word,
-            (RunOutcome::Pass, None) => "Linearizable".to_owned(),
-        }
-    };
-
     let what = match &report.run {
         Some(run) => {
             let mut what = run.what();
@@ -83,12 +47,55 @@ fn banner(report: &Report<'_>) -> Banner {
     };
 
     Banner {
-        outcome,
+        outcome: report.outcome(),
         what,
-        title,
-        meaning,
+        title: banner_title(report),
+        meaning: explain_outcome(report),
         warnings: report.warnings(),
     }
+}
+
+/// Words the verdict on a run or a checked file as a heading.
+fn banner_title(report: &Report<'_>) -> String {
+    let outcome = report.outcome();
+    let word = phrase::sentence(outcome.name());
+    if report.run.is_some() {
+        format!("{word}: {}", report.title())
+    } else {
+        match (outcome, report.claim()) {
+            (RunOutcome::Broken, _) => "Broken: nothing was tested".to_owned(),
+            (_, Some(claim)) => format!("{word}: the history {claim}"),
+            (RunOutcome::Violation, None) => "Violation: not linearizable".to_owned(),
+            (RunOutcome::Undecided, None) => word,
+            (RunOutcome::Pass, None) => "Linearizable".to_owned(),
+        }
+    }
+}
+
+/// Lists the sentences under the heading: the reasons for the outcome, advice, and remarks.
+fn explain_outcome(report: &Report<'_>) -> Vec<String> {
+    let mut sentences = Vec::new();
+    // The reason of a broken run lists all its shortcomings anyway.
+    if let Some(run) = &report.run
+        && !report.is_broken()
+    {
+        sentences = report.shortcomings();
+        sentences.truncate(run.leading_shortcomings());
+    }
+    sentences.push(report.reason());
+    if report.counterexample().is_some()
+        && let Some(finding) = report.finding()
+        && !sentences.contains(&finding.text)
+    {
+        sentences.push(finding.text.clone());
+    }
+    if let Some(exhausted) = report.exhausted() {
+        sentences.push(advice::after_undecided(&exhausted.reason).to_owned());
+    } else if let Some(advice) = report.advice_if_broken() {
+        sentences.push(advice.to_owned());
+    }
+    sentences.extend(report.remarks_in_sentences());
+    sentences
 }
 
 fn sections_of_file(report: &Report<'_>) -> Markup {
@@ -183,7 +190,7 @@ fn spread(report: &Report<'_>, spread: &Spread) -> Markup {
 fn findings(report: &Report<'_>) -> Markup {
     let findings = report
         .findings()
-        .filter(|finding| !report.is_left_to_the_story(finding));
+        .filter(|finding| !report.is_covered_by_timeline(finding));
     html! {
         @for finding in findings {
             p { (prose(&in_words(finding))) }

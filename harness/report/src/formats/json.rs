@@ -32,7 +32,7 @@ impl Report<'_> {
     pub fn all_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.recording.warnings.iter().map(ToString::to_string));
         for finding in self.leading_findings() {
-            if finding.severity == Severity::Warning && !self.is_left_to_the_story(finding) {
+            if finding.severity == Severity::Warning && !self.is_covered_by_timeline(finding) {
                 warnings.push(finding.text.clone());
             }
         }
@@ -336,6 +336,9 @@ pub fn shrinking(log: &ShrinkLog) -> Json {
     })
 }
 
+/// Converts the checker's judgement into its JSON form. The fields that every verdict has come
+/// first. Those of a promise (a guarantee other than linearizability), a violation or an undecided
+/// check are filled in where they apply.
 fn judged<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
     let detail = &report.detail;
     let mut judged = Judged {

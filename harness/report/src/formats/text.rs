@@ -22,14 +22,16 @@ use crate::findings::understanding;
 use crate::overview::coverage::Coverage;
 use crate::overview::harm::Harm;
 use crate::words::phrase;
-use blocks::Screen;
+use blocks::{PARAGRAPH_WIDTH, Screen};
 use fitting::Rank;
 
 /// A command ends a violation with at most this many lines of its own, such as `next:`.
 const CLOSING_LINES: usize = 2;
 
 impl Report<'_> {
-    /// The report as a terminal shows it.
+    /// Renders the report for a terminal: the outcome, its reasons, statistics, and where to look
+    /// next. Each passage is written with a rank of importance, by which a brief `layout` then
+    /// drops passages.
     pub fn to_text(&self, layout: Layout) -> String {
         let mut screen = Screen::new(layout);
         let page = &mut screen;
@@ -37,11 +39,50 @@ impl Report<'_> {
         let outcome = page.paint.outcome(self.outcome());
         page.line(&format!("{outcome}  {}", phrase::printable(&self.title())));
         page.gap();
-        run::findings(page, self);
+        run::print_findings(page, self);
 
-        // The shortcomings of the run as a whole come first. The others follow the verdict.
+        let other_shortcomings = self.print_leading_shortcomings(page);
+
+        overview::print_harm(page, Harm::assess(self));
+        if let Some(run) = &self.run {
+            overview::print_timeline(page, run);
+        }
+        verdict::print_reasons(page, self, &other_shortcomings);
+        if let Some(run) = &self.run {
+            overview::print_coverage(page, &Coverage::measure(self, run));
+        }
+
+        if let Some((assessment, judgement)) = self.levels() {
+            isolation::print_levels(page, assessment, judgement, self.recording);
+        }
+        for (label, text) in self.promise_rows() {
+            page.ranked(Rank::Remark)
+                .paragraph(label, &text, PARAGRAPH_WIDTH);
+        }
+
+        self.print_statistics(page);
+
+        page.ranked(Rank::Notice)
+            .verbatim("more", "--verbose prints the whole report");
+        if let Some(run) = &self.run {
+            run::print_paths_and_commands(page, self, run);
+        }
+        if self.run.is_some() || self.outcome() != RunOutcome::Pass {
+            page.ranked(Rank::Diagnosis)
+                .verbatim("again", &self.command);
+        }
+
+        match layout.room_beside(CLOSING_LINES) {
+            Some(room) => screen.into_brief_text(self.outcome(), room),
+            None => screen.into_text(),
+        }
+    }
+
+    /// Prints the reasons against a pass that concern the run as a whole. Returns the other
+    /// reasons, which follow the verdict.
+    fn print_leading_shortcomings(&self, page: &mut Screen) -> Vec<String> {
         let mut shortcomings = self.shortcomings();
-        shortcomings.retain(|shortcoming| !self.has_said(shortcoming));
+        shortcomings.retain(|shortcoming| !self.is_stated_by_finding(shortcoming));
         let leading = self
             .run
             .as_ref()
@@ -55,25 +96,13 @@ impl Report<'_> {
             page.ranked(Rank::Remark).sentences(&reason);
             page.gap();
         }
+        shortcomings
+    }
 
-        overview::harm(page, Harm::assess(self));
+    /// Prints what was run or read, how much of it was judged, and how long that took.
+    fn print_statistics(&self, page: &mut Screen) {
         if let Some(run) = &self.run {
-            overview::story(page, run);
-        }
-        verdict::why(page, self, &shortcomings);
-        if let Some(run) = &self.run {
-            overview::coverage(page, &Coverage::measure(self, run));
-        }
-
-        if let Some((assessment, judgement)) = self.levels() {
-            isolation::levels(page, assessment, judgement, self.recording);
-        }
-        for (word, text) in self.promise_rows() {
-            page.ranked(Rank::Remark).paragraph(word, &text, 86);
-        }
-
-        if let Some(run) = &self.run {
-            run::counts(page, self, run);
+            run::print_counts(page, self, run);
         } else if let Some(tally) = &self.tally {
             page.ranked(Rank::Claim)
                 .entry("read as", &understanding::line(self, tally));
@@ -90,21 +119,6 @@ impl Report<'_> {
         }
         if let Some(timings) = self.timings {
             page.ranked(Rank::Detail).entry("took", &took(timings));
-        }
-
-        page.ranked(Rank::Notice)
-            .verbatim("more", "--verbose prints the whole report");
-        if let Some(run) = &self.run {
-            run::where_to_look(page, self, run);
-        }
-        if self.run.is_some() || self.outcome() != RunOutcome::Pass {
-            page.ranked(Rank::Diagnosis)
-                .verbatim("again", &self.command);
-        }
-
-        match layout.room_beside(CLOSING_LINES) {
-            Some(room) => screen.into_brief_text(self.outcome(), room),
-            None => screen.into_text(),
         }
     }
 }

@@ -11,9 +11,9 @@ use crate::findings::figures::samples::Ending;
 use crate::findings::figures::waits::Outage;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::overview::harm::{noun, share, unknown};
+use crate::overview::harm::{describe_share, describe_unknown_calls, noun};
 use crate::overview::leaders::{
-    AFTERMATH, Reign, Span, exits_of, hits, reign_at, reigns, span, stopped,
+    AFTERMATH, Reign, Span, exits_of, fault_span, hits, reign_at, reigns, stopped_nodes,
 };
 use crate::overview::outages::Outages;
 use crate::overview::proposals;
@@ -53,7 +53,7 @@ pub(crate) struct Leaders {
     /// How many faults on the leader could have forced a failover: they stopped at most half of the
     /// nodes, and were no exits with an immediate restart.
     #[serde(skip)]
-    chances: u64,
+    possible_failovers: u64,
     #[serde(skip)]
     longest_fault: u64,
 }
@@ -68,6 +68,8 @@ struct Counts {
 }
 
 impl Coverage {
+    /// Measures how much a run exercised the system: leader changes, restarts, outages and lost
+    /// updates. It also words them as rows and warnings, which tell a reader what a pass is worth.
     pub(crate) fn measure(report: &Report<'_>, run: &RunFacts<'_>) -> Self {
         let losses = report.detail.losses.as_ref();
         let figures = report.figures();
@@ -87,62 +89,45 @@ impl Coverage {
             lines: Vec::new(),
         };
 
-        let is_calm = run.injections.is_empty()
-            && coverage
-                .leaders
-                .as_ref()
-                .is_none_or(|leaders| leaders.changes == 0);
-        coverage
-            .lines
-            .push(LabelledRow::new("exercised", coverage.exercised()).routine_if(is_calm));
-        let lines = &mut coverage.lines;
-        let warnings = &mut coverage.warnings;
-        if let Some(assertions) = run.assertions
-            && !assertions.is_empty()
-        {
-            lines.push(LabelledRow::new("assertions", assertions.to_string()));
-        }
-        if let Some(outage) = coverage.longest_outage {
-            let is_short = outage.length_ns < NOTABLE_OUTAGE;
-            lines.push(LabelledRow::new("outage", outage.in_words()).routine_if(is_short));
-        }
-        if let Some(words) = advice::left_out(&run.spec.keys().left_out) {
-            lines.push(LabelledRow::new("left out", words));
-        }
+        coverage.lines = coverage.activity_rows(run);
 
-        // These rows and warnings say what a pass is worth.
+        let warnings = &mut coverage.warnings;
         if report.outcome() == RunOutcome::Pass {
-            // Skip the row on missing updates if the promise's own counts already report them.
-            if report.detail.undelivered.is_none()
-                && report.detail.census.is_none()
-                && report.has_history()
-            {
-                lines.push(excused(run, losses));
-            }
-            let untried = phrase::printable(&run.untried_faults.join(", "));
-            if !untried.is_empty() {
-                lines.push(LabelledRow::new("not tried", untried));
-            }
-            // Only a simulated protocol can be told to show more.
-            if let Some(ending) = run.ending
-                && run.spec.lab_kind().is_simulated()
-                && let Some(words) = advice::not_checked(&ending.observations.unchecked)
-            {
-                lines.push(LabelledRow::new("unchecked", words));
-            }
+            coverage.lines.extend(untested_rows(report, run));
 
             let leaders = coverage.leaders.as_ref();
             warnings.extend(outages.warning(run));
             warnings.extend(leaders.and_then(Leaders::warning));
-            warnings.extend(losses.and_then(maybe_lost));
+            warnings.extend(losses.and_then(undelivered_warning));
             warnings.extend(instability_warning(run, leaders, &figures));
         }
 
         warnings.extend(proposals::propose(&figures, run));
-        if let Some(words) = run.stretch.and_then(stretched) {
-            lines.push(LabelledRow::new("delayed", words));
+        if let Some(words) = run.stretch.and_then(describe_delay) {
+            coverage.lines.push(LabelledRow::new("delayed", words));
         }
         coverage
+    }
+
+    /// Builds the rows on what happened in the run. Only the verbose report shows a *routine* row.
+    fn activity_rows(&self, run: &RunFacts<'_>) -> Vec<LabelledRow> {
+        let leader_changes = self.leaders.as_ref().map_or(0, |leaders| leaders.changes);
+        let is_calm = run.injections.is_empty() && leader_changes == 0;
+        let mut rows = vec![LabelledRow::new("exercised", self.exercised()).routine_if(is_calm)];
+
+        if let Some(assertions) = run.assertions
+            && !assertions.is_empty()
+        {
+            rows.push(LabelledRow::new("assertions", assertions.to_string()));
+        }
+        if let Some(outage) = self.longest_outage {
+            let is_short = outage.length_ns < NOTABLE_OUTAGE;
+            rows.push(LabelledRow::new("outage", outage.in_words()).routine_if(is_short));
+        }
+        if let Some(words) = advice::left_out(&run.spec.keys().left_out) {
+            rows.push(LabelledRow::new("left out", words));
+        }
+        rows
     }
 
     fn exercised(&self) -> String {
@@ -165,7 +150,10 @@ impl Coverage {
 }
 
 impl Leaders {
-    fn count(run: &RunFacts<'_>, end: u64) -> Self {
+    /// Counts the leader changes of a run, the faults that hit the leader, and the changes that
+    /// faults caused. That shows whether the run has tested a failover. A *reign* is one node's
+    /// time as the leader.
+    fn count(run: &RunFacts<'_>, run_end: u64) -> Self {
         let roles = run.roles();
         let reigns = reigns(&roles);
         let nodes = run.plan.nodes;
@@ -176,7 +164,7 @@ impl Leaders {
             .collect();
 
         let mut on_leader = Vec::new();
-        let mut chances = 0;
+        let mut possible_failovers = 0;
         let mut longest_fault = 0;
         for &fault in &verified {
             let has_leader_exited = exits_of(run, fault).any(|exit| {
@@ -188,20 +176,18 @@ impl Leaders {
                 continue;
             }
 
-            // A failpoint or a compaction is not meant to depose a leader. An external cluster has
-            // no other faults than declared ones.
-            let is_external = run.plan.external.is_some() && !fault.action.is_instant();
-            let may_depose = fault.kind != FaultKind::Command || is_external;
-            let leader = reign_at(&reigns, fault.requested_at.0);
-            if may_depose && leader.is_some_and(|reign| hits(fault, reign.node.as_str(), nodes)) {
-                on_leader.push(fault);
+            if !targets_leader(fault, run, &reigns) {
+                continue;
+            }
+            on_leader.push(fault);
 
-                // A failover is possible only if the fault stops at most half of the nodes.
-                if nodes > 1 && stopped(&fault.action).len() * 2 <= nodes as usize {
-                    let Span { from, to } = span(run, fault);
-                    chances += 1;
-                    longest_fault = to.min(end).saturating_sub(from).max(longest_fault);
-                }
+            let can_fail_over =
+                nodes > 1 && stopped_nodes(&fault.action).len() * 2 <= nodes as usize;
+            if can_fail_over {
+                let Span { from, to } = fault_span(run, fault);
+                let duration = to.min(run_end).saturating_sub(from);
+                possible_failovers += 1;
+                longest_fault = longest_fault.max(duration);
             }
         }
 
@@ -210,18 +196,18 @@ impl Leaders {
             changes_by_faults: changes_caused_by(&verified, run, &reigns),
             faults_on_leader: on_leader.len() as u64,
             failovers: changes_caused_by(&on_leader, run, &reigns),
-            chances,
+            possible_failovers,
             longest_fault,
         }
     }
 
     fn warning(&self) -> Option<String> {
-        (self.chances > 0 && self.failovers == 0).then(|| {
+        (self.possible_failovers > 0 && self.failovers == 0).then(|| {
             format!(
                 "No failover was tested: {} hit the leader, for {} at most, but no other node {}. \
                  If the system takes longer to elect a leader, raise `nemesis.duration` in the \
                  scenario.",
-                counted(self.chances, "fault"),
+                counted(self.possible_failovers, "fault"),
                 phrase::duration(self.longest_fault),
                 if self.changes == 0 {
                     "ever led"
@@ -238,11 +224,21 @@ impl Leaders {
 fn changes_caused_by(faults: &[&InjectionRecord], run: &RunFacts<'_>, reigns: &[Reign<'_>]) -> u64 {
     let caused = reigns.windows(2).filter(|pair| {
         faults.iter().any(|fault| {
-            let Span { from, to } = span(run, fault);
+            let Span { from, to } = fault_span(run, fault);
             from <= pair[1].from && to.saturating_add(AFTERMATH) >= pair[0].to
         })
     });
     caused.count() as u64
+}
+
+/// Whether a fault is of a kind that may depose a leader, and hit the node that led at the time.
+fn targets_leader(fault: &InjectionRecord, run: &RunFacts<'_>, reigns: &[Reign<'_>]) -> bool {
+    // A failpoint or a compaction is not meant to depose a leader. An external cluster has no other
+    // faults than declared ones.
+    let is_external = run.plan.external.is_some() && !fault.action.is_instant();
+    let may_depose = fault.kind != FaultKind::Command || is_external;
+    let leader = reign_at(reigns, fault.requested_at.0);
+    may_depose && leader.is_some_and(|reign| hits(fault, reign.node.as_str(), run.plan.nodes))
 }
 
 /// How often a node was started again after a fault had ended it.
@@ -261,8 +257,32 @@ fn restarts(fault: &InjectionRecord) -> u64 {
     }
 }
 
-/// The acknowledged updates that are gone although the run passed.
-fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledRow {
+/// Builds the rows on what a pass leaves open: missing updates, untried faults and skipped checks.
+fn untested_rows(report: &Report<'_>, run: &RunFacts<'_>) -> Vec<LabelledRow> {
+    let mut rows = Vec::new();
+    // Skip the row on missing updates if the promise's own counts already report them.
+    if report.detail.undelivered.is_none() && report.detail.census.is_none() && report.has_history()
+    {
+        rows.push(missing_updates_row(run, report.detail.losses.as_ref()));
+    }
+    let untried = phrase::printable(&run.untried_faults.join(", "));
+    if !untried.is_empty() {
+        rows.push(LabelledRow::new("not tried", untried));
+    }
+    // Only a simulated protocol can be told to show more.
+    if let Some(ending) = run.ending
+        && run.spec.lab_kind().is_simulated()
+        && let Some(words) = advice::not_checked(&ending.observations.unchecked)
+    {
+        rows.push(LabelledRow::new("unchecked", words));
+    }
+    rows
+}
+
+/// Builds the row on acknowledged updates that are missing or unchecked although the run passed. A
+/// missing update is *excused* if an operation of unknown outcome may have removed it. `losses` is
+/// `None` if the model does not count them. Only the verbose report shows a *routine* row.
+fn missing_updates_row(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledRow {
     let Some(losses) = losses else {
         let open = counted(run.summary.unknown(), "operation");
         let text = format!("not counted; {open} had an unknown outcome");
@@ -278,19 +298,19 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledRow {
         };
         clauses.push(format!(
             "{} {gone}; {} may have {how} {}",
-            share(losses, losses.excused),
-            unknown(losses.updates, losses.unknown),
+            describe_share(losses, losses.excused),
+            describe_unknown_calls(losses.updates, losses.unknown),
             if losses.excused == 1 { "it" } else { "them" },
         ));
     }
     if losses.lost > 0 {
-        let lost = share(losses, losses.lost);
+        let lost = describe_share(losses, losses.lost);
         clauses.push(format!(
             "{lost} missing at the end, which the promise allows"
         ));
     }
     if losses.unchecked > 0 {
-        let unchecked = share(losses, losses.unchecked);
+        let unchecked = describe_share(losses, losses.unchecked);
         clauses.push(format!("{unchecked} not checked by a final read"));
     }
 
@@ -380,20 +400,20 @@ fn lost_at_the_start(figures: &Figures) -> u64 {
 
 /// A warning if only unanswered dequeues explain missing elements. A consumer never sees what such
 /// a dequeue took, so to the user it is lost.
-fn maybe_lost(losses: &Losses) -> Option<String> {
+fn undelivered_warning(losses: &Losses) -> Option<String> {
     (losses.updates == Updates::Enqueues && losses.excused > 0).then(|| {
         format!(
             "{} never delivered, and only {} can explain that. If such a dequeue takes nothing in \
              your system, they were lost.",
-            share(losses, losses.excused),
-            unknown(losses.updates, losses.unknown),
+            describe_share(losses, losses.excused),
+            describe_unknown_calls(losses.updates, losses.unknown),
         )
     })
 }
 
 /// Says how much longer than planned the faults took, if by a second or more. A smaller delay is
 /// normal, since the gap before a fault counts from the verified heal of the previous one.
-fn stretched(stretch: &Stretch) -> Option<String> {
+fn describe_delay(stretch: &Stretch) -> Option<String> {
     (stretch.stretched_by.as_secs() >= 1).then(|| {
         let failover = stretch
             .first_failover

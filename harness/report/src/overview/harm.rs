@@ -112,13 +112,13 @@ impl Harm {
             return None;
         }
         let headline = match (losses.excused, losses.updates) {
-            (0, _) => format!("{} lost", share(losses, lost)),
+            (0, _) => format!("{} lost", describe_share(losses, lost)),
             (more, updates) => format!(
                 "At least {} lost; {} more {} missing, which {} can explain",
-                share(losses, lost),
+                describe_share(losses, lost),
                 count(more),
                 if more == 1 { "is" } else { "are" },
-                unknown(updates, losses.unknown),
+                describe_unknown_calls(updates, losses.unknown),
             ),
         };
         Some(Harm {
@@ -176,7 +176,7 @@ pub(super) fn noun(updates: Updates) -> &'static str {
 }
 
 /// Some of the acknowledged updates, with their verb: `21 of 106 acknowledged adds were`.
-pub(super) fn share(losses: &Losses, some: u64) -> String {
+pub(super) fn describe_share(losses: &Losses, some: u64) -> String {
     let part = count(some);
     let all = count(losses.acknowledged);
     if losses.updates == Updates::Amounts {
@@ -188,7 +188,7 @@ pub(super) fn share(losses: &Losses, some: u64) -> String {
 }
 
 /// The operations that excuse missing updates: `21 dequeues of unknown outcome`.
-pub(super) fn unknown(updates: Updates, number: u64) -> String {
+pub(super) fn describe_unknown_calls(updates: Updates, number: u64) -> String {
     let noun = match updates {
         Updates::Adds => "remove",
         Updates::Enqueues => "dequeue",

@@ -21,40 +21,33 @@ pub(super) struct Reign<'a> {
     pub(super) elections: Vec<u64>,
 }
 
-/// The reigns in order. Of two nodes that both claim to lead, the one with the higher term does;
-/// without terms, the one whose claim is newer, since a deposed leader may not know it yet.
+/// Derives from samples of the nodes' status which node led when. Returns the *reigns* in order:
+/// each is one node's time as the leader, until another node took over.
 pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
     let mut reigns: Vec<Reign<'_>> = Vec::new();
-    // Since when each node has claimed to lead.
-    let mut claims: BTreeMap<&NodeName, u64> = BTreeMap::new();
+    let mut leading_since: BTreeMap<&NodeName, u64> = BTreeMap::new();
     let mut highest_term = None;
 
     for sample in samples {
         let now = sample.time.0;
-        let mut leader = None;
-        for (node, status) in sample.nodes.iter().filter(|(_, status)| status.alive) {
-            if status.role == Some(Role::Leader) {
-                let since = *claims.entry(node).or_insert(now);
-                leader = leader.max(Some((status.term, since, node)));
-            } else {
-                claims.remove(node);
-            }
-        }
-
-        let Some((term, since, node)) = leader else {
+        update_claims(&mut leading_since, sample);
+        let Some(LeaderClaim { term, since, node }) = strongest_claim(&leading_since, sample)
+        else {
             continue;
         };
-        // A deposed leader may still claim its old term.
-        if term.is_some() && term < highest_term {
+        // A deposed leader may still claim its old term. A system without terms has `None`.
+        if let (Some(term), Some(highest)) = (term, highest_term)
+            && term < highest
+        {
             continue;
         }
-        let is_elected = since == now || term > highest_term;
+        let is_newly_elected = since == now || term > highest_term;
         highest_term = term;
 
         match reigns.last_mut() {
             Some(reign) if reign.node == node => {
                 reign.to = now;
-                if is_elected {
+                if is_newly_elected {
                     reign.elections.push(now);
                 }
             }
@@ -67,6 +60,43 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
         }
     }
     reigns
+}
+
+/// A node's claim to be the leader.
+struct LeaderClaim<'a> {
+    term: Option<u64>,
+    since: u64,
+    node: &'a NodeName,
+}
+
+/// Notes since when each node has claimed to lead. A node that does not answer keeps its entry.
+fn update_claims<'a>(leading_since: &mut BTreeMap<&'a NodeName, u64>, sample: &'a StatusSample) {
+    for (node, status) in sample.nodes.iter().filter(|(_, status)| status.alive) {
+        if status.role == Some(Role::Leader) {
+            leading_since.entry(node).or_insert(sample.time.0);
+        } else {
+            leading_since.remove(node);
+        }
+    }
+}
+
+/// Picks the leader among the live nodes that claim to lead: the one with the highest term, or
+/// without terms the one with the newest claim, since a deposed leader may not know it yet.
+fn strongest_claim<'a>(
+    leading_since: &BTreeMap<&'a NodeName, u64>,
+    sample: &StatusSample,
+) -> Option<LeaderClaim<'a>> {
+    leading_since
+        .iter()
+        .filter_map(|(&node, &since)| {
+            let status = sample.nodes.get(node).filter(|status| status.alive)?;
+            Some(LeaderClaim {
+                term: status.term,
+                since,
+                node,
+            })
+        })
+        .max_by_key(|claim| (claim.term, claim.since, claim.node))
 }
 
 /// The latest period of leadership that had begun by `time`.
@@ -83,7 +113,7 @@ pub(super) struct Span {
 
 /// When a fault may have begun, and when it was over. A failpoint may end its node long after it
 /// was switched on, and is over only when that node is back.
-pub(super) fn span(run: &RunFacts<'_>, fault: &InjectionRecord) -> Span {
+pub(super) fn fault_span(run: &RunFacts<'_>, fault: &InjectionRecord) -> Span {
     let mut healed = fault.ended_at.map_or(u64::MAX, |time| time.0);
     for exit in exits_of(run, fault) {
         healed = healed.max(exit.back_at.map_or(u64::MAX, |time| time.0));
@@ -115,12 +145,14 @@ pub(super) fn hits(fault: &InjectionRecord, node: &str, nodes: u32) -> bool {
             count * 2 >= nodes as usize || (count > 0 && fault.kind == FaultKind::CutService)
         }
         Action::Command { node: aim, .. } | Action::Once { node: aim, .. } => aim.as_str() == node,
-        action => stopped(action).iter().any(|name| name.as_str() == node),
+        action => stopped_nodes(action)
+            .iter()
+            .any(|name| name.as_str() == node),
     }
 }
 
 /// The nodes that an action surely keeps from working.
-pub(super) fn stopped(action: &Action) -> BTreeSet<&NodeName> {
+pub(super) fn stopped_nodes(action: &Action) -> BTreeSet<&NodeName> {
     match action {
         Action::Starve { .. } | Action::Ambush { .. } | Action::FillDisk { .. } => BTreeSet::new(),
         action => action.lives(),

@@ -6,7 +6,7 @@ use testimony_engine::{InjectionRecord, Nanos};
 
 use crate::findings::figures::waits::{Outage, SUSPICIOUS, Waits};
 use crate::findings::run::RunFacts;
-use crate::overview::leaders::{AFTERMATH, Span, span};
+use crate::overview::leaders::{AFTERMATH, Span, fault_span};
 use crate::words::phrase::{self, Instants};
 
 /// The outages of a run.
@@ -54,7 +54,7 @@ impl Outages {
 
 /// The time in which a fault may have kept the system from serving.
 fn effect(run: &RunFacts<'_>, fault: &InjectionRecord) -> Range<u64> {
-    let Span { from, mut to } = span(run, fault);
+    let Span { from, mut to } = fault_span(run, fault);
     // A fault that was never seen in effect has no recorded end, though the lab gave it up.
     if !fault.verified && (fault.healed || fault.action.is_instant()) {
         to = from.saturating_add(Nanos::from(run.plan.verify_timeout).0);

@@ -15,7 +15,9 @@ use crate::findings::run::RunFacts;
 use crate::findings::run::finding::claim;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
-use crate::overview::leaders::{AFTERMATH, Reign, Span, exits_of, hits, reign_at, reigns, span};
+use crate::overview::leaders::{
+    AFTERMATH, Reign, Span, exits_of, fault_span, hits, reign_at, reigns,
+};
 use crate::scene::{Scene, Shown};
 use crate::words::links;
 use crate::words::phrase;
@@ -27,88 +29,126 @@ const VALUE_MAX: usize = 24;
 /// Log lines are quoted from this long before and after a step, in nanoseconds.
 const NEAR: u64 = 1_000_000_000;
 
-/// The steps in order; none unless the history is illegal and has times, or a finding follows a
-/// fault. `read_log` gives the lines that a node wrote between two times.
+/// Builds the short timeline of how a run came to its violation: which node led, the most relevant
+/// fault, and the answers that contradict each other. It is empty unless the history is illegal and
+/// has times, or a finding follows a fault.
+///
+/// The steps quote their nodes' logs. `read_log` gives the lines that a node wrote between two
+/// times.
 pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) -> Vec<Step> {
     let scene = report.scene().unwrap_or_default();
-    let answers = answers(report, &scene).unwrap_or_default();
+    let answers = contradicting_answer_steps(report, &scene).unwrap_or_default();
     if answers.is_empty() {
         return story_of_finding(report).unwrap_or_default();
     }
 
-    let first = answers.iter().map(|step| step.time_ns).min();
-    let last = answers.iter().map(|step| step.time_ns).max();
-    let (Some(run), Some(first), Some(last)) = (&report.run, first, last) else {
+    let first_at = answers.iter().map(|step| step.time_ns).min();
+    let last_at = answers.iter().map(|step| step.time_ns).max();
+    let (Some(run), Some(first_at), Some(last_at)) = (&report.run, first_at, last_at) else {
         return Vec::new();
     };
     let roles = run.roles();
-    let reigns = reigns(&roles);
+    let leaders = reigns(&roles);
 
-    // An update is lost soon after it was last seen, whatever fault is in effect at the later read.
-    let seen = last_sighting(report, &scene);
-    let fault = match &seen {
-        Some(seen) => {
-            most_relevant_fault(run, std::slice::from_ref(seen), &reigns, seen.time_ns, last)
-        }
-        None => most_relevant_fault(run, &answers, &reigns, first, last),
+    // Choose the fault to show. A lost update vanished soon after the last read that had it, so
+    // search from that read if there is one.
+    let last_good_read = last_read_of_lost_update(report, &scene);
+    let fault = match &last_good_read {
+        Some(read) => most_relevant_fault(
+            run,
+            std::slice::from_ref(read),
+            &leaders,
+            read.time_ns,
+            last_at,
+        ),
+        None => most_relevant_fault(run, &answers, &leaders, first_at, last_at),
     };
-    let start = fault.map_or(first, |fault| span(run, fault).from.min(first));
-    let mut steps = leadership(&reigns, start, last);
+    let start = fault.map_or(first_at, |fault| fault_span(run, fault).from.min(first_at));
+
+    let mut steps = leader_steps(&leaders, start, last_at);
 
     if let Some(fault) = fault {
-        // The fault's steps quote the log of one node that it hit: the leader if possible, or else
-        // one that answered.
-        let leader = reign_at(&reigns, span(run, fault).from).map(|reign| reign.node.as_str());
-        let asked = answers.iter().filter_map(|step| step.node.as_deref());
-        let nodes = run.plan.node_names();
-        let all = nodes.iter().map(NodeName::as_str);
-        let victim = leader
-            .into_iter()
-            .chain(asked)
-            .chain(all)
-            .find(|node| hits(fault, node, run.plan.nodes));
-        steps.extend(fault_steps(run, fault, victim.or(leader), last));
+        let node = node_to_quote(run, fault, &leaders, &answers);
+        steps.extend(fault_steps(run, fault, node.as_deref(), last_at));
     }
 
-    // A leader that has only just been elected may answer before it has caught up.
-    if let Some(reign) = reign_at(&reigns, last)
-        && let Some(&elected) = reign.elections.iter().rfind(|&&time| time <= last)
-        && elected > start.max(last.saturating_sub(AFTERMATH))
-        && steps.iter().all(|step| step.time_ns != elected)
+    if let Some(election) = recent_election_step(&leaders, start, last_at)
+        && !has_step_at(&steps, election.time_ns)
     {
-        let node = reign.node.as_str();
-        steps.push(Step::new(
-            elected,
-            Some(node),
-            &format!("{node} was elected"),
-        ));
+        steps.push(election);
     }
 
     // The node of the last answer may have lost its state in a later fault.
-    if seen.is_none()
+    if last_good_read.is_none()
         && let Some(answer) = answers.iter().max_by_key(|step| step.time_ns)
-        && let Some(latest) = latest_fault(run, answer, first)
-        && fault.is_none_or(|fault| fault.injection != latest.injection)
+        && let Some(later_fault) = last_fault_on_answering_node(run, answer, first_at)
+        && fault.map(|fault| fault.injection) != Some(later_fault.injection)
     {
-        steps.extend(fault_steps(run, latest, answer.node.as_deref(), last));
+        steps.extend(fault_steps(
+            run,
+            later_fault,
+            answer.node.as_deref(),
+            last_at,
+        ));
     }
 
-    // Add the last read that still showed the lost update, unless the counterexample already has
-    // it.
-    if let Some(seen) = seen
-        && answers.iter().all(|step| step.time_ns != seen.time_ns)
+    if let Some(read) = last_good_read
+        && !has_step_at(&answers, read.time_ns)
     {
-        steps.push(seen);
+        steps.push(read);
     }
     steps.extend(answers);
     // The report's title names a failed assertion even if there is also a wrong answer, so add its
     // step.
     steps.extend(report.failed_assertion().map(finding_step));
-    steps.extend(report.hold_step());
+    steps.extend(report.held_thread_step());
     steps.sort_by_key(|step| step.time_ns);
 
-    quote(&mut steps, read_log);
-    // Around the first election a node logs its start, which says nothing about a later fault.
+    attach_log_lines(&mut steps, read_log);
+    drop_startup_log(&mut steps, &leaders, start);
+    steps
+}
+
+fn has_step_at(steps: &[Step], time: u64) -> bool {
+    steps.iter().any(|step| step.time_ns == time)
+}
+
+/// Chooses the node whose log the steps of a fault quote. Of the nodes that the fault hit, that is
+/// the leader, or else one that gave one of the `answers`, or else any. If the fault hit none, it
+/// is the leader.
+fn node_to_quote(
+    run: &RunFacts<'_>,
+    fault: &InjectionRecord,
+    reigns: &[Reign<'_>],
+    answers: &[Step],
+) -> Option<String> {
+    let leader = reign_at(reigns, fault_span(run, fault).from).map(|reign| reign.node.as_str());
+    let answering = answers.iter().filter_map(|step| step.node.as_deref());
+    let nodes = run.plan.node_names();
+    let victim = leader
+        .into_iter()
+        .chain(answering)
+        .chain(nodes.iter().map(NodeName::as_str))
+        .find(|node| hits(fault, node, run.plan.nodes));
+    victim.or(leader).map(str::to_owned)
+}
+
+/// Returns the step for an election after `start` and shortly before `end`, if there was one. A
+/// leader that has only just been elected may answer before it has caught up.
+fn recent_election_step(reigns: &[Reign<'_>], start: u64, end: u64) -> Option<Step> {
+    let reign = reign_at(reigns, end)?;
+    let elected_at = *reign.elections.iter().rfind(|&&time| time <= end)?;
+    if elected_at <= start.max(end.saturating_sub(AFTERMATH)) {
+        return None;
+    }
+    let node = reign.node.as_str();
+    let text = format!("{node} was elected");
+    Some(Step::new(elected_at, Some(node), &text))
+}
+
+/// Removes the log lines of the run's first election if that came before `start`. Around it a node
+/// logs its start, which says nothing about a later fault.
+fn drop_startup_log(steps: &mut [Step], reigns: &[Reign<'_>], start: u64) {
     if let Some(first_reign) = reigns.first()
         && first_reign.from < start
         && let Some(step) = steps.first_mut()
@@ -116,7 +156,6 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     {
         step.log.clear();
     }
-    steps
 }
 
 /// The steps to the first finding, from the last fault on its nodes, or else from the last one that
@@ -130,16 +169,16 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
         nodes.any(|node| hits(fault, node.as_str(), run.plan.nodes))
     };
     let earlier = run.injections.iter().filter(|fault| {
-        let Span { from, to } = span(run, fault);
+        let Span { from, to } = fault_span(run, fault);
         let is_at_work = to.saturating_add(AFTERMATH) >= time;
         fault.verified && from <= time && (is_at_work || is_on_its_node(fault))
     });
     let mut steps = Vec::new();
     if let Some(fault) = earlier.max_by_key(|fault| (is_on_its_node(fault), fault.requested_at)) {
-        steps = leadership(&reigns(&run.roles()), fault.requested_at.0, time);
+        steps = leader_steps(&reigns(&run.roles()), fault.requested_at.0, time);
         steps.extend(fault_steps(run, fault, None, time));
     }
-    steps.extend(report.hold_step());
+    steps.extend(report.held_thread_step());
     if steps.is_empty() {
         return None;
     }
@@ -171,7 +210,7 @@ fn finding_in_brief(finding: &Finding) -> String {
 impl Report<'_> {
     /// Whether this is the warning about an exit that a declared fault allows, in a report whose
     /// story tells the faults that matter. Beside a violation it would read as a second defect.
-    pub(crate) fn is_left_to_the_story(&self, finding: &Finding) -> bool {
+    pub(crate) fn is_covered_by_timeline(&self, finding: &Finding) -> bool {
         let Some(run) = &self.run else { return false };
         finding.kind == FindingKind::Crash
             && finding.severity == Severity::Warning
@@ -182,7 +221,7 @@ impl Report<'_> {
 
 /// The operations that contradict each other. Of many, these are the two that the headline names
 /// and the latest.
-fn answers(report: &Report<'_>, scene: &Scene) -> Option<Vec<Step>> {
+fn contradicting_answer_steps(report: &Report<'_>, scene: &Scene) -> Option<Vec<Step>> {
     let explanation = &report.counterexample()?.explanation;
     let mut accusations = explanation.accusations.iter();
     let accusation = accusations.find(|accusation| accusation.headline == explanation.headline);
@@ -215,7 +254,7 @@ fn loss_of(report: &Report<'_>, shown: &Shown) -> Option<String> {
 
 /// The last answer that had the update which the counterexample's read lacks, in a run that has
 /// lost updates.
-fn last_sighting(report: &Report<'_>, scene: &Scene) -> Option<Step> {
+fn last_read_of_lost_update(report: &Report<'_>, scene: &Scene) -> Option<Step> {
     report.detail.losses.as_ref()?.example.as_ref()?;
     let told = Vec::from_iter(scene.contradicting());
     let (read, earlier) = told.split_last()?;
@@ -295,11 +334,11 @@ fn most_relevant_fault<'a>(
     last: u64,
 ) -> Option<&'a InjectionRecord> {
     let near = run.injections.iter().filter(|fault| {
-        let Span { from, to } = span(run, fault);
+        let Span { from, to } = fault_span(run, fault);
         fault.verified && from <= last && to.saturating_add(AFTERMATH) >= first
     });
     near.max_by_key(|fault| {
-        let Span { from, to } = span(run, fault);
+        let Span { from, to } = fault_span(run, fault);
         let is_hit = |node: &str| hits(fault, node, run.plan.nodes);
         let hit = answers
             .iter()
@@ -313,22 +352,76 @@ fn most_relevant_fault<'a>(
 
 /// The last fault that hit a node between `first` and its answer. The node may have lost its state
 /// there, however many faults came earlier.
-fn latest_fault<'a>(run: &RunFacts<'a>, answer: &Step, first: u64) -> Option<&'a InjectionRecord> {
+fn last_fault_on_answering_node<'a>(
+    run: &RunFacts<'a>,
+    answer: &Step,
+    first: u64,
+) -> Option<&'a InjectionRecord> {
     let node = answer.node.as_deref()?;
     let between = run.injections.iter().filter(|fault| {
         fault.verified
-            && (first..=answer.time_ns).contains(&span(run, fault).from)
+            && (first..=answer.time_ns).contains(&fault_span(run, fault).from)
             && hits(fault, node, run.plan.nodes)
     });
-    between.max_by_key(|fault| span(run, fault).from)
+    between.max_by_key(|fault| fault_span(run, fault).from)
 }
 
+/// Builds the timeline's steps for one fault up to the time `until`: its start, its heal, and the
+/// last exit and restart that it caused. The start and the heal will quote the log of `node`.
 fn fault_steps(
     run: &RunFacts<'_>,
     fault: &InjectionRecord,
     node: Option<&str>,
-    last: u64,
+    until: u64,
 ) -> Vec<Step> {
+    let FaultTexts {
+        start_text,
+        heal_text,
+    } = describe_fault(run, fault);
+
+    // A fault may be verified only after the exit or the violation that it has caused.
+    let mut began = fault.started_at.unwrap_or(fault.requested_at).0;
+    if began > until || exits_of(run, fault).any(|exit| exit.at.0 <= began) {
+        began = fault.requested_at.0;
+    }
+    let mut steps = vec![Step {
+        injection: Some(fault.injection),
+        ..Step::new(began, node, &start_text)
+    }];
+    if let Some(healed) = fault.ended_at
+        && healed.0 <= until
+        && !fault.action.is_instant()
+    {
+        steps.push(Step::new(healed.0, node, &heal_text));
+    }
+
+    let last_exit = exits_of(run, fault)
+        .filter(|exit| exit.at.0 <= until)
+        .last();
+    if let Some(exit) = last_exit {
+        let name = exit.node.as_str();
+        let text = format!("{name} exited, as {} allows", fault.name());
+        steps.push(Step::new(exit.at.0, Some(name), &text));
+        if let Some(restarted_at) = exit.back_at
+            && restarted_at.0 <= until
+        {
+            steps.push(Step::new(
+                restarted_at.0,
+                Some(name),
+                &format!("{name} restarted"),
+            ));
+        }
+    }
+    steps
+}
+
+/// How a timeline words the start and the heal of a fault.
+struct FaultTexts {
+    start_text: String,
+    heal_text: String,
+}
+
+fn describe_fault(run: &RunFacts<'_>, fault: &InjectionRecord) -> FaultTexts {
     let down: Vec<&str> = fault
         .action
         .lives()
@@ -336,7 +429,7 @@ fn fault_steps(
         .map(NodeName::as_str)
         .collect();
     let names = down.join(", ");
-    let (what, undone) = match fault.action {
+    let (what, heal_text) = match fault.action {
         Action::Kill { .. } | Action::Upgrade { .. } => {
             (format!("{names} killed"), format!("{names} restarted"))
         }
@@ -352,40 +445,15 @@ fn fault_steps(
         ),
     };
     let injection = run.injection_in_words(fault.injection);
-    let what = format!("{what} ({}, {injection})", fault.name());
-
-    // A fault may be verified only after the exit or the violation that it has caused.
-    let mut began = fault.started_at.unwrap_or(fault.requested_at).0;
-    if began > last || exits_of(run, fault).any(|exit| exit.at.0 <= began) {
-        began = fault.requested_at.0;
+    let start_text = format!("{what} ({}, {injection})", fault.name());
+    FaultTexts {
+        start_text,
+        heal_text,
     }
-    let mut steps = vec![Step {
-        injection: Some(fault.injection),
-        ..Step::new(began, node, &what)
-    }];
-    if let Some(healed) = fault.ended_at
-        && healed.0 <= last
-        && !fault.action.is_instant()
-    {
-        steps.push(Step::new(healed.0, node, &undone));
-    }
-
-    let last_exit = exits_of(run, fault).filter(|exit| exit.at.0 <= last).last();
-    if let Some(exit) = last_exit {
-        let name = exit.node.as_str();
-        let text = format!("{name} exited, as {} allows", fault.name());
-        steps.push(Step::new(exit.at.0, Some(name), &text));
-        if let Some(back) = exit.back_at
-            && back.0 <= last
-        {
-            steps.push(Step::new(back.0, Some(name), &format!("{name} restarted")));
-        }
-    }
-    steps
 }
 
 /// The leader at `start`, and the first node that took over before `end`.
-fn leadership(reigns: &[Reign<'_>], start: u64, end: u64) -> Vec<Step> {
+fn leader_steps(reigns: &[Reign<'_>], start: u64, end: u64) -> Vec<Step> {
     let step = |reign: &Reign<'_>, what: &str| {
         let node = reign.node.as_str();
         Step::new(reign.from, Some(node), &format!("{node} {what}"))
@@ -405,7 +473,7 @@ fn leadership(reigns: &[Reign<'_>], start: u64, end: u64) -> Vec<Step> {
 }
 
 /// Fills in the log lines of the steps. A line goes to the nearest step of the node that wrote it.
-fn quote(steps: &mut [Step], read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) {
+fn attach_log_lines(steps: &mut [Step], read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) {
     for number in 0..steps.len() {
         let time = steps[number].time_ns;
         let Some(node) = steps[number].node.clone() else {

@@ -16,14 +16,18 @@ const ROW: f64 = 78.0;
 const BAR: f64 = 16.0;
 const LEFT: f64 = 76.0;
 const TOP: f64 = 34.0;
+/// In pixels: the room for the cycle on the right, and the sizes of its parts.
+const CYCLE_WIDTH: f64 = 320.0;
+const BADGE_RADIUS: f64 = 14.0;
+const ARROW_HEAD_LENGTH: f64 = 8.0;
 
 /// The horizontal layout of the drawing.
 struct Places {
     /// The position and the time of each call and return, in order.
     instants: Vec<(u32, Option<u64>)>,
     /// Where the bars end, and where the nodes of the cycle stand.
-    right: f64,
-    nodes: f64,
+    bars_end_x: f64,
+    badges_x: f64,
 }
 
 impl Places {
@@ -31,11 +35,11 @@ impl Places {
         let rank = self
             .instants
             .partition_point(|&(other, _)| other < position);
-        LEFT + (self.right - LEFT) * rank as f64 / self.instants.len().max(1) as f64
+        LEFT + (self.bars_end_x - LEFT) * rank as f64 / self.instants.len().max(1) as f64
     }
 }
 
-fn y(row: usize) -> f64 {
+fn row_y(row: usize) -> f64 {
     TOP + ROW * row as f64
 }
 
@@ -65,24 +69,24 @@ pub(crate) fn dependencies(
     }
     let places = Places {
         instants,
-        right: sheet.width() - 320.0,
-        nodes: sheet.width() - 160.0,
+        bars_end_x: sheet.width() - CYCLE_WIDTH,
+        badges_x: sheet.width() - CYCLE_WIDTH / 2.0,
     };
 
-    let bottom = y(rows - 1) + 30.0;
+    let bottom = row_y(rows - 1) + 30.0;
     let content = html! {
-        (times(scene, &places, bottom))
-        @for shown in &scene.operations { (bar(shown, &places)) }
-        @for (at, edge) in cycle.iter().enumerate() {
+        (draw_time_axis(scene, &places, bottom))
+        @for shown in &scene.operations { (draw_bar(shown, &places)) }
+        @for (index, edge) in cycle.iter().enumerate() {
             // A label stands where its arrow starts, and a second one would cover it.
-            @let is_labelled = cycle[..at].iter().all(|other| other.from != edge.from);
-            (arrow(edge, places.nodes, is_labelled))
+            @let is_labelled = cycle[..index].iter().all(|other| other.from != edge.from);
+            (draw_arrow(edge, places.badges_x, is_labelled))
         }
     };
     Some(sheet.drawing(&scene.headline, bottom + 22.0, &content))
 }
 
-fn times(scene: &Scene, places: &Places, bottom: f64) -> Markup {
+fn draw_time_axis(scene: &Scene, places: &Places, bottom: f64) -> Markup {
     let mut free = 0.0;
     let ticks = places.instants.iter().map(|&(position, time)| {
         let x = places.x(position);
@@ -107,14 +111,14 @@ fn times(scene: &Scene, places: &Places, bottom: f64) -> Markup {
     }
 }
 
-fn bar(shown: &Shown, places: &Places) -> Markup {
-    let y = y(shown.number - 1);
+fn draw_bar(shown: &Shown, places: &Places) -> Markup {
+    let y = row_y(shown.number - 1);
     let from = places.x(shown.called);
     let to = match shown.returned {
         Some(returned) if !places.instants.is_empty() => places.x(returned),
-        _ => places.right,
+        _ => places.bars_end_x,
     };
-    let room = places.nodes - 70.0;
+    let room = places.badges_x - 70.0;
     let whole = shown.label(40);
     let mut shorter = (8..=120).rev().map(|most| phrase::shorten(&whole, most));
     let label = shorter
@@ -123,13 +127,13 @@ fn bar(shown: &Shown, places: &Places) -> Markup {
     let at = from.min(room - width(&label, 12.0));
     html! {
         text.row-name x="0" y=(Px(y + 4.0)) { "p" (shown.process) }
-        line.lane x1=(Px(LEFT)) x2=(Px(places.nodes)) y1=(Px(y)) y2=(Px(y)) {}
+        line.lane x1=(Px(LEFT)) x2=(Px(places.badges_x)) y1=(Px(y)) y2=(Px(y)) {}
         rect class={ "bar transaction " (shown.class()) } x=(Px(from)) y=(Px(y - BAR / 2.0))
             width=(Px(to - from)) height=(Px(BAR)) rx="3" { title { (whole) } }
         text.steps x=(Px(at)) y=(Px(y - BAR)) { (label) }
         g.marked {
-            circle.badge cx=(Px(places.nodes)) cy=(Px(y)) r="14" {}
-            text.badge-number x=(Px(places.nodes)) y=(Px(y + 4.0)) text-anchor="middle" {
+            circle.badge cx=(Px(places.badges_x)) cy=(Px(y)) r=(BADGE_RADIUS) {}
+            text.badge-number x=(Px(places.badges_x)) y=(Px(y + 4.0)) text-anchor="middle" {
                 "T" (shown.number)
             }
         }
@@ -138,9 +142,10 @@ fn bar(shown: &Shown, places: &Places) -> Markup {
 
 /// Draws a dependency as a curved arrow between the badges of two transactions. Arrows down swing
 /// to the right and arrows up to the left, so that a cycle looks like one.
-fn arrow(dependency: &Dependency, badges_x: f64, is_labelled: bool) -> Markup {
-    let from_row = y(dependency.from as usize);
-    let to_row = y(dependency.to as usize);
+fn draw_arrow(dependency: &Dependency, badges_x: f64, is_labelled: bool) -> Markup {
+    let from_row = row_y(dependency.from as usize);
+    let to_row = row_y(dependency.to as usize);
+    // The sign of all offsets: right and down, or left and up.
     let side = if from_row < to_row { 1.0 } else { -1.0 };
     let from = from_row + side * 5.0;
     let to = to_row - side * 5.0;
@@ -148,17 +153,17 @@ fn arrow(dependency: &Dependency, badges_x: f64, is_labelled: bool) -> Markup {
     // The curve leaves the rim of one badge, swings out further the more rows it spans, and ends at
     // the base of the arrow's head.
     let rows_apart = dependency.from.abs_diff(dependency.to).min(3);
-    let rim = Px(badges_x + side * 14.0);
-    let base = Px(badges_x + side * 22.0);
-    let far = Px(badges_x + side * (28.0 + 12.0 * f64::from(rows_apart)));
+    let rim_x = Px(badges_x + side * BADGE_RADIUS);
+    let base_x = Px(badges_x + side * (BADGE_RADIUS + ARROW_HEAD_LENGTH));
+    let bend_x = Px(badges_x + side * (28.0 + 12.0 * f64::from(rows_apart)));
     let path = format!(
-        "M{rim} {from} C{far} {from} {far} {to} {base} {to}",
+        "M{rim_x} {from} C{bend_x} {from} {bend_x} {to} {base_x} {to}",
         from = Px(from),
         to = Px(to)
     );
-    let head = format!("M{rim} {} L{base} {} v8 z", Px(to), Px(to - 4.0));
+    let head = format!("M{rim_x} {} L{base_x} {} v8 z", Px(to), Px(to - 4.0));
 
-    let word = match dependency.why {
+    let label = match dependency.why {
         Why::RealTime => "ended before",
         Why::Session => "ran before",
         Why::ReadsFrom => "was seen by",
@@ -169,16 +174,16 @@ fn arrow(dependency: &Dependency, badges_x: f64, is_labelled: bool) -> Markup {
         .key
         .as_ref()
         .map(|key| phrase::shorten(&phrase::key_name(key), 7));
-    let x = Px(badges_x + side * 56.0);
-    let y = from + side * (ROW / 2.0 - 5.0) - 8.0;
+    let label_x = Px(badges_x + side * 56.0);
+    let label_y = from + side * (ROW / 2.0 - 5.0) - 8.0;
     let anchor = if from < to { "start" } else { "end" };
 
     html! {
         path.because d=(path) {}
         g.marked { path.badge d=(head) {} }
         @if is_labelled {
-            text.above x=(x) y=(Px(y)) text-anchor=(anchor) { (word) }
-            text.above x=(x) y=(Px(y + 13.0)) text-anchor=(anchor) {
+            text.above x=(label_x) y=(Px(label_y)) text-anchor=(anchor) { (label) }
+            text.above x=(label_x) y=(Px(label_y + 13.0)) text-anchor=(anchor) {
                 "T" (dependency.to + 1)
                 @if let Some(key) = key { ", key " (key) }
             }

@@ -65,9 +65,9 @@ impl Picture<'_> {
             }
             (self.faults())
             @for (lane, name) in extract.lanes.iter().enumerate() { (self.lane(lane, name)) }
-            @for stretch in &extract.stretches { (self.stretch(stretch)) }
+            @for stretch in &extract.node_states { (self.stretch(stretch)) }
             @for arrow in &extract.arrows { (self.arrow(arrow)) }
-            @for sign in &extract.signs { (self.sign(sign)) }
+            @for sign in &extract.markers { (self.sign(sign)) }
             @for bar in &extract.bars { (self.bar(bar)) }
             (self.labels())
             (self.ticks())
@@ -187,10 +187,10 @@ impl Picture<'_> {
                     text x=(Px(x)) y=(Px(self.y(bar.lane) + 4.2)) { (label) }
                 } @else { (beside(&mut above, bar.lane, bar.from, -BAR - 4.0, &bar.label)) }
             }
-            @for stretch in self.extract.stretches.iter().rev() {
+            @for stretch in self.extract.node_states.iter().rev() {
                 (beside(&mut above, stretch.lane, stretch.from, -BODY - 3.0, &stretch.label))
             }
-            @for sign in self.extract.signs.iter().rev() {
+            @for sign in self.extract.markers.iter().rev() {
                 (beside(&mut below, sign.lane, sign.at, BODY + 10.0, &sign.label))
             }
         }

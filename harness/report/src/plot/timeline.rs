@@ -14,21 +14,21 @@ use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 
 const LEFT: f64 = 64.0;
-const ROW: f64 = 46.0;
-const BAR: f64 = 28.0;
-const STRIP: f64 = 22.0;
+const ROW_HEIGHT: f64 = 46.0;
+const BAR_HEIGHT: f64 = 28.0;
+const FAULT_LANE_HEIGHT: f64 = 22.0;
 /// Room in a bar beside its label: the badge and the padding.
 const BESIDE: f64 = 40.0;
 /// Room for the badge alone.
-const BADGE: f64 = 28.0;
-const BOUNDS: Bounds = Bounds {
+const BADGE_WIDTH: f64 = 28.0;
+const GAP_BOUNDS: Bounds = Bounds {
     narrow: 13.0,
     wide: 96.0,
 };
 /// The most characters of a key or a value in a label.
 const VALUE_MAX: usize = 12;
 /// How far open bars reach past the last event.
-const BEYOND: f64 = 46.0;
+const OPEN_BAR_OVERHANG: f64 = 46.0;
 
 /// The operation or fault that an event of the axis belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,19 +59,19 @@ struct Axis {
 }
 
 impl Axis {
-    /// Gives each call, return and edge of a fault its horizontal place. The order is exact, but
-    /// the distances stretch so that labels fit into their bars.
+    /// Computes the x coordinate of each call, return, and start or end of a fault. Their order is
+    /// exact, but the distances stretch so that labels fit into the operations' bars.
     fn lay_out(sheet: Sheet, scene: &Scene) -> Self {
         let mut events = events(scene);
         events.sort_unstable();
 
         // A fault keeps its place in the order, but its time outside the operations takes no room.
-        let mut of_operations = events
+        let mut operation_times = events
             .iter()
             .filter(|event| matches!(event.mark, Mark::Called(_) | Mark::Returned(_)))
             .map(|event| event.instant);
-        let first = of_operations.next().unwrap_or(0);
-        let last = of_operations.next_back().unwrap_or(first);
+        let first = operation_times.next().unwrap_or(0);
+        let last = operation_times.next_back().unwrap_or(first);
         let mut instants: Vec<u64> = events
             .iter()
             .map(|event| event.instant.clamp(first, last))
@@ -86,27 +86,37 @@ impl Axis {
             places: Vec::new(),
         };
 
-        // The first of these sets of minimum widths that fits is used. The contradicting operations
-        // are the last to lose their labels and their badges.
-        let wishes = [
-            axis.rooms(scene, &labelled_width),
-            axis.rooms(scene, &|shown| {
-                if shown.marked {
-                    labelled_width(shown)
-                } else {
-                    BADGE
-                }
-            }),
-            axis.rooms(scene, &|_| BADGE),
-            axis.rooms(scene, &|shown| if shown.marked { BADGE } else { 0.0 }),
-        ];
-        let gaps = elastic::gaps(&axis.instants, BOUNDS);
-        axis.places = elastic::fitted(LEFT + 14.0, sheet.width() - BEYOND, &gaps, &wishes);
+        // Start from gaps that reflect the times, and widen the bars as far as the sheet allows.
+        let min_widths = axis.min_width_alternatives(scene);
+        let gaps = elastic::gaps(&axis.instants, GAP_BOUNDS);
+        axis.places = elastic::fitted(
+            LEFT + 14.0,
+            sheet.width() - OPEN_BAR_OVERHANG,
+            &gaps,
+            &min_widths,
+        );
         axis
     }
 
+    /// Lists sets of minimum widths for the bars, the most generous first. The first that fits is
+    /// used. The contradicting operations are the last to lose their labels and their badges.
+    fn min_width_alternatives(&self, scene: &Scene) -> [Vec<Room>; 4] {
+        [
+            self.min_widths(scene, &labelled_width),
+            self.min_widths(scene, &|shown| {
+                if shown.marked {
+                    labelled_width(shown)
+                } else {
+                    BADGE_WIDTH
+                }
+            }),
+            self.min_widths(scene, &|_| BADGE_WIDTH),
+            self.min_widths(scene, &|shown| if shown.marked { BADGE_WIDTH } else { 0.0 }),
+        ]
+    }
+
     /// The constraints that make each operation's bar at least as wide as `width` says.
-    fn rooms(&self, scene: &Scene, width: &dyn Fn(&Shown) -> f64) -> Vec<Room> {
+    fn min_widths(&self, scene: &Scene, width: &dyn Fn(&Shown) -> f64) -> Vec<Room> {
         let needed = |number: usize, shown: &Shown| {
             let from = self.rank(Mark::Called(number))?;
             let to = self.rank(self.ending(number, shown))?;
@@ -141,7 +151,7 @@ impl Axis {
     }
 
     /// The horizontal extent of an operation's bar.
-    fn span(&self, scene: &Scene, number: usize) -> Extent {
+    fn bar_extent(&self, scene: &Scene, number: usize) -> Extent {
         let open = scene.operations[number].is_open();
         let to = if open {
             self.end()
@@ -155,16 +165,16 @@ impl Axis {
     }
 
     /// The extent of an operation's label above its bar; `None` if the label fits into the bar.
-    fn above(&self, scene: &Scene, number: usize) -> Option<Extent> {
+    fn label_above_bar(&self, scene: &Scene, number: usize) -> Option<Extent> {
         let label = scene.operations[number].label(VALUE_MAX);
-        let Extent { from, to } = self.span(scene, number);
-        (from + BADGE + width(&label, 12.0) >= to).then(|| self.sheet.extent(from, &label))
+        let Extent { from, to } = self.bar_extent(scene, number);
+        (from + BADGE_WIDTH + width(&label, 12.0) >= to).then(|| self.sheet.extent(from, &label))
     }
 
     /// The span of a bar and its label in their row. A label above two bars would be ambiguous.
     fn extent(&self, scene: &Scene, number: usize) -> Extent {
-        let bar = self.span(scene, number);
-        match self.above(scene, number) {
+        let bar = self.bar_extent(scene, number);
+        match self.label_above_bar(scene, number) {
             Some(label) => Extent {
                 from: bar.from.min(label.from),
                 to: bar.to.max(label.to + 6.0),
@@ -174,7 +184,7 @@ impl Axis {
     }
 
     fn end(&self) -> f64 {
-        self.places.last().copied().unwrap_or(LEFT) + BEYOND
+        self.places.last().copied().unwrap_or(LEFT) + OPEN_BAR_OVERHANG
     }
 }
 
@@ -234,7 +244,7 @@ struct Row {
 }
 
 /// The rows, by process.
-fn rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
+fn assign_rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
     let mut rows = Vec::new();
     for process in scene.processes() {
         let numbers = scene.operations.iter().enumerate();
@@ -263,7 +273,8 @@ fn rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
     rows
 }
 
-/// Draws a scene as a timeline; `None` if it has no operations.
+/// Draws a counterexample as an SVG timeline: the faults at the top, a row of bars for the
+/// operations of each process, and the time axis. Returns `None` if it has no operations.
 pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     if scene.operations.is_empty() {
         return None;
@@ -277,25 +288,25 @@ pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     let scene = &scene;
 
     let axis = Axis::lay_out(sheet, scene);
-    let rows = rows(scene, &axis);
-    let (fault_names, fault_lanes) = faults(scene, &axis);
-    let top = fault_lanes as f64 * STRIP + 10.0;
-    let bottom = top + rows.len() as f64 * ROW;
+    let rows = assign_rows(scene, &axis);
+    let (fault_names, fault_lanes) = draw_fault_names(scene, &axis);
+    let top = fault_lanes as f64 * FAULT_LANE_HEIGHT + 10.0;
+    let bottom = top + rows.len() as f64 * ROW_HEIGHT;
     let right = sheet.width();
 
     let content = html! {
-        (fade(sheet))
-        (shades(scene, &axis, bottom))
+        (define_gradients(sheet))
+        (draw_fault_shades(scene, &axis, bottom))
         (fault_names)
         @for (number, row) in rows.iter().enumerate() {
-            @let middle = top + (number as f64 + 0.5) * ROW;
+            @let middle = top + (number as f64 + 0.5) * ROW_HEIGHT;
             line class="lane" x1=(Px(LEFT)) x2=(Px(right)) y1=(Px(middle)) y2=(Px(middle)) {}
             @if row.first {
                 text class="row-name" x="4" y=(Px(middle + 4.0)) { "p" (row.process) }
             }
-            @for &number in &row.operations { (bar(scene, &axis, number, middle)) }
+            @for &number in &row.operations { (draw_bar(scene, &axis, number, middle)) }
         }
-        (ticks(scene, &axis, bottom, right))
+        (draw_time_axis(scene, &axis, bottom, right))
     };
 
     let operations = phrase::counted(scene.operations.len() as u64, "operation");
@@ -304,7 +315,7 @@ pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
 }
 
 /// The gradient with which an operation of unknown end fades out.
-fn fade(sheet: Sheet) -> Markup {
+fn define_gradients(sheet: Sheet) -> Markup {
     let stop = |class: &str, unmarked: &str| {
         html! {
             linearGradient id={ (class) "-" (sheet.name()) } x1="0" x2="1" y1="0" y2="0" {
@@ -316,7 +327,7 @@ fn fade(sheet: Sheet) -> Markup {
     html! { defs { (stop("fade", "--unknown-soft")) (stop("fade-marked", "--accuse-soft")) } }
 }
 
-fn shades(scene: &Scene, axis: &Axis, bottom: f64) -> Markup {
+fn draw_fault_shades(scene: &Scene, axis: &Axis, bottom: f64) -> Markup {
     html! {
         @for (number, band) in scene.faults.iter().enumerate() {
             @let Extent { from, to } = fault_extent(axis, number);
@@ -344,7 +355,7 @@ fn fault_extent(axis: &Axis, number: usize) -> Extent {
 }
 
 /// The names of the faults above the rows, and how many lanes they take.
-fn faults(scene: &Scene, axis: &Axis) -> (Markup, usize) {
+fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Markup, usize) {
     let named = |number: usize, band: &Band| {
         let Extent { from, to } = fault_extent(axis, number);
         let label = axis.sheet.extent(from + 6.0, &band.label);
@@ -363,9 +374,9 @@ fn faults(scene: &Scene, axis: &Axis) -> (Markup, usize) {
     let markup = html! {
         @for (number, band) in scene.faults.iter().enumerate() {
             @let Extent { from, to } = fault_extent(axis, number);
-            @let y = lane[number] as f64 * STRIP + 2.0;
+            @let y = lane[number] as f64 * FAULT_LANE_HEIGHT + 2.0;
             rect class="fault" x=(Px(from)) y=(Px(y)) width=(Px((to - from).max(3.0)))
-                height=(Px(STRIP - 5.0)) rx="2" { title { (band.title) } }
+                height=(Px(FAULT_LANE_HEIGHT - 5.0)) rx="2" { title { (band.title) } }
             @let x = axis.sheet.extent(from + 6.0, &band.label).from;
             text class="tick" x=(Px(x)) y=(Px(y + 12.0)) { (band.label) }
         }
@@ -373,25 +384,26 @@ fn faults(scene: &Scene, axis: &Axis) -> (Markup, usize) {
     (markup, lanes)
 }
 
-fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
-    let shown = &scene.operations[number];
-    let Extent { from, to } = axis.span(scene, number);
-    let top = middle - BAR / 2.0;
+/// Draws the scene's operation `index` as a bar centred on the height `middle`, with a tooltip, a
+/// round badge with its number, and its label.
+fn draw_bar(scene: &Scene, axis: &Axis, index: usize, middle: f64) -> Markup {
+    let shown = &scene.operations[index];
+    let Extent { from, to } = axis.bar_extent(scene, index);
+    let top = middle - BAR_HEIGHT / 2.0;
     let marked = if shown.marked { " marked" } else { "" };
 
     html! {
         g class={ (shown.class()) (marked) } {
-            title { (title(scene, shown)) }
+            title { (tooltip(scene, shown)) }
             @if shown.is_open() {
                 (open_bar(axis.sheet, shown, from, to, top))
             } @else {
                 rect class={ "bar " (shown.class()) (marked) } x=(Px(from)) y=(Px(top))
-                    width=(Px(to - from)) height=(Px(BAR)) rx="3" {}
+                    width=(Px(to - from)) height=(Px(BAR_HEIGHT)) rx="3" {}
             }
 
-            // An operation outside the counterexample has the number 0, and gets no badge.
-            @if shown.number > 0 && to - from + 1.0 >= BADGE {
-                @let x = Px(from + BADGE / 2.0);
+            @if shown.is_numbered() && to - from + 1.0 >= BADGE_WIDTH {
+                @let x = Px(from + BADGE_WIDTH / 2.0);
                 circle class="badge" cx=(x) cy=(Px(middle)) r="8.5" {}
                 text class="badge-number" x=(x) y=(Px(middle + 3.8)) text-anchor="middle" {
                     (shown.number)
@@ -400,10 +412,10 @@ fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
 
             // A label that does not fit into its bar stands above it.
             @let label = shown.label(VALUE_MAX);
-            @if let Some(above) = axis.above(scene, number) {
+            @if let Some(above) = axis.label_above_bar(scene, index) {
                 text class="above" x=(Px(above.from)) y=(Px(top - 4.0)) { (label) }
             } @else {
-                text x=(Px(from + BADGE)) y=(Px(middle + 4.2)) { (label) }
+                text x=(Px(from + BADGE_WIDTH)) y=(Px(middle + 4.2)) { (label) }
             }
         }
     }
@@ -419,24 +431,24 @@ fn open_bar(sheet: Sheet, shown: &Shown, from: f64, to: f64, top: f64) -> Markup
         x = Px(solid),
         f = Px(from),
         top = Px(top),
-        bottom = Px(top + BAR)
+        bottom = Px(top + BAR_HEIGHT)
     );
     let rest = format!(
         "M{s} {top}H{t}M{s} {bottom}H{t}",
         s = Px(solid),
         t = Px(to - 6.0),
         top = Px(top),
-        bottom = Px(top + BAR)
+        bottom = Px(top + BAR_HEIGHT)
     );
     html! {
-        rect x=(Px(from)) y=(Px(top)) width=(Px(to - from)) height=(Px(BAR)) fill=(fill) {}
+        rect x=(Px(from)) y=(Px(top)) width=(Px(to - from)) height=(Px(BAR_HEIGHT)) fill=(fill) {}
         path class="edge-open" d=(left) {}
         path class="edge-open dashed" d=(rest) {}
     }
 }
 
 /// Everything about an operation, for its tooltip.
-fn title(scene: &Scene, shown: &Shown) -> String {
+fn tooltip(scene: &Scene, shown: &Shown) -> String {
     let (from, to) = scene.span(shown);
     let unit = if scene.is_timed() { " s" } else { "" };
     let until = if shown.is_open() {
@@ -464,7 +476,7 @@ fn title(scene: &Scene, shown: &Shown) -> String {
 
 /// The axis: a hairline at each event, its time where there is room, and the gaps that were
 /// shortened.
-fn ticks(scene: &Scene, axis: &Axis, bottom: f64, right: f64) -> Markup {
+fn draw_time_axis(scene: &Scene, axis: &Axis, bottom: f64, right: f64) -> Markup {
     let timed = scene.is_timed();
     let instants = scene.instants();
     html! {
@@ -515,7 +527,7 @@ fn labelled(scene: &Scene, axis: &Axis) -> Vec<(f64, u64)> {
 
 /// The middle pixel and the true duration of each gap that is drawn much shorter than to scale.
 fn shortened(axis: &Axis) -> Vec<(f64, u64)> {
-    let widths = elastic::gaps(&axis.instants, BOUNDS);
+    let widths = elastic::gaps(&axis.instants, GAP_BOUNDS);
     let mut shortened: Vec<(f64, u64)> = Vec::new();
     for (rank, width_drawn) in widths.into_iter().enumerate() {
         let length = axis.instants[rank + 1].saturating_sub(axis.instants[rank]);
@@ -527,7 +539,8 @@ fn shortened(axis: &Axis) -> Vec<(f64, u64)> {
             .last()
             .is_none_or(|(other, _)| middle - other >= label);
         let has_room = free && next - x >= label / 2.0;
-        if width_drawn >= BOUNDS.wide && length > 0 && has_room && middle - label / 2.0 >= LEFT {
+        if width_drawn >= GAP_BOUNDS.wide && length > 0 && has_room && middle - label / 2.0 >= LEFT
+        {
             shortened.push((middle, length));
         }
     }

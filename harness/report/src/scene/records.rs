@@ -36,51 +36,54 @@ pub(super) struct Records<'a> {
     positions: HashMap<u64, Position>,
     /// The updates that were recorded as failed, but would explain the violation if they took
     /// effect.
-    pub(super) denied: Vec<Recorded>,
+    pub(super) failed_updates: Vec<Recorded>,
 }
 
 impl<'a> Records<'a> {
-    /// Looks up the operations of a counterexample. O(n) for a recording of n events.
+    /// Recovers the operations of a counterexample as they were before shrinking, by pairing their
+    /// events in `recording` again. It also recovers the failed updates that the explanation
+    /// blames. O(n) for a recording of n events.
     pub(super) fn look_up(
         found: &Counterexample,
         model: Option<Model>,
-        all: &'a Recording,
+        recording: &'a Recording,
     ) -> Self {
         let operations = found.operations.operations();
-        let blamed = denied::blamed(found);
-        let drains = drains(operations, all);
+        let blamed_calls = denied::blamed(found);
+        // A drain, which empties a queue, is one call in the recording but many dequeues here.
+        let drains = find_drains_of_dequeues(operations, recording);
 
-        let calls: HashSet<u64> = operations
+        let wanted_calls: HashSet<u64> = operations
             .iter()
             .map(|operation| operation.call.index)
             .chain(drains.values().copied())
-            .chain(blamed.iter().copied())
+            .chain(blamed_calls.iter().copied())
             .collect();
-        let events = events_of(&calls, &all.events);
-        let mut paired = paired(&events, model);
+        let events = events_of_calls(&wanted_calls, &recording.events);
+        let mut recorded_by_call = pair_events(&events, model);
 
         // If the recording was renumbered, these indices belong to other operations.
         let is_renumbered = operations.iter().any(|operation| {
-            paired
+            recorded_by_call
                 .get(&operation.call.index)
                 .is_some_and(|recorded| recorded.call.time != operation.call.time)
         });
         if is_renumbered {
-            paired.clear();
+            recorded_by_call.clear();
         }
-        set_line_numbers(&mut paired, all);
+        set_line_numbers(&mut recorded_by_call, recording);
 
-        let denied = blamed
+        let failed_updates = blamed_calls
             .iter()
-            .filter_map(|index| paired.get(index))
+            .filter_map(|index| recorded_by_call.get(index))
             .filter(|operation| operation.outcome == Outcome::Failed)
             .cloned()
             .collect();
         Records {
-            positions: positions(found, &events),
-            denied,
+            positions: rank_events(found, &events),
+            failed_updates,
             events: events.iter().map(|event| (event.index, *event)).collect(),
-            operations: paired,
+            operations: recorded_by_call,
             drains,
         }
     }
@@ -97,7 +100,10 @@ impl<'a> Records<'a> {
     }
 
     /// Where an operation was called, and where it returned if it did.
-    pub(super) fn span(&self, recorded: &Recorded) -> (Position, Option<Position>) {
+    pub(super) fn call_and_return_positions(
+        &self,
+        recorded: &Recorded,
+    ) -> (Position, Option<Position>) {
         let position = |index| self.positions.get(&index).copied();
         let called = position(recorded.call.index).unwrap_or(recorded.called);
         let returned = match recorded.end {
@@ -128,7 +134,7 @@ impl<'a> Records<'a> {
     }
 
     /// Says which of the file's processes the sentences call by the number of their thread.
-    pub(super) fn threads(&self, operations: &[&Recorded]) -> Option<String> {
+    pub(super) fn explain_renamed_processes(&self, operations: &[&Recorded]) -> Option<String> {
         let mut names = Vec::from_iter(operations.iter().filter_map(|operation| {
             let later = self.later_process(operation)?;
             Some(format!(
@@ -207,7 +213,7 @@ impl Route {
 
 /// The events of the operations that were called at these indices, in the order of the file. A
 /// counterexample may have forgotten how they ended.
-pub(super) fn events_of<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a Event> {
+pub(super) fn events_of_calls<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a Event> {
     let mut open: HashSet<&Process> = HashSet::new();
     let is_wanted = |event: &&'a Event| {
         let is_end = open.remove(&event.process) && event.kind != Kind::Invoke;
@@ -219,7 +225,7 @@ pub(super) fn events_of<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a E
 
 /// Finds the drain of each dequeue that has no event of its own. Such a dequeue keeps the line and
 /// the time of its drain.
-fn drains(operations: &[Recorded], all: &Recording) -> HashMap<u64, u64> {
+fn find_drains_of_dequeues(operations: &[Recorded], all: &Recording) -> HashMap<u64, u64> {
     let events = all.events.iter().zip(&all.lines);
     let drains: Vec<_> = events
         .filter(|(event, _)| event.kind == Kind::Invoke && event.f.is_drain())
@@ -244,7 +250,7 @@ fn drains(operations: &[Recorded], all: &Recording) -> HashMap<u64, u64> {
 }
 
 /// Pairs some events into operations, by the index of the invocation. A drain stays one operation.
-pub(super) fn paired(events: &[&Event], model: Option<Model>) -> HashMap<u64, Recorded> {
+pub(super) fn pair_events(events: &[&Event], model: Option<Model>) -> HashMap<u64, Recorded> {
     let mut excerpt = Recording {
         events: events.iter().copied().cloned().collect(),
         order: Order::Lines,
@@ -297,7 +303,7 @@ struct EventOrder {
 
 /// The rank of each event, by its index. The counterexample's events keep their order, and those
 /// that shrinking dropped are put in where the file has them.
-fn positions(found: &Counterexample, events: &[&Event]) -> HashMap<u64, Position> {
+fn rank_events(found: &Counterexample, events: &[&Event]) -> HashMap<u64, Position> {
     let kept_at = |position| EventOrder {
         position: Some(position),
         tie_break: 0,
@@ -326,7 +332,10 @@ fn positions(found: &Counterexample, events: &[&Event]) -> HashMap<u64, Position
 }
 
 /// The outcome without the irrelevant elements of a long list, and the number of those elements.
-pub(super) fn shortened(recorded: &Recorded, kept: &Recorded) -> (Outcome<Answer>, usize) {
+pub(super) fn without_irrelevant_elements(
+    recorded: &Recorded,
+    kept: &Recorded,
+) -> (Outcome<Answer>, usize) {
     let mut outcome = recorded.outcome.clone();
     let (Outcome::Completed(answer), Some(left)) = (&mut outcome, elements(kept)) else {
         return (outcome, 0);

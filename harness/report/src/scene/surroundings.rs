@@ -8,7 +8,7 @@ use testimony_core::{
     Answer, Call, CompactHistory, Event, Kind, Model, Operation, Outcome, Process, Recording,
 };
 
-use super::records::{events_of, paired};
+use super::records::{events_of_calls, pair_events};
 use super::{Route, Scene, Shown};
 
 /// How many calls are shown before and after the last call of the contradiction.
@@ -54,14 +54,14 @@ impl Window {
         history: &CompactHistory,
     ) -> Vec<Operation<Call, Answer>> {
         let of_key = history.on_key(found.key.as_ref());
-        let near = self.among(found, &of_key, |&number| history.index(number as usize));
+        let near = self.select_calls(found, &of_key, |&number| history.index(number as usize));
         near.iter()
             .map(|&number| history.operation(number as usize))
             .collect()
     }
 
     /// Of the calls on the key, in their order, those that are shown.
-    fn among<'a, T>(
+    fn select_calls<'a, T>(
         self,
         found: &Counterexample,
         calls: &'a [T],
@@ -87,7 +87,7 @@ impl Scene {
         model: Model,
         recording: &Recording,
     ) -> Option<Scene> {
-        self.widened(NEAR, found, model, recording)
+        self.with_neighbours(NEAR, found, model, recording)
     }
 
     /// The marked operations among all operations on the key, or some hundred of them.
@@ -97,19 +97,20 @@ impl Scene {
         model: Model,
         recording: &Recording,
     ) -> Option<Scene> {
-        self.widened(WIDE, found, model, recording)
+        self.with_neighbours(WIDE, found, model, recording)
     }
 
-    /// A scene of the contradicting operations and the other calls on their key within `window`,
-    /// without failed ones. `None` if that adds no operation.
-    fn widened(
+    /// Builds a scene that shows the contradicting (*marked*) operations in context, among the
+    /// other calls on their key within `window`. Failed calls are left out. Returns `None` if that
+    /// adds no operation to this scene.
+    fn with_neighbours(
         &self,
         window: Window,
         found: &Counterexample,
         model: Model,
         recording: &Recording,
     ) -> Option<Scene> {
-        let of_key: Vec<u64> = recording
+        let calls_on_key: Vec<u64> = recording
             .events
             .iter()
             .filter(|event| {
@@ -121,32 +122,32 @@ impl Scene {
             .collect();
 
         // The contradicting operations are shown even if they lie outside the window.
-        let near = window.among(found, &of_key, |&index| index);
+        let calls_in_window = window.select_calls(found, &calls_on_key, |&index| index);
         let marked = self
             .operations
             .iter()
             .filter(|shown| shown.marked)
             .map(|shown| shown.invocation.index);
-        let calls: HashSet<u64> = near.iter().copied().chain(marked).collect();
+        let calls: HashSet<u64> = calls_in_window.iter().copied().chain(marked).collect();
 
-        let events = events_of(&calls, &recording.events);
-        let paired = paired(&events, Some(model));
-        let by_index: HashMap<u64, &Event> =
+        let events = events_of_calls(&calls, &recording.events);
+        let recorded_by_call = pair_events(&events, Some(model));
+        let events_by_index: HashMap<u64, &Event> =
             events.iter().map(|event| (event.index, *event)).collect();
 
         let mut operations = Vec::new();
-        for operation in paired.values() {
+        for operation in recorded_by_call.values() {
             if operation.outcome != Outcome::Failed {
-                operations.push(self.annotate(Shown {
-                    route: Route::of(operation, |index| by_index.get(&index).copied()),
+                operations.push(self.with_number_and_mark(Shown {
+                    route: Route::of(operation, |index| events_by_index.get(&index).copied()),
                     ..Shown::of(operation)
                 }));
             }
         }
         operations.sort_by_key(|shown| shown.called);
 
-        // Only the operations that this scene already shows have a number.
-        if operations.iter().all(|shown| shown.number != 0) {
+        let adds_nothing = operations.iter().all(Shown::is_numbered);
+        if adds_nothing {
             return None;
         }
         Some(Scene {
@@ -156,7 +157,7 @@ impl Scene {
     }
 
     /// Gives `other` its number, mark and note if this scene shows it too. It keeps its positions.
-    fn annotate(&self, other: Shown) -> Shown {
+    fn with_number_and_mark(&self, other: Shown) -> Shown {
         let mut all = self.operations.iter();
         match all.find(|shown| shown.invocation.index == other.invocation.index) {
             Some(known) => Shown {

@@ -6,22 +6,24 @@ use testimony_checker::Counterexample;
 use testimony_core::{Event, Recording};
 
 use super::band::Band;
-use super::{OPERATIONS_MAX, Route, Scene, Shown, around};
+use super::{OPERATIONS_MAX, Route, Scene, Shown, faults_around};
 use crate::words::phrase;
 
 /// The most characters of an error in a note.
 const ERROR_MAX: usize = 60;
 
 impl Scene {
+    /// Prepares a counterexample of transactions for display: its explanation, a row for each
+    /// transaction (T1, T2, ...), and the `faults` that were active around them.
     pub(crate) fn from_transactions(
         found: &Counterexample,
         recording: &Recording,
         faults: &[Band],
     ) -> Self {
-        let all = found.operations.operations();
+        let transactions = found.operations.operations();
 
         // The nodes and errors of the transactions stand only in their recorded events.
-        let indices: HashSet<u64> = all
+        let indices: HashSet<u64> = transactions
             .iter()
             .flat_map(|operation| operation.end.into_iter().chain([operation.call]))
             .map(|origin| origin.index)
@@ -34,7 +36,7 @@ impl Scene {
             .collect();
 
         let mut operations = Vec::new();
-        for (number, operation) in (1..=OPERATIONS_MAX).zip(all) {
+        for (number, operation) in (1..=OPERATIONS_MAX).zip(transactions) {
             let error = operation
                 .end
                 .and_then(|end| events.get(&end.index)?.error.as_ref());
@@ -51,8 +53,8 @@ impl Scene {
             headline: phrase::sentence(&found.explanation.headline),
             sentences: found.explanation.sentences.clone(),
             letter: "T",
-            hidden: all.len() - operations.len(),
-            faults: around(&operations, faults),
+            omitted_for_space: transactions.len() - operations.len(),
+            faults: faults_around(&operations, faults),
             operations,
             ..Scene::default()
         }

@@ -128,13 +128,21 @@ impl<'a> Updates<'a> {
 
     /// The failed updates that would explain what operation `observer` saw. Empty if the initial
     /// value explains it, or an update that may have happened before `observer` returned.
-    pub(super) fn denied(&self, observation: &Observation, observer: usize) -> Vec<usize> {
-        self.until(observer).denied(observation)
+    pub(super) fn failed_sole_sources(
+        &self,
+        observation: &Observation,
+        observer: usize,
+    ) -> Vec<usize> {
+        self.until(observer).failed_sole_sources(observation)
     }
 
     /// The failed updates that may explain what `observer` saw, even if other updates do too.
-    pub(super) fn candidates(&self, observation: &Observation, observer: usize) -> Vec<usize> {
-        self.until(observer).candidates(observation)
+    pub(super) fn failed_possible_sources(
+        &self,
+        observation: &Observation,
+        observer: usize,
+    ) -> Vec<usize> {
+        self.until(observer).failed_possible_sources(observation)
     }
 
     fn until(&self, observer: usize) -> Earlier<'_> {
@@ -163,25 +171,27 @@ struct Earlier<'a> {
 impl Earlier<'_> {
     /// The failed updates that would explain the observation, if neither the initial value nor
     /// another update does.
-    fn denied(&self, observation: &Observation) -> Vec<usize> {
+    fn failed_sole_sources(&self, observation: &Observation) -> Vec<usize> {
         match observation {
-            Observation::Whole(Value::Str(text)) if self.has_appends() => self.complete_text(text),
-            Observation::Sum(sum) => self.complete_sum(*sum),
+            Observation::Whole(Value::Str(text)) if self.has_appends() => {
+                self.failed_sources_of_text(text)
+            }
+            Observation::Sum(sum) => self.failed_sources_of_sum(*sum),
             _ => {
                 let has_other_source = self.is_from_start(observation)
                     || self
-                        .possible()
-                        .any(|row| observation.is_explained_by(self.made(row)));
+                        .possibly_applied()
+                        .any(|row| observation.is_explained_by(self.written_value(row)));
                 if has_other_source {
                     Vec::new()
                 } else {
-                    self.candidates(observation)
+                    self.failed_possible_sources(observation)
                 }
             }
         }
     }
 
-    fn candidates(&self, observation: &Observation) -> Vec<usize> {
+    fn failed_possible_sources(&self, observation: &Observation) -> Vec<usize> {
         // Any update may have contributed to a sum or to an appended text.
         let is_cumulative = match observation {
             Observation::Whole(Value::Str(_)) => self.has_appends(),
@@ -189,7 +199,8 @@ impl Earlier<'_> {
         };
         let failed = self.failed.iter();
         let failed = failed.filter(|(_, row)| {
-            is_cumulative || observation.is_explained_by(self.made(row)) && self.could_swap(row)
+            is_cumulative
+                || observation.is_explained_by(self.written_value(row)) && self.could_swap(row)
         });
         failed.map(|(number, _)| *number).collect()
     }
@@ -204,7 +215,7 @@ impl Earlier<'_> {
 
     /// The updates that may have happened, but for the operation itself, which does not see its own
     /// effect.
-    fn possible(&self) -> impl Iterator<Item = &Row> {
+    fn possibly_applied(&self) -> impl Iterator<Item = &Row> {
         let others = self
             .possible
             .iter()
@@ -218,7 +229,7 @@ impl Earlier<'_> {
     }
 
     /// The value that an update writes to a register or a key, or adds to a collection.
-    fn made(&self, row: &Row) -> Option<Value> {
+    fn written_value(&self, row: &Row) -> Option<Value> {
         let value = |id| self.history.values().get(id).canonical();
         let has_elements = self.history.model().contents().has_elements();
         match row.action {
@@ -237,21 +248,22 @@ impl Earlier<'_> {
         }
         let old = self.history.values().get(row.argument).canonical();
         let mut all = self.failed.iter().chain(self.possible);
-        old == *self.initial || all.any(|(_, other)| self.made(other).as_ref() == Some(&old))
+        old == *self.initial
+            || all.any(|(_, other)| self.written_value(other).as_ref() == Some(&old))
     }
 
     /// Finds the writes and appends that were recorded as failed, but would each explain why a read
     /// saw the text `whole`. If it saw "ab" and only "a" was appended, that is a failed append of
     /// "b". Empty if the other updates suffice, or the search would take too long.
-    fn complete_text(&self, whole: &str) -> Vec<usize> {
+    fn failed_sources_of_text(&self, whole: &str) -> Vec<usize> {
         // A text consists of a start, which is the initial or a written value, and appended parts.
         let mut starts = Vec::new();
         let mut parts = Vec::new();
         if let Value::Str(initial) = self.initial {
             starts.push(initial.clone());
         }
-        for row in self.possible() {
-            if let Some(Value::Str(text)) = self.made(row)
+        for row in self.possibly_applied() {
+            if let Some(Value::Str(text)) = self.written_value(row)
                 && whole.contains(&*text)
             {
                 if row.action == Action::Append {
@@ -268,32 +280,32 @@ impl Earlier<'_> {
         // An append to an absent key starts from the empty text.
         let starts: Vec<&str> = starts.iter().map(|start| &**start).chain([""]).collect();
         let parts: Vec<&str> = parts.iter().map(|part| &**part).collect();
-        let whole = Text::new(whole, &starts, &parts);
-        if whole.is_made() {
+        let splits = Text::new(whole, &starts, &parts);
+        if splits.can_be_built() {
             return Vec::new();
         }
 
-        let mut completing = Vec::new();
+        let mut culprits = Vec::new();
         for (number, row) in self.failed {
-            let Some(Value::Str(text)) = self.made(row) else {
+            let Some(Value::Str(text)) = self.written_value(row) else {
                 continue;
             };
-            let completes = if row.action == Action::Append {
-                whole.is_made_with(&text)
+            let explains_text = if row.action == Action::Append {
+                splits.can_be_built_with_part(&text)
             } else {
-                whole.is_made_from(&text) && self.could_swap(row)
+                splits.can_be_built_from_start(&text) && self.could_swap(row)
             };
-            if completes {
-                completing.push(*number);
+            if explains_text {
+                culprits.push(*number);
             }
         }
-        completing
+        culprits
     }
 
     /// The failed additions that would each make a counter's `sum` reachable. Empty if it is
     /// reachable without them. An addition that returns the sum counts towards that sum.
-    fn complete_sum(&self, sum: i64) -> Vec<usize> {
-        let added = |row: &Row| match self.made(row) {
+    fn failed_sources_of_sum(&self, sum: i64) -> Vec<usize> {
+        let added = |row: &Row| match self.written_value(row) {
             Some(Value::Int(added)) => Some(added),
             _ => None,
         };

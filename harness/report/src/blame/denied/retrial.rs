@@ -13,7 +13,7 @@ const OPERATIONS_MAX: usize = 1_000;
 
 /// Judges a counterexample from `history` again, with an update of the same object, given by its
 /// number, as one of unknown outcome.
-pub(super) fn is_cleared(
+pub(super) fn passes_with_update(
     found: &Counterexample,
     history: &CompactHistory,
     update: usize,

@@ -43,17 +43,17 @@ impl<'a> Text<'a> {
     }
 
     /// Whether the whole text can be built from a start and parts.
-    pub(super) fn is_made(&self) -> bool {
+    pub(super) fn can_be_built(&self) -> bool {
         self.begins[self.whole.len()]
     }
 
     /// Whether the text can be built from the extra `start` and the known parts.
-    pub(super) fn is_made_from(&self, start: &str) -> bool {
+    pub(super) fn can_be_built_from_start(&self, start: &str) -> bool {
         self.whole.starts_with(start) && self.ends[start.len()]
     }
 
     /// Whether the text can be built if the extra `part` is used once.
-    pub(super) fn is_made_with(&self, part: &str) -> bool {
+    pub(super) fn can_be_built_with_part(&self, part: &str) -> bool {
         let mut places = (0..self.whole.len()).filter(|&at| self.begins[at]);
         places.any(|at| self.whole[at..].starts_with(part) && self.ends[at + part.len()])
     }
@@ -66,9 +66,9 @@ mod tests {
     #[test]
     fn a_text_is_made_of_its_parts() {
         let text = Text::new("a1ü2", &["a", ""], &["1", "2"]);
-        assert!(!text.is_made());
-        assert!(text.is_made_with("ü") && text.is_made_from("a1ü"));
-        assert!(!text.is_made_with("1") && !text.is_made_from("a"));
-        assert!(Text::new("a1212", &["a"], &["1", "2"]).is_made());
+        assert!(!text.can_be_built());
+        assert!(text.can_be_built_with_part("ü") && text.can_be_built_from_start("a1ü"));
+        assert!(!text.can_be_built_with_part("1") && !text.can_be_built_from_start("a"));
+        assert!(Text::new("a1212", &["a"], &["1", "2"]).can_be_built());
     }
 }

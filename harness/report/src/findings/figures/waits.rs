@@ -54,9 +54,9 @@ impl Waits {
             self.lacks_times = true;
             return;
         };
-        self.calls.note(event.kind, now);
+        self.calls.observe(event.kind, now);
         if is_update(event) {
-            self.updates.note(event.kind, now);
+            self.updates.observe(event.kind, now);
         }
     }
 
@@ -77,7 +77,7 @@ impl Waits {
             outage.length_ns = outage.asked_until.saturating_sub(outage.from_ns);
         }
         // If reads completed after the clients' last update, nothing is known of that time.
-        if updates.open > 0 || updates.last_event >= calls.last_completion {
+        if updates.open_calls > 0 || updates.last_event >= calls.last_completion {
             updates.finish(end);
         } else {
             updates.finish(updates.last_event);
@@ -91,63 +91,51 @@ impl Waits {
 /// Follows some of a run's calls, and notes each wait for the next completion.
 #[derive(Clone, Debug, Default)]
 struct Waiting {
-    open: u64,
+    open_calls: u64,
     /// When the present wait began.
-    since: Option<u64>,
+    waiting_since: Option<u64>,
     /// The first call since the last completion. An earlier one may only have been sent to the
     /// wrong node.
     first_call: Option<u64>,
     /// For how long no call was open since the last one that did not complete.
-    pause: u64,
+    idle_time: u64,
     last_event: u64,
     first_completion: Option<u64>,
     last_completion: u64,
     /// The longest time for which clients have kept asking. A wait is kept only if it exceeds this
     /// time, or may earn a warning.
-    record: u64,
+    longest_wait: u64,
     outages: Vec<Outage>,
 }
 
 impl Waiting {
-    /// Takes the next event of a call. A wait lasts from a call until any call completes, so
-    /// failures and timeouts do not end it.
-    fn note(&mut self, kind: Kind, now: u64) {
+    /// Updates the current wait with a client's event at the time `now`. A wait lasts from a call
+    /// until any call succeeds, so failures and timeouts do not end it.
+    fn observe(&mut self, kind: Kind, now: u64) {
         match kind {
             Kind::Invoke => {
                 // No client has asked since the last failure, so the system may have been well
                 // meanwhile.
-                if self.open == 0 && self.since.is_some() {
-                    self.pause = now.saturating_sub(self.last_event);
+                if self.open_calls == 0 && self.waiting_since.is_some() {
+                    self.idle_time = now.saturating_sub(self.last_event);
                 }
-                self.open += 1;
-                self.since.get_or_insert(now);
+                self.open_calls += 1;
+                self.waiting_since.get_or_insert(now);
                 self.first_call.get_or_insert(now);
             }
             Kind::Fail | Kind::Info => {
-                self.open = self.open.saturating_sub(1);
-                self.pause = 0;
+                self.open_calls = self.open_calls.saturating_sub(1);
+                self.idle_time = 0;
             }
             Kind::Ok => {
-                self.open = self.open.saturating_sub(1);
+                self.open_calls = self.open_calls.saturating_sub(1);
 
-                // Only a wait that may be the longest, or may earn a warning, is kept.
-                let from_ns = self.since.unwrap_or(now);
-                let length_ns = now.saturating_sub(from_ns);
-                let is_longest = self.outages.is_empty() || length_ns > self.record;
-                if is_longest || length_ns >= SUSPICIOUS {
-                    self.record = self.record.max(length_ns.saturating_sub(self.pause));
-                    self.outages.push(Outage {
-                        from_ns,
-                        length_ns,
-                        ended: true,
-                        asked_until: now.saturating_sub(self.pause),
-                    });
-                }
+                self.record_outage_if_notable(now);
 
                 // The next wait begins at once if other calls are still open.
-                self.since = if self.open > 0 { Some(now) } else { None };
+                self.waiting_since = if self.open_calls > 0 { Some(now) } else { None };
                 self.first_call = None;
-                self.pause = 0;
+                self.idle_time = 0;
                 self.first_completion.get_or_insert(now);
                 self.last_completion = now;
             }
@@ -155,10 +143,34 @@ impl Waiting {
         self.last_event = now;
     }
 
+    /// Records the wait that ends `now` as an outage, if it may be the longest or earn a warning.
+    fn record_outage_if_notable(&mut self, now: u64) {
+        let from_ns = self.waiting_since.unwrap_or(now);
+        let length_ns = now.saturating_sub(from_ns);
+        let is_longest = self.outages.is_empty() || length_ns > self.longest_wait;
+        if is_longest || length_ns >= SUSPICIOUS {
+            self.longest_wait = self
+                .longest_wait
+                .max(length_ns.saturating_sub(self.idle_time));
+            self.outages.push(Outage {
+                from_ns,
+                length_ns,
+                ended: true,
+                asked_until: now.saturating_sub(self.idle_time),
+            });
+        }
+    }
+
     /// Notes the wait that no completion has ended.
     fn finish(&mut self, end: u64) {
-        let Some(from_ns) = self.since else { return };
-        let asked_until = if self.open > 0 { end } else { self.last_event };
+        let Some(from_ns) = self.waiting_since else {
+            return;
+        };
+        let asked_until = if self.open_calls > 0 {
+            end
+        } else {
+            self.last_event
+        };
         let is_lasting = self
             .first_call
             .is_some_and(|call| asked_until.saturating_sub(call) > LASTING);

@@ -16,9 +16,9 @@ const VALUE_MAX: usize = 40;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Object {
     /// A register, or a key of a map: what was written, and the texts appended to it since.
-    Cell(Value, String),
-    Count(i64),
-    Elements(BTreeSet<Value>),
+    Register(Value, String),
+    Counter(i64),
+    Set(BTreeSet<Value>),
     /// A queue or a log.
     Sequence(VecDeque<Value>),
     /// Elements that leave in an order which only the model knows.
@@ -40,53 +40,54 @@ impl Object {
             _ => Vec::new(),
         };
         match model.contents() {
-            Contents::Value => Object::Cell(initial, String::new()),
-            Contents::Number => Object::Count(number(&initial)),
-            Contents::Set => Object::Elements(elements.into_iter().collect()),
+            Contents::Value => Object::Register(initial, String::new()),
+            Contents::Number => Object::Counter(integer_or_zero(&initial)),
+            Contents::Set => Object::Set(elements.into_iter().collect()),
             Contents::Bag => Object::Bag(elements),
             Contents::Sequence => Object::Sequence(elements.into()),
             Contents::Holder => Object::Untracked,
         }
     }
 
-    /// Applies an operation, which must be legal in the present state.
+    /// Updates the tracked state with an operation, which must be legal in that state. An operation
+    /// that only reads changes nothing.
     pub(super) fn apply(&mut self, operation: &Operation<Call, Answer>) {
-        let f = &operation.input.f;
-        let value = || operation.input.value.clone().unwrap_or_default();
+        let function = &operation.input.f;
+        let argument = || operation.input.value.clone().unwrap_or_default();
 
-        match (&mut *self, f) {
-            (Object::Cell(_, appended), Function::Append) => {
-                if let Value::Str(text) = value() {
+        match (&mut *self, function) {
+            (Object::Register(_, appended), Function::Append) => {
+                if let Value::Str(text) = argument() {
                     appended.push_str(&text);
                 }
             }
-            (Object::Cell(written, appended), _) => {
-                if let Some(value) = written_by(operation, || whole(written, appended)) {
+            (Object::Register(written, appended), _) => {
+                if let Some(value) = written_by(operation, || register_value(written, appended)) {
                     *written = value;
                     appended.clear();
                 }
             }
-            (Object::Count(count), Function::Add) => {
-                *count = count.saturating_add(number(&value()));
+            (Object::Counter(count), Function::Add) => {
+                *count = count.saturating_add(integer_or_zero(&argument()));
             }
-            (Object::Elements(all), Function::Add) => {
-                all.insert(value());
+            (Object::Set(elements), Function::Add) => {
+                elements.insert(argument());
             }
-            (Object::Elements(all), Function::Remove) => {
-                all.remove(&value());
+            (Object::Set(elements), Function::Remove) => {
+                elements.remove(&argument());
             }
             (Object::Sequence(sequence), Function::Enqueue | Function::Append) => {
-                sequence.push_back(value());
+                sequence.push_back(argument());
             }
             (Object::Sequence(sequence), Function::Dequeue) => {
                 sequence.pop_front();
             }
-            (Object::Bag(all), Function::Enqueue | Function::Append | Function::Add) => {
-                all.push(value());
+            (Object::Bag(elements), Function::Enqueue | Function::Append | Function::Add) => {
+                elements.push(argument());
             }
-            (Object::Bag(all), Function::Dequeue | Function::Remove) => {
+            (Object::Bag(elements), Function::Dequeue | Function::Remove) => {
                 let taken = match &operation.outcome {
-                    Outcome::Completed(answer) if *f == Function::Dequeue => &answer.value,
+                    Outcome::Completed(answer) if *function == Function::Dequeue => &answer.value,
                     _ => &operation.input.value,
                 };
                 let Some(taken) = taken else {
@@ -94,8 +95,8 @@ impl Object {
                     *self = Object::Untracked;
                     return;
                 };
-                if let Some(place) = all.iter().position(|element| element == taken) {
-                    all.remove(place);
+                if let Some(place) = elements.iter().position(|element| element == taken) {
+                    elements.remove(place);
                 }
             }
             _ => {}
@@ -103,20 +104,23 @@ impl Object {
     }
 
     /// The object's state after an operation, unless the operation shows it, as a write of 5 does.
-    pub(super) fn after(&self, operation: &Operation<Call, Answer>) -> Option<String> {
+    pub(super) fn describe_state_after(
+        &self,
+        operation: &Operation<Call, Answer>,
+    ) -> Option<String> {
         let f = &operation.input.f;
         match self {
-            Object::Cell(written, appended) => {
+            Object::Register(written, appended) => {
                 let is_plain = match &operation.outcome {
                     Outcome::Completed(answer) if *f == Function::Cas => {
                         answer.swapped == Some(true) || answer.actual.is_some()
                     }
                     _ => !matches!(f, Function::Cas | Function::Append),
                 };
-                (!is_plain).then(|| phrase::value(&whole(written, appended), VALUE_MAX))
+                (!is_plain).then(|| phrase::value(&register_value(written, appended), VALUE_MAX))
             }
-            Object::Count(count) => (*f == Function::Add).then(|| count.to_string()),
-            Object::Elements(all) => {
+            Object::Counter(count) => (*f == Function::Add).then(|| count.to_string()),
+            Object::Set(all) => {
                 let is_changed = matches!(f, Function::Add | Function::Remove);
                 is_changed.then(|| ["{", &listed(all.len(), all.iter()), "}"].concat())
             }
@@ -131,7 +135,7 @@ impl Object {
 }
 
 /// The value of a register or a key, including its appends.
-fn whole(written: &Value, appended: &str) -> Value {
+fn register_value(written: &Value, appended: &str) -> Value {
     match written {
         _ if appended.is_empty() => written.clone(),
         Value::Str(text) => Value::str(&[text, appended].concat()),
@@ -150,7 +154,7 @@ fn written_by(operation: &Operation<Call, Answer>, current: impl Fn() -> Value) 
         (Function::Write, value) => Some(value.clone().unwrap_or_default()),
         (Function::Remove, _) => Some(Value::Null),
         (Function::Add, Some(amount)) => Some(Value::Int(
-            number(&current()).saturating_add(number(amount)),
+            integer_or_zero(&current()).saturating_add(integer_or_zero(amount)),
         )),
         (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
             let matches = swapped.unwrap_or_else(|| pair[0] == current());
@@ -160,7 +164,7 @@ fn written_by(operation: &Operation<Call, Answer>, current: impl Fn() -> Value) 
     }
 }
 
-fn number(value: &Value) -> i64 {
+fn integer_or_zero(value: &Value) -> i64 {
     match value {
         Value::Int(number) => *number,
         _ => 0,

@@ -136,7 +136,7 @@ impl Report<'_> {
     }
 
     /// Whether a leading finding already has this text, so that a report need not repeat it.
-    pub(crate) fn has_said(&self, text: &str) -> bool {
+    pub(crate) fn is_stated_by_finding(&self, text: &str) -> bool {
         let is_same = |said: &str| said == text || phrase::sentence(said) == text;
         self.leading_findings()
             .any(|finding| is_same(&finding.text))

@@ -43,7 +43,7 @@ impl Report<'_> {
     }
 
     /// The step that tells of the [named hold](Self::named_hold).
-    pub(crate) fn hold_step(&self) -> Option<Step> {
+    pub(crate) fn held_thread_step(&self) -> Option<Step> {
         let operations = self.operations_of_story();
         let overtaking = self.likeliest_hold(&operations)?;
         let hold = overtaking.hold;
@@ -81,17 +81,18 @@ impl Report<'_> {
             .max_by_key(|overtaking| (overtaking.evidence(), !overtaking.others.is_empty()))
     }
 
-    /// Pairs each call in the run's story with its end. One that never ends lasts until `u64::MAX`.
+    /// Pairs each call among the run's events with its end, to find the operations during which the
+    /// lab suspended (*held*) a thread. One that never ends lasts until `u64::MAX`. Returns nothing
+    /// if no thread was held.
     fn operations_of_story(&self) -> Vec<Operation<'_>> {
-        // Only a run with holds needs its operations.
         let Some(run) = self.run.as_ref().filter(|run| !run.holds.is_empty()) else {
             return Vec::new();
         };
 
-        let numbered = self.numbered_operations();
+        let counterexample = self.numbered_operations();
         let mut operations = Vec::new();
         // For each process, the place of its open call in `operations`.
-        let mut open = BTreeMap::new();
+        let mut open_calls = BTreeMap::new();
         for Moment { time, what } in run.story {
             match what {
                 Happening::Called {
@@ -99,18 +100,20 @@ impl Report<'_> {
                     node,
                     call,
                 } => {
-                    open.insert(process, operations.len());
+                    open_calls.insert(process, operations.len());
                     operations.push(Operation {
                         process,
                         node,
                         call,
                         called: time.0,
                         ended: u64::MAX,
-                        is_in_counterexample: numbered.iter().any(|shown| shown.called == time.0),
+                        is_in_counterexample: counterexample
+                            .iter()
+                            .any(|shown| shown.called == time.0),
                     });
                 }
                 Happening::Ended { process, .. } => {
-                    if let Some(index) = open.remove(process) {
+                    if let Some(index) = open_calls.remove(process) {
                         operations[index].ended = time.0;
                     }
                 }

@@ -55,11 +55,12 @@ impl RoleChange {
     }
 }
 
-/// Merges the story into the samples, as one extra sample at the exact time of each change of role.
+/// Adds to the periodic `samples` of the nodes' status one extra sample at the exact time of each
+/// change of role among the events of `story`.
 fn with_role_changes(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSample> {
     let mut samples = samples.iter().peekable();
     let mut merged: Vec<StatusSample> = Vec::new();
-    // How many samples there were after the last change of each node.
+    // For each node, the index in `merged` of the first sample after its last change.
     let mut after_last_change: BTreeMap<NodeName, usize> = BTreeMap::new();
 
     for change in story.iter().filter_map(RoleChange::of) {
@@ -69,36 +70,38 @@ fn with_role_changes(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSa
 
         // A node leads only when its disk has the new term, but a sample since its previous change
         // may already say so.
-        let since = after_last_change.insert(change.node.clone(), merged.len() + 1);
         if change.role == Some(Role::Leader) {
-            postpone_lead(&mut merged[since.unwrap_or(0)..], &change);
+            let since = after_last_change.get(&change.node).copied().unwrap_or(0);
+            show_as_candidate(&mut merged[since..], &change);
         }
 
-        // In the extra sample, the other nodes are as they were.
-        let mut nodes = merged
-            .last()
-            .map(|last| last.nodes.clone())
-            .unwrap_or_default();
-        let status = nodes.entry(change.node).or_default();
-        *status = NodeStatus {
-            alive: change.role.is_some(),
-            role: change.role,
-            term: change.term.or(status.term),
-            ..NodeStatus::default()
-        };
-        merged.push(StatusSample {
-            time: change.time,
-            nodes,
-        });
+        merged.push(sample_after_change(merged.last(), &change));
+        after_last_change.insert(change.node, merged.len());
     }
 
     merged.extend(samples.cloned());
     merged
 }
 
+/// Builds the sample at the time of `change`. The other nodes are as in the `previous` sample.
+fn sample_after_change(previous: Option<&StatusSample>, change: &RoleChange) -> StatusSample {
+    let mut nodes = previous.map(|last| last.nodes.clone()).unwrap_or_default();
+    let status = nodes.entry(change.node.clone()).or_default();
+    *status = NodeStatus {
+        alive: change.role.is_some(),
+        role: change.role,
+        term: change.term.or(status.term),
+        ..NodeStatus::default()
+    };
+    StatusSample {
+        time: change.time,
+        nodes,
+    }
+}
+
 /// Shows the node as a candidate in the samples that already call it the leader of this term. It
 /// leads only when its disk has the new term, and a sample may come before that.
-fn postpone_lead(earlier: &mut [StatusSample], change: &RoleChange) {
+fn show_as_candidate(earlier: &mut [StatusSample], change: &RoleChange) {
     for sample in earlier {
         if let Some(status) = sample.nodes.get_mut(&change.node)
             && status.role == Some(Role::Leader)

@@ -1,10 +1,11 @@
 //! Support for `replay --stop-at`: the numbered operations of a counterexample, and the command.
 
+use testimony_checker::Counterexample;
 use testimony_core::{Function, Outcome};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;
-use crate::scene::Shown;
+use crate::scene::{Scene, Shown};
 
 /// The most characters of a value in a label.
 const VALUE_MAX: usize = 40;
@@ -37,27 +38,7 @@ impl Report<'_> {
             return Vec::new();
         };
 
-        // Choose the one operation whose answer is presented as wrong: the one that the headline
-        // blames, or else a marked one, and of equals the last to return.
-        let explanation = &found.explanation;
-        let blamed = explanation
-            .accusations
-            .iter()
-            .find(|accusation| accusation.headline == explanation.headline);
-        let answered = scene
-            .operations
-            .iter()
-            .filter(|shown| returned_at(shown).is_some());
-        let wrong = answered.max_by_key(|shown| {
-            let is_blamed = blamed.is_some_and(|blamed| blamed.operation == shown.invocation.index);
-            // Prefer an operation that returns a value: a slow write may return after the read that
-            // contradicts it.
-            let returns_no_value = matches!(
-                shown.call.f,
-                Function::Write | Function::Append | Function::Enqueue
-            );
-            (is_blamed, shown.marked, !returns_no_value, shown.to)
-        });
+        let wrong = find_wrong_answer(&scene, found);
 
         let mut numbered = Vec::new();
         for shown in &scene.operations {
@@ -93,4 +74,28 @@ fn returned_at(shown: &Shown) -> Option<u64> {
         Outcome::Unknown => None,
         Outcome::Completed(_) | Outcome::Failed => shown.to,
     }
+}
+
+/// Chooses the one operation whose answer is presented as wrong: the one that the headline blames,
+/// or else one of the contradiction, and of equals the last to return.
+fn find_wrong_answer<'a>(scene: &'a Scene, found: &Counterexample) -> Option<&'a Shown> {
+    let explanation = &found.explanation;
+    let blamed = explanation
+        .accusations
+        .iter()
+        .find(|accusation| accusation.headline == explanation.headline);
+    let answered = scene
+        .operations
+        .iter()
+        .filter(|shown| returned_at(shown).is_some());
+    answered.max_by_key(|shown| {
+        let is_blamed = blamed.is_some_and(|blamed| blamed.operation == shown.invocation.index);
+        // Prefer an operation that returns a value: a slow write may return after the read that
+        // contradicts it.
+        let returns_no_value = matches!(
+            shown.call.f,
+            Function::Write | Function::Append | Function::Enqueue
+        );
+        (is_blamed, shown.marked, !returns_no_value, shown.to)
+    })
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use testimony_engine::finding::without_numbers;
 use testimony_engine::{Happening, Moment};
 
-use super::{Cast, late_messages};
+use super::{SelectedOperations, late_messages};
 use crate::findings::report::Report;
 
 /// The most remarks of nodes that a story treats as relevant.
@@ -26,58 +26,70 @@ struct NodeRemark {
 #[derive(Default)]
 pub(crate) struct Focus {
     /// When the first finding was seen, and when the last of the operations ended, in order.
-    times: Vec<u64>,
+    violation_times: Vec<u64>,
     /// The remarks that may explain the violation.
     remarks: BTreeSet<NodeRemark>,
     /// The operations of the counterexample.
-    proof: Cast,
+    counterexample: SelectedOperations,
     /// The late messages that may explain the violation.
     late_messages: Vec<Moment>,
 }
 
 impl Focus {
-    /// Finds when the violation showed, and the nodes' remarks and late messages that may explain
-    /// it.
-    pub(crate) fn find(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Self {
-        let window = report.counterexample().and_then(|_| cast.window());
-        let wrong_answer_at = window.map(|(_, end)| end);
+    /// Finds what the account of a run should centre on: the times at which the violation showed,
+    /// and the nodes' remarks (such as log lines) and late messages that may explain it. A
+    /// violation shows as a finding about nodes, such as a crash, as a wrong answer, or as both.
+    pub(crate) fn find(
+        report: &Report<'_>,
+        story: &[Moment],
+        selected: &SelectedOperations,
+    ) -> Self {
+        let wrong_answer_at = if report.counterexample().is_some() {
+            selected.window().map(|(_, last_answer)| last_answer)
+        } else {
+            None
+        };
 
-        let mut times = Vec::new();
-        let mut named = BTreeSet::new();
+        let mut violation_times = Vec::new();
+        let mut involved_nodes = BTreeSet::new();
         if let Some(finding) = report.finding() {
             // A finding about the whole run has the time 0, and one after the wrong answer did not
             // lead to it.
             let found_at = finding.time.0;
-            if found_at > 0 && wrong_answer_at.is_none_or(|end| found_at <= end) {
-                times.push(found_at);
+            let is_after_wrong_answer = wrong_answer_at.is_some_and(|time| found_at > time);
+            if found_at > 0 && !is_after_wrong_answer {
+                violation_times.push(found_at);
             }
-            named.extend(finding.nodes.iter().map(|node| node.as_str()));
+            involved_nodes.extend(finding.nodes.iter().map(|node| node.as_str()));
         }
         if let Some(time) = wrong_answer_at {
-            times.push(time);
-            named.extend(cast.nodes(story));
+            violation_times.push(time);
+            involved_nodes.extend(selected.nodes(story));
         }
 
-        let end = times.last().copied().unwrap_or(u64::MAX);
-        let remarks = if report.signature().is_some() {
-            relevant_remarks(story, &named, end)
+        let end = violation_times.last().copied().unwrap_or(u64::MAX);
+        let has_violation = report.signature().is_some();
+        let remarks = if has_violation {
+            relevant_remarks(story, &involved_nodes, end)
         } else {
             BTreeSet::new()
         };
-        let proof = Cast::of_counterexample(report, story);
+        let counterexample = SelectedOperations::of_counterexample(report, story);
         Focus {
             late_messages: late_messages::relevant(story, end),
-            times,
+            violation_times,
             remarks,
-            proof,
+            counterexample,
         }
     }
 
     /// Whether an operation of the counterexample is called or ends at this moment.
-    pub(super) fn is_of_the_proof(&self, moment: &Moment) -> bool {
+    pub(super) fn is_in_counterexample(&self, moment: &Moment) -> bool {
         match &moment.what {
-            Happening::Called { process, .. } => self.proof.calls(process, moment.time.0),
-            Happening::Ended { process, .. } => self.proof.ends(process, moment.time.0),
+            Happening::Called { process, .. } => {
+                self.counterexample.has_call(process, moment.time.0)
+            }
+            Happening::Ended { process, .. } => self.counterexample.has_end(process, moment.time.0),
             _ => false,
         }
     }
@@ -85,23 +97,23 @@ impl Focus {
     /// The time of the violation, at which the story ends; `None` if it goes on to the end of the
     /// run.
     pub(crate) fn end(&self) -> Option<u64> {
-        self.times.last().copied()
+        self.violation_times.last().copied()
     }
 
     /// The nanoseconds from `time` to the next moment of the violation. In a story without such
     /// moments, later times count as nearer.
     pub(super) fn distance(&self, time: u64) -> u64 {
-        let next = self.times.iter().find(|next| **next >= time);
-        next.or(self.times.last())
+        let next = self.violation_times.iter().find(|next| **next >= time);
+        next.or(self.violation_times.last())
             .unwrap_or(&u64::MAX)
             .saturating_sub(time)
     }
 
-    pub(super) fn tells_late_message(&self, moment: &Moment) -> bool {
+    pub(super) fn is_relevant_late_message(&self, moment: &Moment) -> bool {
         self.late_messages.contains(moment)
     }
 
-    pub(crate) fn is_relevant(&self, time: u64, node: &str, says: &str) -> bool {
+    pub(crate) fn is_relevant_remark(&self, time: u64, node: &str, says: &str) -> bool {
         self.remarks.contains(&NodeRemark {
             time,
             node: node.to_owned(),
@@ -110,33 +122,38 @@ impl Focus {
     }
 }
 
-/// The last remark of each kind that a node made before the `end`, for the rarest kinds. The
-/// `named` nodes come first, and of their remarks those about members, which decide what a majority
-/// is.
-fn relevant_remarks(story: &[Moment], named: &BTreeSet<&str>, end: u64) -> BTreeSet<NodeRemark> {
+/// Picks the nodes' remarks (such as log lines) up to the time `end` that most likely explain a
+/// violation. Only a node's last remark of each kind is a candidate.
+fn relevant_remarks(
+    story: &[Moment],
+    involved_nodes: &BTreeSet<&str>,
+    end: u64,
+) -> BTreeSet<NodeRemark> {
     // Remarks that differ only in their numbers are of one kind.
-    let mut counts = BTreeMap::new();
-    let mut last = BTreeMap::new();
+    let mut count_by_kind = BTreeMap::new();
+    let mut last_by_kind_and_node = BTreeMap::new();
     for moment in story.iter().filter(|moment| moment.time.0 <= end) {
         if let Happening::Says { node, says } = &moment.what {
             let kind = without_numbers(says);
-            *counts.entry(kind.clone()).or_insert(0_u64) += 1;
+            *count_by_kind.entry(kind.clone()).or_insert(0_u64) += 1;
             let remark = NodeRemark {
                 time: moment.time.0,
                 node: node.clone(),
                 text: says.clone(),
             };
-            last.insert((kind, node), remark);
+            last_by_kind_and_node.insert((kind, node), remark);
         }
     }
 
-    // Counts are compared by their magnitude, so among about equally rare kinds the latest wins.
-    let mut ranked: Vec<_> = last.into_iter().collect();
+    // Prefer the involved nodes, then remarks on membership, which decides what a majority is, then
+    // rare kinds, and among about equally rare kinds the latest.
+    let mut ranked: Vec<_> = last_by_kind_and_node.into_iter().collect();
     ranked.sort_by_cached_key(|((kind, node), remark)| {
-        let is_other = !named.is_empty() && !named.contains(node.as_str());
+        let is_bystander = !involved_nodes.is_empty() && !involved_nodes.contains(node.as_str());
         let is_about_members = kind.contains(MEMBER);
         let age = end - remark.time;
-        (is_other, !is_about_members, counts[kind].ilog2(), age)
+        let rough_count = count_by_kind[kind].ilog2();
+        (is_bystander, !is_about_members, rough_count, age)
     });
     ranked
         .into_iter()

@@ -16,14 +16,14 @@ pub(super) enum Stop {
 /// The stops of a run, by their times and nodes.
 #[derive(Default)]
 pub(super) struct Stops<'a> {
-    all: BTreeMap<(u64, &'a str), Stop>,
+    causes: BTreeMap<(u64, &'a str), Stop>,
     /// The injections that do nothing but stop nodes.
-    plain: BTreeSet<u64>,
+    stop_only_injections: BTreeSet<u64>,
 }
 
 impl<'a> Stops<'a> {
-    /// Finds the injection behind each stop of a node, such as a crash or a pause, so that the
-    /// story can name the cause.
+    /// Finds the injected fault behind each crash, pause or exit of a node among a run's events, so
+    /// that the report can say "n1 is killed (injection 3)" and not just "n1 crashes".
     pub(super) fn attribute(
         story: &[Moment],
         faults: &'a [InjectionRecord],
@@ -53,40 +53,42 @@ impl<'a> Stops<'a> {
                 | Action::Pause { .. }
                 | Action::Upgrade { .. }
                 | Action::Ambush { .. } => {
-                    stops.plain.insert(injection);
+                    stops.stop_only_injections.insert(injection);
                 }
                 // These stop their nodes too, but do more, and so keep a sentence of their own.
                 Action::Wipe { .. } | Action::Damage { .. } => {}
                 _ => continue,
             }
 
-            let stop = Stop::Injected(injection);
-            for node in action.lives() {
+            let cause = Stop::Injected(injection);
+            let stopped_nodes = action.lives();
+            for node in stopped_nodes {
                 // A kill is recorded when its last node is dead, so attribute this node's earlier
                 // crash to it too.
                 if let Action::Kill { .. } = action
-                    && let Some(crash) = last_crashes.get(node.as_str())
-                    && *crash >= fault.requested_at
+                    && let Some(crashed_at) = last_crashes.get(node.as_str())
+                    && *crashed_at >= fault.requested_at
                 {
-                    stops.all.insert((crash.0, node.as_str()), stop);
+                    stops.causes.insert((crashed_at.0, node.as_str()), cause);
                 }
-                stops.all.insert((moment.time.0, node.as_str()), stop);
+                stops.causes.insert((moment.time.0, node.as_str()), cause);
             }
         }
 
+        // A fault that the user declared may allow a node to exit by itself.
         for exit in exits {
-            let stop = Stop::Allowed(exit.injection);
-            stops.all.insert((exit.at.0, exit.node.as_str()), stop);
+            let cause = Stop::Allowed(exit.injection);
+            stops.causes.insert((exit.at.0, exit.node.as_str()), cause);
         }
         stops
     }
 
     pub(super) fn at(&self, time: u64, node: &str) -> Option<Stop> {
-        self.all.get(&(time, node)).copied()
+        self.causes.get(&(time, node)).copied()
     }
 
     /// Whether the injection only stops nodes, so that their own sentences in the story cover it.
-    pub(super) fn is_told_by_its_nodes(&self, injection: u64) -> bool {
-        self.plain.contains(&injection)
+    pub(super) fn only_stops_nodes(&self, injection: u64) -> bool {
+        self.stop_only_injections.contains(&injection)
     }
 }

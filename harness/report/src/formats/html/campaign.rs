@@ -39,7 +39,7 @@ impl CampaignPage {
         let content = html! {
             (PreEscaped(MARK))
             style { (PreEscaped(include_str!("campaign.css"))) }
-            @if !findings.is_empty() { (section("Findings", &filtered(&findings))) }
+            @if !findings.is_empty() { (section("Findings", &filterable_cards(&findings))) }
             (tiles(&self.tiles()))
             @if !remarks.is_empty() { ul { @for remark in &remarks { li { (remark) } } } }
             (cause_section("Known findings", &known))
@@ -111,8 +111,8 @@ impl CampaignPage {
     }
 }
 
-/// The findings, below a button for each of their kinds.
-fn filtered(findings: &[&CauseEntry]) -> Markup {
+/// Renders a card for each finding, below radio buttons that filter the cards by kind.
+fn filterable_cards(findings: &[&CauseEntry]) -> Markup {
     let mut kinds: Vec<_> = findings.iter().map(|finding| &finding.kind).collect();
     kinds.sort();
     kinds.dedup();
@@ -123,13 +123,6 @@ fn filtered(findings: &[&CauseEntry]) -> Markup {
         let others = format!("#kind-{number}:checked ~ div:not(.kind-{number})");
         let _ = writeln!(style, "{others} {{ display: none; }}");
     }
-
-    // A finding stands right under the one that came before it in each of its runs.
-    let mut order = Vec::from_iter(0..findings.len());
-    order.sort_by_cached_key(|&place| {
-        let parent = findings[place].parent_among(findings);
-        (parent.unwrap_or(place), parent.is_some())
-    });
 
     html! {
         style { (PreEscaped(style)) }
@@ -142,11 +135,11 @@ fn filtered(findings: &[&CauseEntry]) -> Markup {
                     label for={ "kind-" (number) } { (kind) }
                 }
             }
-            @for place in order {
-                @let finding = findings[place];
-                @let number = kinds.partition_point(|kind| **kind < finding.kind);
-                @let follows = finding.parent_among(findings).is_some();
-                div.{ "kind-" (number) }.follows[follows] { (cause_card(finding)) }
+            @for index in display_order(findings) {
+                @let finding = findings[index];
+                @let kind_number = kinds.partition_point(|kind| **kind < finding.kind);
+                @let has_parent = finding.parent_among(findings).is_some();
+                div.{ "kind-" (kind_number) }.follows[has_parent] { (cause_card(finding)) }
             }
         }
         p.note {
@@ -156,17 +149,35 @@ fn filtered(findings: &[&CauseEntry]) -> Markup {
     }
 }
 
+/// Orders the indices of `findings` so that each stands right under its *parent*: the finding that
+/// came before it in each of its runs.
+fn display_order(findings: &[&CauseEntry]) -> Vec<usize> {
+    let mut order = Vec::from_iter(0..findings.len());
+    order.sort_by_cached_key(|&index| {
+        let parent = findings[index].parent_among(findings);
+        let group = parent.unwrap_or(index);
+        let is_child = parent.is_some();
+        (group, is_child)
+    });
+    order
+}
+
 fn cause_section(title: &str, causes: &[&CauseEntry]) -> Markup {
     let cards = html! { @for cause in causes { (cause_card(cause)) } };
     html! { @if !causes.is_empty() { (section(title, &cards)) } }
 }
 
+/// Renders the card for a group of runs that went wrong in the same way: what happened and how
+/// often, the smallest such run with the command that repeats it, and a list of the others.
 fn cause_card(cause: &CauseEntry) -> Markup {
     // The smallest run has a row of its own, and the page may list only some of the others.
-    let shown = cause.others.len() as u64;
+    let listed = cause.others.len() as u64;
     let others = cause.count.saturating_sub(1);
-    let what = &cause.smallest.what;
-    let rest = what.strip_prefix(cause.heading()).unwrap_or(what).trim();
+    let description = &cause.smallest.what;
+    let after_heading = description
+        .strip_prefix(cause.heading())
+        .unwrap_or(description)
+        .trim();
 
     html! {
         article.cause.red[cause.is_red()] {
@@ -191,7 +202,7 @@ fn cause_card(cause: &CauseEntry) -> Markup {
                 dd {
                     (run_links(&cause.smallest))
                     @if let Some(lab) = &cause.lab { ", in the " (lab) " lab" }
-                    @if !rest.is_empty() { ": " (rest) }
+                    @if !after_heading.is_empty() { ": " (after_heading) }
                     @if let Some(drawn) = &cause.drawn { div.note { (drawn) } }
                 }
                 dt { "repeat it" } dd { (command(&cause.smallest.command)) }
@@ -199,8 +210,8 @@ fn cause_card(cause: &CauseEntry) -> Markup {
             }
 
             @if !cause.shared.rows.is_empty() { (table(&cause.shared)) }
-            @if shown > 0 { details {
-                summary { @if shown < others { (shown) " of " } (counted(others, "other run")) }
+            @if listed > 0 { details {
+                summary { @if listed < others { (listed) " of " } (counted(others, "other run")) }
                 ul { @for run in &cause.others { li { (run_line(run)) } } }
             } }
             @if let Some(entry) = &cause.suggestion { (suggestion(entry, cause.count)) }

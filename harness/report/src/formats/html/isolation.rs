@@ -16,7 +16,7 @@ use crate::scene::Scene;
 use crate::scene::band::Band;
 use crate::words::phrase;
 
-const FORMS: [(Precedence, &str); 4] = [
+const ORDER_COLUMNS: [(Precedence, &str); 4] = [
     (Precedence::Free, "In any order"),
     (Precedence::Session, "In the order of each session"),
     (Precedence::PerKey, "In real time for each key"),
@@ -92,15 +92,16 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -
     }
 }
 
+/// Renders the verdict on every isolation level as a table. A level combines a rule, such as
+/// snapshot isolation, with the order that it must respect, such as real time. Each rule is a row,
+/// and each order in use is a column.
 fn levels(assessment: &Assessment) -> Markup {
-    // The table has a column for each kind of order that some level demands, and a row for each
-    // rule.
-    let mut forms = FORMS.to_vec();
-    forms.retain(|(form, _)| {
+    let mut columns = ORDER_COLUMNS.to_vec();
+    columns.retain(|(order, _)| {
         assessment
             .levels
             .iter()
-            .any(|(level, _)| level.precedence() == *form)
+            .any(|(level, _)| level.precedence() == *order)
     });
     let rows = assessment
         .levels
@@ -109,13 +110,13 @@ fn levels(assessment: &Assessment) -> Markup {
     html! {
         div.scroll tabindex="0" role="group" aria-label="All levels" {
             table {
-                thead { tr { @for (_, head) in &forms { th { (head) } } } }
+                thead { tr { @for (_, head) in &columns { th { (head) } } } }
                 tbody {
                     @for row in rows.rev() {
                         tr {
-                            @for (form, _) in &forms {
+                            @for (order, _) in &columns {
                                 @let entry =
-                                    row.iter().find(|(level, _)| level.precedence() == *form);
+                                    row.iter().find(|(level, _)| level.precedence() == *order);
                                 td { @if let Some(&(level, standing)) = entry {
                                     (level_cell(assessment, level, standing))
                                 } }

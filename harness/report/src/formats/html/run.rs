@@ -22,6 +22,7 @@ use crate::words::{links, phrase};
 /// Injections listed at most.
 const INJECTIONS_MAX: usize = 400;
 
+/// Renders the sections of a run's page, in the order that suits its outcome.
 pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let outcome = report.outcome();
     let coverage = Coverage::measure(report, run);
@@ -101,7 +102,9 @@ fn story_section(report: &Report<'_>) -> Markup {
 }
 
 /// The title and legend of the node lanes: roles, or whether nodes answered if none names its role.
-fn lanes(run: &RunFacts<'_>) -> (&'static str, &'static [(&'static str, &'static str)]) {
+fn roles_title_and_legend(
+    run: &RunFacts<'_>,
+) -> (&'static str, &'static [(&'static str, &'static str)]) {
     if !run.is_led() {
         return ("Nodes", &[("follower", "answers"), ("down", "no answer")]);
     }
@@ -114,29 +117,30 @@ fn lanes(run: &RunFacts<'_>) -> (&'static str, &'static [(&'static str, &'static
     ("Leader and term", roles)
 }
 
+/// Renders the section "Over time": plots of the faults, the nodes' roles, throughput and latency.
 fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let end = report.end();
-    let bands = report.bands();
+    let fault_spans = report.bands();
     let status = run.roles();
     let figures = report.figures();
     let samples = &figures.samples.ended;
 
     // The legend of throughput and latency lists only what they show.
-    let mut endings = vec![
+    let mut outcome_legend = vec![
         ("completed", "completed"),
         ("failed", "failed"),
         ("unknown", "outcome unknown"),
     ];
-    endings.retain(|(class, _)| samples.iter().any(|sample| sample.ending.name() == *class));
-    if !bands.is_empty() {
-        endings.push(("fault", "fault active"));
+    outcome_legend.retain(|(class, _)| samples.iter().any(|sample| sample.ending.name() == *class));
+    if !fault_spans.is_empty() {
+        outcome_legend.push(("fault", "fault active"));
     }
-    let (roles_title, lanes) = lanes(run);
+    let (roles_title, roles_legend) = roles_title_and_legend(run);
 
     // All plots share the axis of time and the faults. One with nothing to draw is left out.
     let figure =
         |title: &str, entries: &[(&str, &str)], draw: &dyn Fn(&Frame) -> Option<Markup>| {
-            let drawing = Sheet::both(|sheet| draw(&Frame::new(sheet, end, bands.clone())));
+            let drawing = Sheet::both(|sheet| draw(&Frame::new(sheet, end, fault_spans.clone())));
             html! {
                 @if let Some(drawing) = drawing {
                     h3 { (title) }
@@ -153,9 +157,9 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
             }
             @if samples.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
             (figure("Faults", &[], &faults))
-            (figure(roles_title, lanes, &|frame| roles(frame, &status)))
-            (figure("Throughput", &endings, &|frame| throughput(frame, samples)))
-            (figure("Latency", &endings, &|frame| latency(frame, samples)))
+            (figure(roles_title, roles_legend, &|frame| roles(frame, &status)))
+            (figure("Throughput", &outcome_legend, &|frame| throughput(frame, samples)))
+            (figure("Latency", &outcome_legend, &|frame| latency(frame, samples)))
         },
     )
 }
@@ -214,6 +218,7 @@ fn errors(report: &Report<'_>) -> Markup {
     }
 }
 
+/// Renders the table of injected faults, with notes on those that went wrong.
 fn injections(run: &RunFacts<'_>) -> Markup {
     let heads = [
         "Kind",

@@ -10,6 +10,8 @@ use crate::words::{phrase, table};
 
 /// Width of sentences.
 const WIDTH: usize = 92;
+/// Width of a paragraph beside a label.
+pub(super) const PARAGRAPH_WIDTH: usize = 86;
 /// The indentation of a sentence.
 const INDENT: usize = 2;
 /// The column at which the text beside a label starts.
@@ -64,7 +66,7 @@ impl Screen {
     }
 
     /// Calls `write`, and limits the importance of the passages that it adds to `rank`.
-    pub(super) fn demoted(&mut self, rank: Rank, write: impl FnOnce(&mut Screen)) {
+    pub(super) fn with_rank_at_most(&mut self, rank: Rank, write: impl FnOnce(&mut Screen)) {
         let first = self.passages.len();
         write(self);
         for passage in &mut self.passages[first..] {
@@ -128,7 +130,7 @@ impl Screen {
     /// Rows of this rank. Only the whole report has the routine ones.
     pub(super) fn rows(&mut self, rank: Rank, rows: &[LabelledRow]) {
         for row in rows {
-            self.ranked(rank.unless(row.is_routine))
+            self.ranked(rank.verbose_only_if(row.is_routine))
                 .entry(row.label, &row.text);
         }
     }
@@ -180,7 +182,7 @@ pub(super) struct SaidElsewhere<'a> {
 }
 
 /// The contradiction: sentences, the operations as a table, the faults around them.
-pub(super) fn contradiction(page: &mut Screen, scene: &Scene, said: SaidElsewhere<'_>) {
+pub(super) fn print_contradiction(page: &mut Screen, scene: &Scene, said: SaidElsewhere<'_>) {
     let is_plain = said.elaboration.is_some();
     let elaboration = said.elaboration.unwrap_or_default();
     let mut sentences = Vec::from_iter(&scene.sentences);
@@ -193,18 +195,24 @@ pub(super) fn contradiction(page: &mut Screen, scene: &Scene, said: SaidElsewher
         && sentences
             .iter()
             .all(|sentence| elaboration.contains(sentence));
-    page.ranked(Rank::Claim.unless(is_told))
+    page.ranked(Rank::Claim.verbose_only_if(is_told))
         .strong(&scene.headline);
     page.gap();
     for sentence in sentences {
-        page.ranked(Rank::Explanation.unless(elaboration.contains(sentence)))
+        page.ranked(Rank::Explanation.verbose_only_if(elaboration.contains(sentence)))
             .sentences(sentence);
     }
     page.gap();
 
     operations(page, scene);
-    cycle(page.ranked(Rank::Explanation.unless(is_plain)), scene);
-    faults(page.ranked(Rank::Remark.unless(said.has_timeline)), scene);
+    cycle(
+        page.ranked(Rank::Explanation.verbose_only_if(is_plain)),
+        scene,
+    );
+    faults(
+        page.ranked(Rank::Remark.verbose_only_if(said.has_timeline)),
+        scene,
+    );
 }
 
 fn operations(page: &mut Screen, scene: &Scene) {

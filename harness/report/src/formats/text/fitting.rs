@@ -45,7 +45,7 @@ impl Rank {
     }
 
     /// This rank, or the lowest for a passage that adds nothing to the others.
-    pub(super) fn unless(self, adds_nothing: bool) -> Rank {
+    pub(super) fn verbose_only_if(self, adds_nothing: bool) -> Rank {
         if adds_nothing { Rank::Detail } else { self }
     }
 

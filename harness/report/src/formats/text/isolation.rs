@@ -8,7 +8,7 @@ use testimony_core::{Level, Recording, Rule, Transactions};
 
 use crate::findings::property::{level_rows, names};
 use crate::formats::text::Layout;
-use crate::formats::text::blocks::{SaidElsewhere, Screen, contradiction};
+use crate::formats::text::blocks::{PARAGRAPH_WIDTH, SaidElsewhere, Screen, print_contradiction};
 use crate::formats::text::fitting::Rank;
 use crate::scene::Scene;
 use crate::words::{phrase, table};
@@ -18,16 +18,17 @@ const ROWS_MAX: usize = 40;
 /// The most characters of a value in a row.
 const VALUE_MAX: usize = 32;
 
-/// Prints the verdict for each level, and the contradictions that the main verdict has not shown.
-pub(super) fn levels(
+/// Prints the verdict for each isolation level. Unless the history passed, the verbose report also
+/// gets the counterexamples that the main verdict has not shown.
+pub(super) fn print_levels(
     page: &mut Screen,
     assessment: &Assessment,
     judgement: &Judgement,
     recording: &Recording,
 ) {
     page.ranked(Rank::Remark);
-    for (word, text) in level_rows(assessment, judgement) {
-        page.paragraph(word, &text, 86);
+    for (label, text) in level_rows(assessment, judgement) {
+        page.paragraph(label, &text, PARAGRAPH_WIDTH);
     }
 
     // A pass does not need the proof that a level which was not asked for is broken.
@@ -41,7 +42,7 @@ pub(super) fn levels(
             let files = files.join(", ");
             let text =
                 format!("the violated level was not asked for; the evidence has it in {files}");
-            page.paragraph("", &text, 86);
+            page.paragraph("", &text, PARAGRAPH_WIDTH);
         }
         return;
     }
@@ -52,21 +53,22 @@ pub(super) fn levels(
         _ => 0,
     };
     let others = assessment.contradictions.iter().skip(already_shown);
-    page.demoted(Rank::Detail, |page| {
-        for (at, found) in others.enumerate() {
-            if at == 0 {
+    page.with_rank_at_most(Rank::Detail, |page| {
+        for (index, found) in others.enumerate() {
+            if index == 0 {
                 page.gap();
             }
             let levels = names(&found.levels).join(" and ");
             page.sentences(&format!("For information, this violates {levels}:"));
             let scene = Scene::from_transactions(&found.evidence, recording, &[]);
-            contradiction(page, &scene, SaidElsewhere::default());
+            print_contradiction(page, &scene, SaidElsewhere::default());
         }
     });
 }
 
 impl Layout {
-    /// The beginning of the order in which transactions keep a level.
+    /// Renders the evidence for a pass as a table: the first rows of the order of commits (the
+    /// `witness`) in which the transactions satisfy the isolation `level`.
     pub fn commits(self, witness: &Witness, level: Level, history: &Transactions) -> String {
         let order: &[u64] = match witness.partitions.first() {
             Some(partition) => &partition.order,
@@ -76,7 +78,7 @@ impl Layout {
 
         // A witness names a transaction by the index of its invocation, and the history by number.
         let wanted: HashSet<&u64> = shown.iter().collect();
-        let numbers: HashMap<u64, u32> = history
+        let number_by_index: HashMap<u64, u32> = history
             .numbers()
             .map(|number| (history.index(number), number))
             .filter(|(index, _)| wanted.contains(index))
@@ -84,18 +86,18 @@ impl Layout {
             .collect();
 
         let mut rows = vec![["event", "process", "", ""].map(str::to_owned).to_vec()];
-        for (at, index) in shown.iter().enumerate() {
-            let Some(&number) = numbers.get(index) else {
+        for (position, index) in shown.iter().enumerate() {
+            let Some(&number) = number_by_index.get(index) else {
                 continue;
             };
             let operation = history.transaction(number).as_recorded();
             // Under snapshot isolation the order has a transaction twice: at its start and its
             // commit.
-            let starts = level.rule() == Rule::Snapshot && !shown[..at].contains(index);
+            let is_start = level.rule() == Rule::Snapshot && !shown[..position].contains(index);
             rows.push(vec![
                 index.to_string(),
                 format!("p{}", operation.process),
-                if starts { "starts" } else { "commits" }.to_owned(),
+                if is_start { "starts" } else { "commits" }.to_owned(),
                 phrase::operation(&operation.input, &operation.outcome, VALUE_MAX),
             ]);
         }

@@ -10,7 +10,7 @@ use crate::words::phrase;
 /// The most characters of a quoted log line where the terminal's width is not known.
 const LOG_WIDTH: usize = 160;
 
-pub(super) fn harm(page: &mut Screen, harm: Option<Harm>) {
+pub(super) fn print_harm(page: &mut Screen, harm: Option<Harm>) {
     if let Some(harm) = harm {
         page.ranked(Rank::Claim)
             .strong(&format!("{}.", harm.headline));
@@ -19,7 +19,7 @@ pub(super) fn harm(page: &mut Screen, harm: Option<Harm>) {
 }
 
 /// Which variant of the system ran, and the steps that led to its violation.
-pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
+pub(super) fn print_timeline(page: &mut Screen, run: &RunFacts<'_>) {
     let variant = run.variant();
     for (word, text) in &variant {
         page.ranked(Rank::Coverage).entry(word, text);
@@ -28,7 +28,7 @@ pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
         page.gap();
     }
     for step in run.recap {
-        page.ranked(Rank::Timeline.unless(step.is_aside))
+        page.ranked(Rank::Timeline.verbose_only_if(step.is_aside))
             .entry(&step.at(), &step.text);
         page.ranked(Rank::Detail);
         for quote in step.quotes() {
@@ -43,7 +43,7 @@ pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
     }
 }
 
-pub(super) fn coverage(page: &mut Screen, coverage: &Coverage) {
+pub(super) fn print_coverage(page: &mut Screen, coverage: &Coverage) {
     page.ranked(Rank::Caveat);
     for warning in &coverage.warnings {
         page.strong(&format!("Warning: {warning}"));

@@ -16,9 +16,9 @@ use crate::words::{phrase, table};
 const ERRORS_WIDTH: usize = 100;
 
 /// Prints the run's findings about its nodes, each with its evidence.
-pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
+pub(super) fn print_findings(page: &mut Screen, report: &Report<'_>) {
     for finding in report.leading_findings() {
-        if report.is_left_to_the_story(finding) {
+        if report.is_covered_by_timeline(finding) {
             continue;
         }
         let is_cause = report.counterexample().is_none() || report.failed_assertion().is_some();
@@ -27,7 +27,7 @@ pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
             evidence(page, finding);
         } else {
             page.ranked(Rank::Remark).sentences(&in_words(finding));
-            page.demoted(Rank::Coverage, |page| evidence(page, finding));
+            page.with_rank_at_most(Rank::Coverage, |page| evidence(page, finding));
         }
         page.gap();
     }
@@ -55,12 +55,14 @@ fn evidence(page: &mut Screen, finding: &Finding) {
     }
 }
 
-pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
-    page.ranked(Rank::Coverage.unless(!report.has_history()))
+/// Prints a run's statistics as labelled rows: its calls, errors and faults, and how it ended. A
+/// row's rank decides whether the brief report keeps it.
+pub(super) fn print_counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
+    page.ranked(Rank::Coverage.verbose_only_if(!report.has_history()))
         .entry("calls", &calls(run.summary));
     page.ranked(Rank::Diagnosis)
         .entries("operations", &table::align(&operations(run.summary)));
-    errors(page, report);
+    print_errors(page, report);
 
     page.ranked(Rank::Coverage)
         .entry("faults", &run.faults_in_words());
@@ -68,30 +70,28 @@ pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>)
         page.paragraph("", &trouble, page.room(ERRORS_WIDTH));
     }
 
-    let mut row = |rank, word, text: Option<String>| {
-        if let Some(text) = text {
-            page.ranked(rank).entry(word, &text);
-        }
-    };
-    row(Rank::Remark, "power", run.forgotten());
-    row(Rank::Claim, "beyond", run.beyond());
-    row(Rank::Coverage, "end", Some(run.end_in_words()));
-    row(
-        Rank::Coverage,
-        "stopped",
-        run.stopped_early.map(ToString::to_string),
-    );
-    row(
-        Rank::Remark.unless(report.is_about_an_invariant()),
-        "invariant",
-        report.invariant_in_words(),
-    );
+    if let Some(lost_data) = run.forgotten() {
+        page.ranked(Rank::Remark).entry("power", &lost_data);
+    }
+    if let Some(text) = run.beyond() {
+        page.ranked(Rank::Claim).entry("beyond", &text);
+    }
+
+    page.ranked(Rank::Coverage)
+        .entry("end", &run.end_in_words());
+    if let Some(stopped) = run.stopped_early {
+        page.ranked(Rank::Coverage)
+            .entry("stopped", &stopped.to_string());
+    }
+    if let Some(invariant) = report.invariant_in_words() {
+        page.ranked(Rank::Remark.verbose_only_if(report.is_about_an_invariant()))
+            .entry("invariant", &invariant);
+    }
     // The exercises for Maelstrom set goals for the number of messages.
-    row(
-        Rank::Coverage.unless(run.spec.lab_kind().is_simulated()),
-        "costs",
-        run.costs.clone(),
-    );
+    if let Some(costs) = &run.costs {
+        page.ranked(Rank::Coverage.verbose_only_if(run.spec.lab_kind().is_simulated()))
+            .entry("costs", costs);
+    }
 }
 
 /// The calls by their outcomes, in one line.
@@ -105,7 +105,9 @@ fn calls(summary: &RunSummary) -> String {
     words
 }
 
-pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
+/// Prints the end of a run's report: caveats, the paths of its files, and the commands that
+/// reproduce or recheck it. A row's rank decides whether the brief report keeps it.
+pub(super) fn print_paths_and_commands(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
     page.rows(Rank::Caveat, &report.remarks());
 
     page.ranked(Rank::Detail);
@@ -122,7 +124,8 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
         page.ranked(Rank::Diagnosis)
             .verbatim("logs", &format!("{folder}/nodes"));
     }
-    page.ranked(Rank::Claim.unless(run.page.is_some()))
+    let has_html_report = run.page.is_some();
+    page.ranked(Rank::Claim.verbose_only_if(has_html_report))
         .verbatim("folder", folder);
     if let Some(path) = &run.page {
         page.ranked(Rank::Claim).verbatim("report", path);
@@ -166,7 +169,7 @@ fn operations(summary: &RunSummary) -> Vec<Vec<String>> {
 }
 
 /// The operations that were not completed, by their errors; the table above has the functions.
-fn errors(page: &mut Screen, report: &Report<'_>) {
+fn print_errors(page: &mut Screen, report: &Report<'_>) {
     let cells =
         |[error, failed, unknown, _, answer]: [String; 5]| vec![error, failed, unknown, answer];
     let mut rows: Vec<_> = report

@@ -7,34 +7,18 @@ use testimony_core::{Function, Model};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::{Report, Timings};
-use crate::formats::text::blocks::{SaidElsewhere, Screen, contradiction};
+use crate::formats::text::blocks::{PARAGRAPH_WIDTH, SaidElsewhere, Screen, print_contradiction};
 use crate::formats::text::consistency::consistency;
 use crate::formats::text::fitting::Rank;
 use crate::scene::{Scene, Shown};
 use crate::words::{advice, phrase};
 
-/// The reason for any outcome but a pass.
-pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String]) {
+/// Prints the reason for any outcome but a pass: the counterexample, why the checker gave up, or
+/// the violation. Then follow the `shortcomings`, which say what else kept the run from passing.
+pub(super) fn print_reasons(page: &mut Screen, report: &Report<'_>, shortcomings: &[String]) {
     page.ranked(Rank::Claim);
     if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
-        let said = SaidElsewhere {
-            has_harm: report.harm().is_some(),
-            has_timeline: report.run.as_ref().is_some_and(|run| !run.recap.is_empty()),
-            elaboration: report.detail.elaboration.as_deref(),
-        };
-        contradiction(page, &scene, said);
-
-        page.ranked(Rank::Remark);
-        if let Some(lines) = lines_in_file(&scene) {
-            page.paragraph("lines", &lines, 86);
-        }
-        let is_confirmed = found.confirmed_by != ConfirmedBy::Finder;
-        page.ranked(Rank::Caveat.unless(is_confirmed))
-            .entry("shown", &shrunk(found));
-        consistency(
-            page.ranked(Rank::Detail),
-            report.detail.examination.as_ref(),
-        );
+        print_counterexample(page, report, found, &scene);
     } else if let Some(exhausted) = report.exhausted() {
         page.sentences(&report.reason());
         page.sentences(advice::after_undecided(&exhausted.reason));
@@ -44,7 +28,9 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
     {
         page.sentences(&invariant);
         page.gap();
-    } else if report.outcome() == RunOutcome::Violation && !report.has_said(&report.reason()) {
+    } else if report.outcome() == RunOutcome::Violation
+        && !report.is_stated_by_finding(&report.reason())
+    {
         page.sentences(&report.reason());
         page.gap();
     }
@@ -53,12 +39,40 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
     for shortcoming in shortcomings {
         page.sentences(shortcoming);
     }
-    if let Some(advice) = report.after_broken() {
+    if let Some(advice) = report.advice_if_broken() {
         page.sentences(advice);
     }
     if !shortcomings.is_empty() || report.is_broken() {
         page.gap();
     }
+}
+
+/// Prints a counterexample, where the file has it, what confirmed it, and how stale the answers
+/// were.
+fn print_counterexample(
+    page: &mut Screen,
+    report: &Report<'_>,
+    found: &Counterexample,
+    scene: &Scene,
+) {
+    let said = SaidElsewhere {
+        has_harm: report.harm().is_some(),
+        has_timeline: report.run.as_ref().is_some_and(|run| !run.recap.is_empty()),
+        elaboration: report.detail.elaboration.as_deref(),
+    };
+    print_contradiction(page, scene, said);
+
+    page.ranked(Rank::Remark);
+    if let Some(lines) = lines_in_file(scene) {
+        page.paragraph("lines", &lines, PARAGRAPH_WIDTH);
+    }
+    let is_confirmed = found.confirmed_by != ConfirmedBy::Finder;
+    page.ranked(Rank::Caveat.verbose_only_if(is_confirmed))
+        .entry("shown", &shrunk(found));
+    consistency(
+        page.ranked(Rank::Detail),
+        report.detail.examination.as_ref(),
+    );
 }
 
 /// Where the operations stand in a file that has one on each line, such as a CSV file. Its rows

@@ -7,17 +7,17 @@ use testimony_engine::{Happening, Moment};
 
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::findings::story::{Cast, Focus, remark_in_words};
+use crate::findings::story::{Focus, SelectedOperations, remark_in_words};
 use crate::scene::band::Band;
 use crate::words::phrase;
 
 /// The most messages that are drawn.
 const ARROWS_MAX: usize = 240;
 /// A run with at most this many messages is drawn whole.
-const WHOLE: usize = 240;
+const WHOLE_RUN_MESSAGES_MAX: usize = 240;
 /// The minimum time drawn around the contradiction, and before a broken invariant, in nanoseconds.
-const AROUND: u64 = 20_000_000;
-const BEFORE: u64 = 1_000_000_000;
+const MARGIN_MIN: u64 = 20_000_000;
+const TIME_BEFORE_VIOLATION: u64 = 1_000_000_000;
 /// The most faults that are drawn.
 const FAULTS_MAX: usize = 8;
 /// The most characters of a label.
@@ -71,77 +71,82 @@ pub(super) struct Extract {
     pub(super) lanes: Vec<String>,
     pub(super) arrows: Vec<Arrow>,
     pub(super) bars: Vec<Bar>,
-    pub(super) stretches: Vec<Bar>,
-    pub(super) signs: Vec<Sign>,
+    pub(super) node_states: Vec<Bar>,
+    pub(super) markers: Vec<Sign>,
     pub(super) faults: Vec<Band>,
     /// Messages of the window that are not drawn, by kind.
     left_out: BTreeMap<String, usize>,
 }
 
 impl Extract {
-    /// Selects what to draw; `None` if the run has no story, or no violation in it to draw.
+    /// Selects what the space-time diagram of a run shows: a lane for each node and client, and the
+    /// messages, operations, node states and faults around the violation. Returns `None` if the run
+    /// recorded no such events, or has no violation among them to draw.
     pub(super) fn select(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
-        let cast = Cast::choose(report, run.story);
-        let window = window(report, run.story, &cast)?;
+        let selected = SelectedOperations::choose(report, run.story);
+        let window = choose_window(report, run.story, &selected)?;
 
         let lanes = run
             .plan
             .node_names()
             .iter()
             .map(|node| node.as_str().to_owned())
-            .chain(cast.processes())
+            .chain(selected.processes())
             .collect();
         let mut extract = Extract {
             window,
             lanes,
             arrows: Vec::new(),
             bars: Vec::new(),
-            stretches: Vec::new(),
-            signs: Vec::new(),
+            node_states: Vec::new(),
+            markers: Vec::new(),
             faults: Vec::new(),
             left_out: BTreeMap::new(),
         };
 
-        let focus = Focus::find(report, run.story, &cast);
+        let focus = Focus::find(report, run.story, &selected);
         for moment in run.story {
-            extract.add_moment(moment, &cast);
+            extract.add_moment(moment, &selected);
             if let Happening::Says { node, says } = &moment.what
-                && focus.is_relevant(moment.time.0, node, says)
+                && focus.is_relevant_remark(moment.time.0, node, says)
             {
-                extract.sign(node, "remark", moment.time.0, &remark_in_words(says));
+                extract.add_marker(node, "remark", moment.time.0, &remark_in_words(says));
             }
         }
 
-        // A node may lead or be down since before the window, so all such times were collected, and
-        // are cut to the window only now.
-        extract.close(window.to);
-        extract
-            .stretches
+        extract.clip_states_to_window();
+        extract.limit_arrows();
+        extract.faults = faults_in_window(report, window);
+        Some(extract)
+    }
+
+    /// Cuts the nodes' states to the window. A node may lead or be down since before the window, so
+    /// the states of the whole run are collected first.
+    fn clip_states_to_window(&mut self) {
+        let window = self.window;
+        self.end_open_states(window.to);
+        self.node_states
             .retain(|stretch| stretch.from <= window.to && stretch.to >= window.from);
-        for stretch in &mut extract.stretches {
+        for stretch in &mut self.node_states {
             stretch.from = stretch.from.max(window.from);
             stretch.to = stretch.to.min(window.to);
         }
-
-        extract.limit_arrows();
-        extract.faults = faults(report, window);
-        Some(extract)
     }
 
     /// All instants that are to have a place.
     pub(super) fn instants(&self) -> impl Iterator<Item = u64> {
         let arrows = self.arrows.iter().flat_map(|arrow| [arrow.sent, arrow.at]);
         let bars = self.bars.iter().flat_map(|bar| [bar.from, bar.to]);
-        let stretches = self
-            .stretches
+        let node_states = self
+            .node_states
             .iter()
             .flat_map(|stretch| [stretch.from, stretch.to]);
-        let signs = self.signs.iter().map(|sign| sign.at);
+        let markers = self.markers.iter().map(|sign| sign.at);
         let faults = self.faults.iter().flat_map(|fault| [fault.from, fault.to]);
         let all = arrows
             .chain(bars)
-            .chain(stretches)
-            .chain(signs)
+            .chain(node_states)
+            .chain(markers)
             .chain(faults);
         all.chain([self.window.from, self.window.to])
     }
@@ -180,7 +185,7 @@ impl Extract {
         (self.window.from..=self.window.to).contains(&at)
     }
 
-    fn add_moment(&mut self, moment: &Moment, cast: &Cast) {
+    fn add_moment(&mut self, moment: &Moment, selected: &SelectedOperations) {
         let at = moment.time.0;
         match &moment.what {
             Happening::Message {
@@ -194,10 +199,10 @@ impl Extract {
                 process,
                 node,
                 call,
-            } if cast.calls(process, at) => self.called(process, node, call, at),
+            } if selected.has_call(process, at) => self.called(process, node, call, at),
             Happening::Ended {
                 process, ending, ..
-            } if cast.ends(process, at) => self.ended(process, ending, at),
+            } if selected.has_end(process, at) => self.ended(process, ending, at),
             Happening::Called { .. } | Happening::Ended { .. } => {}
             _ => self.add_node_event(moment),
         }
@@ -259,44 +264,46 @@ impl Extract {
         bar.title = format!("{}: {ending}", bar.title);
     }
 
+    /// Adds an event to its node's lane. It may begin or end a lasting state, or leave a marker at
+    /// one instant. States go by their CSS classes: "leads", "down", and "still" for a paused node.
     fn add_node_event(&mut self, moment: &Moment) {
         let at = moment.time.0;
         match &moment.what {
             Happening::Leads { node, term } => {
-                self.end(node, "leads", at);
+                self.end_state(node, "leads", at);
                 // A system without terms has term 0.
                 let label = match term {
                     0 => "leads".to_owned(),
                     term => format!("term {term}"),
                 };
-                self.begin(node, "leads", at, label);
+                self.begin_state(node, "leads", at, label);
             }
-            Happening::StepsDown { node } => self.end(node, "leads", at),
+            Happening::StepsDown { node } => self.end_state(node, "leads", at),
             Happening::Crashed { node, .. } => {
-                self.end(node, "leads", at);
-                self.end(node, "still", at);
-                self.sign(node, "crash", at, "crash");
-                self.begin(node, "down", at, "down".to_owned());
+                self.end_state(node, "leads", at);
+                self.end_state(node, "still", at);
+                self.add_marker(node, "crash", at, "crash");
+                self.begin_state(node, "down", at, "down".to_owned());
             }
             Happening::Started { node } => {
-                self.end(node, "down", at);
+                self.end_state(node, "down", at);
                 if at > 0 {
-                    self.sign(node, "start", at, "start");
+                    self.add_marker(node, "start", at, "start");
                 }
             }
-            Happening::Paused { node } => self.begin(node, "still", at, "paused".to_owned()),
-            Happening::Resumed { node } => self.end(node, "still", at),
+            Happening::Paused { node } => self.begin_state(node, "still", at, "paused".to_owned()),
+            Happening::Resumed { node } => self.end_state(node, "still", at),
             Happening::Campaigns { node, term } => {
-                self.sign(node, "campaign", at, &format!("candidate in term {term}"));
+                self.add_marker(node, "campaign", at, &format!("candidate in term {term}"));
             }
             _ => {}
         }
     }
 
-    fn begin(&mut self, node: &str, class: &'static str, at: u64, label: String) {
+    fn begin_state(&mut self, node: &str, class: &'static str, at: u64, label: String) {
         if let Some(lane) = self.lane(node) {
             let title = format!("{node}: {label}");
-            self.stretches.push(Bar {
+            self.node_states.push(Bar {
                 lane,
                 from: at,
                 to: u64::MAX,
@@ -307,10 +314,10 @@ impl Extract {
         }
     }
 
-    fn end(&mut self, node: &str, class: &str, at: u64) {
+    fn end_state(&mut self, node: &str, class: &str, at: u64) {
         let lane = self.lane(node);
         let mut open = self
-            .stretches
+            .node_states
             .iter_mut()
             .filter(|stretch| stretch.to == u64::MAX);
         if let Some(open) =
@@ -320,9 +327,9 @@ impl Extract {
         }
     }
 
-    fn close(&mut self, at: u64) {
+    fn end_open_states(&mut self, at: u64) {
         for stretch in self
-            .stretches
+            .node_states
             .iter_mut()
             .filter(|stretch| stretch.to == u64::MAX)
         {
@@ -330,12 +337,12 @@ impl Extract {
         }
     }
 
-    fn sign(&mut self, node: &str, class: &'static str, at: u64, label: &str) {
+    fn add_marker(&mut self, node: &str, class: &'static str, at: u64, label: &str) {
         if let Some(lane) = self.lane(node)
             && self.is_inside(at)
         {
             let title = format!("{node}: {label}");
-            self.signs.push(Sign {
+            self.markers.push(Sign {
                 lane,
                 at,
                 class,
@@ -394,45 +401,52 @@ impl Extract {
     }
 }
 
-/// The time to draw: the whole run if it has few messages, or else the time around its violation.
-fn window(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Option<TimeWindow> {
-    let last = story.last()?.time.0;
+/// Chooses the time to draw: the whole run if it has few messages. Otherwise it is the time before
+/// a violation without a counterexample, or else that of the `selected` operations, with a margin.
+fn choose_window(
+    report: &Report<'_>,
+    story: &[Moment],
+    selected: &SelectedOperations,
+) -> Option<TimeWindow> {
+    let run_end = story.last()?.time.0;
     let messages = story
         .iter()
         .filter(|moment| matches!(moment.what, Happening::Message { .. }))
         .count();
-    if messages <= WHOLE {
+    if messages <= WHOLE_RUN_MESSAGES_MAX {
         return Some(TimeWindow {
             from: 0,
-            to: last,
+            to: run_end,
             is_whole_run: true,
         });
     }
 
-    let broken_at = story.iter().find_map(|moment| match &moment.what {
+    let invariant_broken_at = story.iter().find_map(|moment| match &moment.what {
         Happening::Broken { .. } => Some(moment.time.0),
         _ => None,
     });
     // A finding about the whole run has the time 0.
     let found_at = report
         .finding()
-        .map(|finding| finding.time.0.min(last))
+        .map(|finding| finding.time.0.min(run_end))
         .filter(|time| *time > 0);
-    let (from, to) = match broken_at.or(found_at) {
-        Some(at) if report.counterexample().is_none() => (at.saturating_sub(BEFORE), at),
-        _ => cast.window()?,
+    let (from, to) = match invariant_broken_at.or(found_at) {
+        Some(at) if report.counterexample().is_none() => {
+            (at.saturating_sub(TIME_BEFORE_VIOLATION), at)
+        }
+        _ => selected.window()?,
     };
 
-    let margin = ((to - from) / 20).max(AROUND);
+    let margin = ((to - from) / 20).max(MARGIN_MIN);
     Some(TimeWindow {
         from: from.saturating_sub(margin),
-        to: (to + margin).min(last),
+        to: (to + margin).min(run_end),
         is_whole_run: false,
     })
 }
 
 /// The first faults that overlap the window, clipped to it.
-fn faults(report: &Report<'_>, window: TimeWindow) -> Vec<Band> {
+fn faults_in_window(report: &Report<'_>, window: TimeWindow) -> Vec<Band> {
     let bands = report.bands().into_iter();
     let inside = bands.filter(|band| band.from <= window.to && band.to >= window.from);
     let mut inside: Vec<Band> = inside.take(FAULTS_MAX).collect();

@@ -14,21 +14,21 @@ const NUDGE: u64 = 2_000;
 
 /// The operations that a story tells, and their processes.
 #[derive(Default)]
-pub(crate) struct Cast {
+pub(crate) struct SelectedOperations {
     /// The process and the time of each call.
     called: BTreeSet<(String, u64)>,
     /// The process and the time of each operation's end.
     ended: BTreeSet<(String, u64)>,
 }
 
-impl Cast {
+impl SelectedOperations {
     /// All operations of a run if they are few, and otherwise those of its counterexample.
     pub(crate) fn choose(report: &Report<'_>, story: &[Moment]) -> Self {
-        let all = Cast::of_all(story);
+        let all = SelectedOperations::of_all(story);
         if all.called.len() <= FEW {
             return all;
         }
-        Cast::of_counterexample(report, story)
+        SelectedOperations::of_counterexample(report, story)
     }
 
     /// The operations of the counterexample, if the run has one.
@@ -38,7 +38,7 @@ impl Cast {
         let shown: BTreeSet<(String, u64)> = shown
             .filter_map(|shown| Some((format!("p{}", shown.process), shown.from?)))
             .collect();
-        Cast::among(story, |process, time| {
+        SelectedOperations::among(story, |process, time| {
             let [from, to] = [time, time + NUDGE].map(|bound| (process.to_owned(), bound));
             shown.range(from..=to).next().is_some()
         })
@@ -46,42 +46,42 @@ impl Cast {
 
     /// All operations.
     pub(crate) fn of_all(story: &[Moment]) -> Self {
-        Cast::among(story, |_, _| true)
+        SelectedOperations::among(story, |_, _| true)
     }
 
     /// The operations whose calls `is_chosen` accepts. Each ends at its process's next `Ended`.
     fn among(story: &[Moment], is_chosen: impl Fn(&str, u64) -> bool) -> Self {
-        let mut cast = Cast::default();
+        let mut selected = SelectedOperations::default();
         let mut open: BTreeSet<&str> = BTreeSet::new();
         for moment in story {
             let time = moment.time.0;
             match &moment.what {
                 Happening::Called { process, .. } if is_chosen(process, time) => {
-                    cast.called.insert((process.clone(), time));
+                    selected.called.insert((process.clone(), time));
                     open.insert(process);
                 }
                 Happening::Ended { process, .. } if open.remove(process.as_str()) => {
-                    cast.ended.insert((process.clone(), time));
+                    selected.ended.insert((process.clone(), time));
                 }
                 _ => {}
             }
         }
-        cast
+        selected
     }
 
     /// Whether `process` calls, at `time`, an operation that the story tells.
-    pub(crate) fn calls(&self, process: &str, time: u64) -> bool {
+    pub(crate) fn has_call(&self, process: &str, time: u64) -> bool {
         self.called.contains(&(process.to_owned(), time))
     }
 
     /// Whether an operation of `process` that the story tells ends at `time`.
-    pub(crate) fn ends(&self, process: &str, time: u64) -> bool {
+    pub(crate) fn has_end(&self, process: &str, time: u64) -> bool {
         self.ended.contains(&(process.to_owned(), time))
     }
 
     /// Whether a node or a client process appears in the story. Every node does, and each process
     /// with an operation that the story tells.
-    pub(crate) fn has(&self, name: &str) -> bool {
+    pub(crate) fn involves(&self, name: &str) -> bool {
         !name.starts_with('p') || self.called.iter().any(|(process, _)| process == name)
     }
 
@@ -100,7 +100,7 @@ impl Cast {
     /// The nodes that were asked.
     pub(crate) fn nodes<'a>(&self, story: &'a [Moment]) -> BTreeSet<&'a str> {
         let asked = story.iter().filter_map(|moment| match &moment.what {
-            Happening::Called { process, node, .. } if self.calls(process, moment.time.0) => {
+            Happening::Called { process, node, .. } if self.has_call(process, moment.time.0) => {
                 Some(node.as_str())
             }
             _ => None,
