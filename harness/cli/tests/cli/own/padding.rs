@@ -15,7 +15,7 @@ fn storing(expression: &str) -> Option<(Answer, String)> {
     change(folder, "server.py", r#"body["value"]"#, &stored);
     let answer = typed(
         folder,
-        "run scenario.toml --nemesis none --time 1s --seed 1 --verbose",
+        "run scenario.toml --nemesis none --time 1s --seed 1",
     );
     Some((answer, text_of(folder, "runs/latest/history.jsonl")))
 }

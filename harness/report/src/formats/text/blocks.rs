@@ -20,6 +20,9 @@ pub(crate) const MARGIN: usize = 13;
 const LABEL_WIDTH: usize = MARGIN - INDENT - 1;
 /// The most characters of a value in the table.
 const VALUE_MAX: usize = 32;
+/// The most characters of a value in a row of the contradiction. That value may be the whole
+/// violation, and a brief report leaves out the sentences that quote it.
+const CONTRADICTING_VALUE_MAX: usize = 120;
 /// How many operations or log lines a shortened report keeps in preference to its timeline.
 pub(super) const PROOF_MAX: usize = 6;
 
@@ -287,11 +290,16 @@ pub(crate) fn lines(scene: &Scene) -> Vec<String> {
 fn row(scene: &Scene, shown: &Shown) -> Vec<String> {
     let (from, to) = scene.span(shown);
     let mark = if shown.marked { ">" } else { "" };
+    let value_max = if shown.marked {
+        CONTRADICTING_VALUE_MAX
+    } else {
+        VALUE_MAX
+    };
     vec![
         mark.to_owned(),
         format!("{}{}", scene.letter, shown.number),
         format!("p{}", shown.process),
-        shown.label(VALUE_MAX),
+        shown.label(value_max),
         from,
         to,
         shown.route.in_words().unwrap_or_default(),
@@ -301,4 +309,57 @@ fn row(scene: &Scene, shown: &Shown) -> Vec<String> {
             .map(phrase::printable)
             .unwrap_or_default(),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_checker::{Budget, Verdict, check_recorded};
+    use testimony_core::Model;
+    use testimony_history::{ReadOptions, read};
+
+    use super::*;
+
+    /// The brief text, without any sentence, for a read of a value that was never written.
+    fn brief_text_for_read_of(value: &str) -> String {
+        let file = [
+            r#"{"testimony":1}"#,
+            r#"{"process":1,"type":"invoke","f":"read"}"#,
+            &format!(r#"{{"process":1,"type":"ok","f":"read","value":"{value}"}}"#),
+            "",
+        ]
+        .join("\n");
+        let recording = read(file.as_bytes(), &ReadOptions::default()).unwrap();
+        let (history, _) = recording.history(Model::Register).unwrap();
+        let judgement = check_recorded(Model::Register, None, &history, &Budget::for_tests());
+        let Verdict::Illegal(found) = judgement.verdict else {
+            panic!("the value was never written");
+        };
+
+        let scene = Scene::new(&found, Some(Model::Register), &recording, &[]);
+        let said = SaidElsewhere {
+            has_harm: true,
+            has_timeline: true,
+            elaboration: Some(&scene.sentences),
+        };
+        let mut page = Screen::new(Layout::new(false));
+        print_contradiction(&mut page, &scene, said);
+        page.into_brief_text(RunOutcome::Violation, usize::MAX)
+    }
+
+    #[test]
+    fn a_brief_report_shows_a_long_wrong_value_whole() {
+        let value = "9 with its padding damaged at byte 4096";
+        let text = brief_text_for_read_of(value);
+        assert!(text.contains(&format!("read → \"{value}\"")), "{text}");
+    }
+
+    #[test]
+    fn a_huge_wrong_value_still_loses_its_middle() {
+        let text = brief_text_for_read_of(&"x".repeat(5_000));
+        assert!(text.contains("x…x"), "{text}");
+        assert!(
+            text.matches('x').count() < CONTRADICTING_VALUE_MAX,
+            "{text}"
+        );
+    }
 }
