@@ -240,7 +240,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
             Decision::concluded(judgement(verdict))
         }
         Solved::Undecided(why) => {
-            let why = in_the_file(why, &*judge, history);
+            let why = with_file_indices(why, &*judge, history);
             Decision::concluded(judgement(Verdict::Undecided(why)))
         }
         Solved::Illegal(key, furthest) => {
@@ -256,7 +256,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
 
 /// Names the operations of an undecided result by their index in the file, and lists those that
 /// were open or unknown where the search stalled.
-pub(crate) fn in_the_file<I, O>(
+pub(crate) fn with_file_indices<I, O>(
     mut why: Exhausted,
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,

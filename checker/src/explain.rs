@@ -74,10 +74,10 @@ pub(crate) fn by_orders<B: Decode>(
     object: &B,
     history: &RecordedHistory,
     words: &Words<'_>,
-    in_words: fn(&B::State) -> String,
+    describe_state: fn(&B::State) -> String,
 ) -> Explanation {
     let ops = decode_key::<B>(history.operations());
-    let caveat = if words.elides() {
+    let caveat = if words.omits_elements() {
         ", apart from elements that play no part"
     } else {
         ""
@@ -91,18 +91,21 @@ pub(crate) fn by_orders<B: Decode>(
         history.operations(),
         &|op| words.sentence(op),
         &|op| words.step(op),
-        in_words,
+        describe_state,
         &|states| format!("the {} is {states}{caveat}", words.object()),
     );
 
-    // The order above may skip an operation that had returned, and would look wrong without this.
-    let is_weakened = (0..ops.len())
+    // Shrinking may have made an outcome unknown. The order above may then skip an operation that
+    // had returned, and would look wrong without a note.
+    let has_forgotten_outcome = (0..ops.len())
         .any(|op| words.recorded(op).returned.is_some() && words.relaxed(op).returned.is_none());
-    if is_weakened {
-        explanation.sentences.insert(0, OPENED.to_owned());
+    if has_forgotten_outcome {
+        explanation
+            .sentences
+            .insert(0, UNKNOWN_OUTCOMES_NOTE.to_owned());
     }
     explanation
 }
 
-const OPENED: &str =
+const UNKNOWN_OUTCOMES_NOTE: &str =
     "The proof even lets some of these updates take effect late or never, and does not count them.";

@@ -203,7 +203,7 @@ impl<'a, 'm> Search<'a, 'm> {
             return self.found_order();
         }
 
-        self.push(None);
+        self.push_frame(None);
         while !self.frames.is_empty() {
             if let Some(reason) = self.exhausted() {
                 return self.found(SearchAnswer::GaveUp(reason));
@@ -223,14 +223,18 @@ impl<'a, 'm> Search<'a, 'm> {
                 return self.found_order();
             }
 
-            if self.is_dead() || self.is_hopeless() {
-                self.restore();
+            if self.is_known_dead_end() || self.is_hopeless() {
+                self.restore_top_frame();
             } else {
                 // If this operation has an unknown outcome and enabled no read, the next operation
                 // must depend on its effect.
                 let needs_follower =
                     self.window.is_optional(op) && self.trail.len() == trail_length;
-                self.push((self.prunings.affected && needs_follower).then_some(state_before));
+                if self.prunings.affected && needs_follower {
+                    self.push_frame(Some(state_before));
+                } else {
+                    self.push_frame(None);
+                }
             }
         }
 
@@ -345,7 +349,7 @@ impl<'a, 'm> Search<'a, 'm> {
                 self.furthest = self.furthest.max(self.here.position);
                 return false;
             }
-            self.here.pass();
+            self.here.pass_return();
             if self.prunings.eager {
                 self.apply_newly_called_pure();
             }
@@ -398,7 +402,7 @@ impl<'a, 'm> Search<'a, 'm> {
         legal
     }
 
-    fn push(&mut self, before: Option<StateId>) {
+    fn push_frame(&mut self, before: Option<StateId>) {
         self.saved.extend_from_slice(&self.here.done);
         self.frames.push(Frame {
             position: self.here.position,
@@ -412,7 +416,7 @@ impl<'a, 'm> Search<'a, 'm> {
     }
 
     /// Goes back to the top frame's configuration.
-    fn restore(&mut self) {
+    fn restore_top_frame(&mut self) {
         let Some(frame) = self.frames.last() else {
             return;
         };
@@ -437,10 +441,10 @@ impl<'a, 'm> Search<'a, 'm> {
             self.any_dead[self.here.position as usize] = true;
         }
         self.saved.truncate(self.saved.len() - self.here.done.len());
-        self.restore();
+        self.restore_top_frame();
     }
 
-    fn is_dead(&mut self) -> bool {
+    fn is_known_dead_end(&mut self) -> bool {
         if !self.any_dead[self.here.position as usize] {
             return false;
         }

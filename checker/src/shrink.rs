@@ -15,7 +15,7 @@ use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::explanation::{Explained, Explanation};
 use crate::spec::operations::{ranked, select};
-use crate::spec::verdict::{Counterexample, Exhausted, Reason, Verdict};
+use crate::spec::verdict::{Counterexample, Exhausted, Note, Reason, Verdict};
 use judge::Judge;
 use log::ShrinkLog;
 use shrinker::{Shrinker, Shrunk};
@@ -45,24 +45,24 @@ where
     O: Clone + Eq,
 {
     // A weakened history has lost the mapping from processes to clients, so use the recorded one.
-    let of_key = by_clients(
+    let key_operations = by_clients(
         select_key(judge, history, key),
         recorded.as_ref().unwrap_or(history),
     );
-    let until = furthest.and_then(|op| history.operations()[op as usize].returned);
+    let illegal_by = furthest.and_then(|op| history.operations()[op as usize].returned);
     let original = History::from_operations(match recorded {
         Some(recorded) => by_clients(recorded.operations().to_vec(), &recorded),
-        None => of_key.clone(),
+        None => key_operations.clone(),
     });
 
-    let mut shrinker = Shrinker::new(judge, budget, of_key, until);
+    let mut shrinker = Shrinker::new(judge, budget, key_operations, illegal_by);
     shrinker.log = log.as_deref().cloned().unwrap_or_default();
     let mut shrunk = shrinker.shrink();
     if rests_on_erased_answers(judge, &shrunk, &original, budget) {
         // Erasing elements of a log lowered the later offsets, and the remaining operations as
         // recorded might show no contradiction. So shrink again, and let no offset change.
         let log = shrinker.log;
-        shrinker = Shrinker::new(judge, budget, original.operations().to_vec(), until);
+        shrinker = Shrinker::new(judge, budget, original.operations().to_vec(), illegal_by);
         shrinker.log = log;
         shrinker.keeps_offsets = true;
         shrunk = shrinker.shrink();
@@ -87,15 +87,7 @@ where
         Err(problem) => return Verdict::Undecided(evidence_failed(key, problem)),
     };
 
-    // The shrinker also made notes on operations that it dropped later.
-    let shown: FxHashSet<u64> = operations
-        .operations()
-        .iter()
-        .map(|op| op.call.index)
-        .collect();
-    notes.retain(|note| shown.contains(&note.operation));
-    notes.order_by_key(|note| (note.operation, note.text.clone()));
-    notes.dedup();
+    tidy_notes(&mut notes, &operations);
 
     let explained = explain(judge, &operations, &original, anchor);
     if let Some(log) = log {
@@ -109,6 +101,18 @@ where
         operations,
         original_operations: original.operations().len(),
     }))
+}
+
+/// Sorts the notes, and drops duplicates and those on operations that the shrinker dropped later.
+fn tidy_notes<I, O>(notes: &mut Vec<Note>, operations: &History<I, O>) {
+    let shown: FxHashSet<u64> = operations
+        .operations()
+        .iter()
+        .map(|op| op.call.index)
+        .collect();
+    notes.retain(|note| shown.contains(&note.operation));
+    notes.order_by_key(|note| (note.operation, note.text.clone()));
+    notes.dedup();
 }
 
 /// Whether the wrong answer may be among those that were left out. Erasing an element of a log

@@ -107,17 +107,18 @@ impl<'a> Findings<'a> {
         });
     }
 
-    /// Sums up the findings. `judge` decides the guarantees, given the operations that show the
-    /// worst stale answer.
+    /// Sums up the findings of all keys in a report, with the stale reads sorted worst first.
+    /// `judge` decides which guarantees hold, given the operations that show the worst stale
+    /// answer.
     pub(crate) fn conclude(
         mut self,
         unit: Unit,
         counted: Counted,
         judge: &dyn Fn(&[Recorded]) -> Guarantees,
     ) -> Examination {
-        // Unless versions were counted, Δ is reported only as a lower bound.
+        // Unless versions were counted, the bound Δ on staleness is reported only as a lower bound.
         if counted != Counted::Versions {
-            self.delta.at_least(0, false);
+            self.delta.inexact = true;
         }
 
         let mut reads = self.stale;

@@ -20,7 +20,7 @@ pub(crate) struct Entry {
     /// When the element was certainly present: its update, or an operation that saw it, had
     /// returned. [`NEVER`] if that is not known.
     pub(crate) effect: Moment,
-    /// The operation whose return first proved the element present, as an index into `acts`.
+    /// The operation whose return first proved the element present, as an index into `operations`.
     pub(crate) effect_by: u32,
     /// The first update that may have added the element.
     maker: u32,
@@ -34,7 +34,7 @@ pub(crate) struct Shown {
     /// The one entry that the answer is about, and whether it is present.
     pub(crate) one: Option<(u32, bool)>,
     /// An upper bound on a log's length, according to the answer. Sets do not use it.
-    pub(crate) most: u64,
+    pub(crate) max_length: u64,
 }
 
 /// The state that an operation observed.
@@ -63,17 +63,17 @@ pub(crate) struct Act {
     pub(crate) puts: bool,
     /// The entry that the operation adds, unless its element is hidden.
     pub(crate) entry: Option<u32>,
-    pub(crate) sight: Observation,
+    pub(crate) observation: Observation,
 }
 
 /// The operations and the entries of one log or set.
 #[derive(Debug)]
 pub(crate) struct Growing {
     /// The operations, in the order of their calls.
-    pub(crate) acts: Vec<Act>,
+    pub(crate) operations: Vec<Act>,
     pub(crate) entries: Vec<Entry>,
     /// The initial length of a log; `None` for a set.
-    pub(crate) log: Option<u64>,
+    pub(crate) initial_log_length: Option<u64>,
     /// Stale answers about elements of a set that are also removed; `None` if they were not
     /// examined.
     pub(crate) toggled: Option<Vec<Stale>>,
@@ -88,12 +88,12 @@ impl Act {
             end,
             puts: false,
             entry: None,
-            sight: Observation::Nothing,
+            observation: Observation::Nothing,
         }
     }
 
     pub(crate) fn shown(&self) -> Option<&Shown> {
-        match &self.sight {
+        match &self.observation {
             Observation::Shown(shown) => Some(shown),
             Observation::Nothing | Observation::Hidden | Observation::Wrong => None,
         }
@@ -103,14 +103,16 @@ impl Act {
 impl Shown {
     pub(crate) fn nothing() -> Self {
         Shown {
-            most: u64::MAX,
+            max_length: u64::MAX,
             ..Shown::default()
         }
     }
 
     /// Whether the answer shows that some element is absent.
     fn denies(&self) -> bool {
-        self.all.is_some() || self.most < u64::MAX || self.one.is_some_and(|(_, there)| !there)
+        self.all.is_some()
+            || self.max_length < u64::MAX
+            || self.one.is_some_and(|(_, there)| !there)
     }
 
     /// The entries that the answer shows to be present.
@@ -124,8 +126,8 @@ impl Growing {
     /// Counts the key's answers by whether they can be tested for staleness.
     pub(crate) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
-        for act in &self.acts {
-            let count = match &act.sight {
+        for act in &self.operations {
+            let count = match &act.observation {
                 Observation::Nothing => continue,
                 Observation::Hidden if self.toggled.is_some() => &mut answers.asked,
                 Observation::Hidden => &mut answers.ambiguous,
@@ -141,8 +143,8 @@ impl Growing {
     /// Records that the operation `act` adds `entry`, and updates from when the entry may be, and
     /// must be, present.
     pub(crate) fn put(&mut self, entry: u32, act: u32) {
-        let start = self.acts[act as usize].start;
-        let end = self.acts[act as usize].end;
+        let start = self.operations[act as usize].start;
+        let end = self.operations[act as usize].end;
         let known = &mut self.entries[entry as usize];
         if known.start > start {
             known.start = start;
@@ -151,7 +153,7 @@ impl Growing {
             known.effect = end;
             known.effect_by = act;
         }
-        self.acts[act as usize].entry = Some(entry);
+        self.operations[act as usize].entry = Some(entry);
     }
 
     /// Creates an entry that `act` adds, and returns its number.
@@ -172,20 +174,20 @@ impl Growing {
         let known = &mut self.entries[entry as usize];
         known.start = NEVER;
         known.effect = NEVER;
-        self.acts[known.maker as usize].entry = None;
+        self.operations[known.maker as usize].entry = None;
     }
 
     /// Marks an answer as wrong if it shows an entry whose update had not been called yet. Every
     /// other answer proves that its entries were present when it ended.
-    pub(crate) fn settle(&mut self) {
-        for number in 0..self.acts.len() {
-            let act = &self.acts[number];
-            let (Some(end), Observation::Shown(shown)) = (act.end, &act.sight) else {
+    pub(crate) fn apply_observations(&mut self) {
+        for number in 0..self.operations.len() {
+            let act = &self.operations[number];
+            let (Some(end), Observation::Shown(shown)) = (act.end, &act.observation) else {
                 continue;
             };
             let early = |entry: u32| self.entries[entry as usize].start > end;
             if shown.there().any(early) {
-                self.acts[number].sight = Observation::Wrong;
+                self.operations[number].observation = Observation::Wrong;
                 continue;
             }
             for entry in shown.there() {
@@ -200,7 +202,7 @@ impl Growing {
 
     /// The entries missing from the last full read. O(n).
     pub(crate) fn missing(&self) -> Missing {
-        let whole = self.acts.iter().filter(|act| act.end.is_some());
+        let whole = self.operations.iter().filter(|act| act.end.is_some());
         let whole = whole.filter_map(|act| Some((act.start, act.shown()?.all.as_deref()?)));
         let Some((called, all)) = whole.max_by_key(|(start, _)| *start) else {
             return Missing::default();

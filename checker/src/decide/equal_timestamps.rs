@@ -33,7 +33,7 @@ pub(crate) fn decide<M: Model>(
         return Some(decided);
     }
     let mut steps = 0;
-    for neighbour in neighbours(ops) {
+    for neighbour in approximations(ops) {
         let decided = hints.decide(model, &neighbour.ops)?;
         steps += decided.steps;
         if neighbour.is_conclusive(ops, decided.order.as_deref()) {
@@ -80,7 +80,7 @@ pub(super) fn search_by<I: Clone, O: Clone>(
 
     let mut work = Work::default();
     let mut inconclusive = None;
-    for approximation in neighbours(ops) {
+    for approximation in approximations(ops) {
         // The tighter partition comes first, and leaves half of the steps to the looser one.
         let steps = if approximation.is_tighter {
             limits.steps / 2
@@ -91,7 +91,7 @@ pub(super) fn search_by<I: Clone, O: Clone>(
         let (found, algorithm) = search(&approximation.ops, limits)?;
         work += found.work;
 
-        let mut found = approximation.numbered(Found { work, ..found });
+        let mut found = approximation.with_original_numbers(Found { work, ..found });
         let is_settled = match &found.answer {
             SearchAnswer::Order(order) => approximation.is_conclusive(ops, Some(order)),
             SearchAnswer::NoOrder => approximation.is_conclusive(ops, None),
@@ -143,7 +143,7 @@ impl<I, O> Neighbour<I, O> {
     }
 
     /// Renumbers the operations of a result as in the partition.
-    fn numbered(&self, mut found: Found) -> Found {
+    fn with_original_numbers(&self, mut found: Found) -> Found {
         let number = |op: u32| self.ops[op as usize].source;
         if let SearchAnswer::Order(order) = &mut found.answer {
             order.iter_mut().for_each(|op| *op = number(*op));
@@ -158,7 +158,7 @@ fn is_linked<I, O>(ops: &[Op<I, O>]) -> bool {
 }
 
 /// The tighter approximation of a partition, if it has one, and then the looser one.
-fn neighbours<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Neighbour<I, O>> {
+fn approximations<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Neighbour<I, O>> {
     let looser = || Neighbour {
         ops: numbered(ops).collect(),
         is_tighter: false,

@@ -157,7 +157,7 @@ impl<M: Model> Hints<M> for NoHints {}
 
 /// Gives an unknown operation the deadline `by`, because only it can have made what was seen then.
 /// Returns whether that is earlier than its deadline so far.
-pub(crate) fn close<I, O>(op: &mut Op<I, O>, by: Position) -> bool {
+pub(crate) fn tighten_deadline<I, O>(op: &mut Op<I, O>, by: Position) -> bool {
     let sooner = op.returned.is_none_or(|returned| by < returned);
     if sooner {
         op.returned = Some(by);

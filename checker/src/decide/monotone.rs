@@ -33,7 +33,7 @@ pub(crate) type Height = i128;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// The operation makes a step that no other operation can make.
-    Told,
+    KnownStep,
     /// The operation makes a step that any operation of its class can make.
     Alike {
         /// The number of the class of interchangeable operations.
@@ -83,7 +83,7 @@ pub(crate) struct MonotoneObject {
     pub(crate) spare: Vec<u32>,
     /// Whether to prefer [`Role::Free`] operations while known steps remain, which saves the
     /// members of classes for those steps.
-    pub(crate) saves: bool,
+    pub(crate) prefers_free_operations: bool,
 }
 
 /// Greedily linearizes an object that only grows, applying updates only when a return forces it.
@@ -105,25 +105,12 @@ pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<
         return None;
     }
 
-    let mut climber = Climber {
-        object,
-        timeline,
-        height: object.start,
-        next_step: 0,
-        called: 0,
-        done: vec![false; object.roles.len()],
-        free: BinaryHeap::new(),
-        alike: vec![BinaryHeap::new(); object.spare.len()],
-        spares: BinaryHeap::new(),
-        spare: object.spare.clone(),
-        waiting: BinaryHeap::new(),
-        order: Vec::with_capacity(object.roles.len()),
-    };
+    let mut climber = Climber::new(object, timeline);
 
     for &event in &timeline.events {
         match event {
-            Event::Call(op) => climber.call(op)?,
-            Event::Return(op) => climber.finish(op)?,
+            Event::Call(op) => climber.on_call(op)?,
+            Event::Return(op) => climber.on_return(op)?,
         }
     }
     Some(climber.order)
@@ -152,14 +139,31 @@ struct Climber<'a> {
     order: Vec<u32>,
 }
 
-impl Climber<'_> {
+impl<'a> Climber<'a> {
+    fn new(object: &'a MonotoneObject, timeline: &'a Timeline) -> Self {
+        Climber {
+            object,
+            timeline,
+            height: object.start,
+            next_step: 0,
+            called: 0,
+            done: vec![false; object.roles.len()],
+            free: BinaryHeap::new(),
+            alike: vec![BinaryHeap::new(); object.spare.len()],
+            spares: BinaryHeap::new(),
+            spare: object.spare.clone(),
+            waiting: BinaryHeap::new(),
+            order: Vec::with_capacity(object.roles.len()),
+        }
+    }
+
     /// Handles the call of `op`: queues an update, and linearizes a read now or lets it wait for
     /// its height. `None` if the object has already grown too far for the read.
-    fn call(&mut self, op: u32) -> Option<()> {
+    fn on_call(&mut self, op: u32) -> Option<()> {
         self.called = op + 1;
         let by_return = Reverse((self.timeline.returns[op as usize], op));
         match self.object.roles[op as usize] {
-            Role::Told | Role::Dropped => {}
+            Role::KnownStep | Role::Dropped => {}
             Role::Alike { class } => {
                 self.alike[class as usize].push(by_return);
                 if self.spare[class as usize] > 0 {
@@ -181,7 +185,7 @@ impl Climber<'_> {
     }
 
     /// Handles the return of `op` by applying updates until `op` is linearized.
-    fn finish(&mut self, op: u32) -> Option<()> {
+    fn on_return(&mut self, op: u32) -> Option<()> {
         while !self.done[op as usize] {
             self.step()?;
         }
@@ -233,10 +237,11 @@ impl Climber<'_> {
             self.spares.pop();
         }
         let is_below = self.next_step < self.object.steps.len();
-        let saves = self.object.saves && is_below && !self.free.is_empty();
+        let prefers_free_operations =
+            self.object.prefers_free_operations && is_below && !self.free.is_empty();
         // The greater entry returns earlier because of `Reverse`, and an empty heap's `None` is
         // least.
-        if saves || self.free.peek() > self.spares.peek() {
+        if prefers_free_operations || self.free.peek() > self.spares.peek() {
             return self.free.pop().map(|Reverse((_, op))| op);
         }
         let Reverse((_, op)) = self.spares.pop()?;

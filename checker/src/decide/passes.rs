@@ -90,10 +90,10 @@ pub(crate) struct Passes<C: Course> {
     states: Vec<C::State>,
     levels: Vec<PassLevel>,
     /// How many moves wait on all levels.
-    queued: usize,
+    queued_moves: usize,
     /// Falls with each pass, and is part of the rank of each new move. Otherwise the many near
     /// misses of an old guess would keep the moves after a new guess waiting.
-    seniority: u64,
+    base_rank: u64,
     turns: u64,
 }
 
@@ -109,43 +109,47 @@ impl<C: Course> Passes<C> {
             }],
             states: vec![start],
             levels: vec![PassLevel::default()],
-            queued: 0,
-            seniority: u64::MAX / 2,
+            queued_moves: 0,
+            base_rank: u64::MAX / 2,
             turns: 0,
         };
-        passes.enqueue(0, 0, 0, passes.seniority);
+        passes.enqueue(0, 0, 0, passes.base_rank);
         passes
     }
 
-    /// Returns the moves to a goal. Gives up early after `patience` steps without a new level.
+    /// Searches level by level for a goal, and returns the moves that lead to it. Gives up after
+    /// `patience` steps without reaching a new level.
+    ///
+    /// A pass takes the most plausible untried move of each level in turn. If it does not get
+    /// beyond the furthest level, it has failed, and the next pass starts some levels back.
     pub(crate) fn run(
         &mut self,
         limits: Limits<'_>,
         patience: u64,
     ) -> Result<Vec<C::Move>, Reason> {
         let mut level = 0;
-        let mut failures = 0_u64;
-        let mut last_progress = 0;
-        while self.queued > 0 && self.steps() - last_progress <= patience {
+        let mut failed_passes = 0_u64;
+        let mut steps_at_progress = 0;
+        while self.queued_moves > 0 && self.steps() - steps_at_progress <= patience {
             self.turns += 1;
             if let Some(reason) = limits.exhausted(self.steps(), self.turns, || self.bytes()) {
                 return Err(reason);
             }
 
-            let reached = self.levels.len();
-            if level == reached {
-                failures += 1;
-                self.seniority -= 1;
-                level = reached.saturating_sub(SHORTEST_PASS << failures.trailing_zeros());
+            let levels_reached = self.levels.len();
+            if level == levels_reached {
+                failed_passes += 1;
+                // Lower ranks go first, so the moves of a new pass gain on the older ones.
+                self.base_rank -= 1;
+                level = levels_reached.saturating_sub(levels_to_go_back(failed_passes));
             }
 
-            // A greater effort costs twice as much, so it has to wait for twice as many failures.
-            if let Some(goal) = self.take_best(level, (2 * failures + 1).ilog2()) {
+            if let Some(goal) = self.expand_best_move(level, max_effort(failed_passes)) {
                 return Ok(self.path_to(goal));
             }
-            if self.levels.len() > reached {
-                failures = 0;
-                last_progress = self.steps();
+            if self.levels.len() > levels_reached {
+                failed_passes = 0;
+                steps_at_progress = self.steps();
             }
             level += 1;
         }
@@ -154,7 +158,7 @@ impl<C: Course> Passes<C> {
 
     /// Takes the most plausible move of a level, unless it needs more than `most_effort`. Returns
     /// its node if that is a goal.
-    fn take_best(&mut self, level: usize, most_effort: u32) -> Option<usize> {
+    fn expand_best_move(&mut self, level: usize, most_effort: u32) -> Option<usize> {
         let queue = &mut self.levels[level].queue;
         if queue.peek()?.effort > most_effort {
             return None;
@@ -164,7 +168,7 @@ impl<C: Course> Passes<C> {
             effort,
             rank: Reverse(rank),
         } = queue.pop()?;
-        self.queued -= 1;
+        self.queued_moves -= 1;
 
         let state = self.state_of(node);
         if self.course.is_goal(&self.states[state]) {
@@ -228,7 +232,7 @@ impl<C: Course> Passes<C> {
             level,
             self.nodes.len() - 1,
             0,
-            self.seniority + debt + offer.penalty,
+            self.base_rank + debt + offer.penalty,
         );
     }
 
@@ -237,7 +241,7 @@ impl<C: Course> Passes<C> {
         self.levels[level]
             .queue
             .push(QueuedMove { rank, node, effort });
-        self.queued += 1;
+        self.queued_moves += 1;
     }
 
     fn path_to(&mut self, mut node: usize) -> Vec<C::Move> {
@@ -261,4 +265,16 @@ impl<C: Course> Passes<C> {
             self.nodes.len() * node + size_of_val(&self.states[..]) + size_of_val(&self.levels[..]);
         (3 * own + self.course.bytes()) as u64
     }
+}
+
+/// How far back the next pass starts: 1, 2, 1, 4, 1, 2, 1, 8, ... times the shortest distance. Each
+/// distance thus gets the same share of the work.
+fn levels_to_go_back(failed_passes: u64) -> usize {
+    SHORTEST_PASS << failed_passes.trailing_zeros()
+}
+
+/// The effort that a pass may spend on listing moves. Each further unit costs twice as much, so the
+/// effort rises after 1, 2, 4, 8, ... failed passes.
+fn max_effort(failed_passes: u64) -> u32 {
+    (2 * failed_passes + 1).ilog2()
 }

@@ -35,7 +35,7 @@ const LAZY_EACH: u64 = 2;
 const REFUTATION: u64 = 4;
 const FIRST_REFUTATION: u64 = 32;
 /// The divisor for a search that gets all of a round's steps.
-const UNDIVIDED: u64 = 1;
+const FULL_SHARE: u64 = 1;
 /// How many times more steps each round has than the one before, as a power of two.
 const GROWTH: u32 = 2;
 /// The first round with a search in breadth.
@@ -73,20 +73,8 @@ impl<M: Model> Portfolio<'_, M> {
     /// they are, searches after simplification, and the plain search. A search that stalls, by
     /// running out of steps or memory, tells the later ones at which operation it did.
     pub(crate) fn decide(&self, round: u32, total_steps: u64, limits: Limits<'_>) -> Result {
-        if let Some(decided) = equal_timestamps::decide(self.hints, self.model, self.ops) {
-            let answer = decided
-                .order
-                .map_or(SearchAnswer::NoOrder, SearchAnswer::Order);
-            let found = Found {
-                answer,
-                work: Work::steps(decided.steps),
-                furthest: None,
-                states: 0,
-            };
-            return Result {
-                found,
-                algorithm: decided.algorithm,
-            };
+        if let Some(result) = self.decide_without_search() {
+            return result;
         }
 
         // A history in columns has had its rows searched already. If that search stalled, its steps
@@ -120,17 +108,34 @@ impl<M: Model> Portfolio<'_, M> {
         self.fall_back_to_plain_search(result, total_steps, limits)
     }
 
+    /// Runs the object's special algorithm. `None` if it has none that covers the partition.
+    fn decide_without_search(&self) -> Option<Result> {
+        let decided = equal_timestamps::decide(self.hints, self.model, self.ops)?;
+        let found = Found {
+            answer: decided
+                .order
+                .map_or(SearchAnswer::NoOrder, SearchAnswer::Order),
+            work: Work::steps(decided.steps),
+            furthest: None,
+            states: 0,
+        };
+        Some(Result {
+            found,
+            algorithm: decided.algorithm,
+        })
+    }
+
     /// Gives the plain search its turn if all others have stalled. It takes the operations as they
     /// are, so that no simplification can lead it astray.
     fn fall_back_to_plain_search(
         &self,
         mut others: Result,
-        all: u64,
+        total_steps: u64,
         limits: Limits<'_>,
     ) -> Result {
         let steps = limits
             .steps
-            .min(all.saturating_sub(others.found.work.steps));
+            .min(total_steps.saturating_sub(others.found.work.steps));
         if !is_stalled(&others.found) || steps == 0 {
             return others;
         }
@@ -204,14 +209,14 @@ impl<M: Model> Portfolio<'_, M> {
             model,
             hints: self.hints,
             ops: &ops,
-            all: total_steps,
+            total_steps,
             limits,
         };
 
         // The searches number the operations that simplification has left.
         let stalled_at = stalled_at.and_then(|source| {
-            let place = ops.iter().position(|op| op.source == source)?;
-            Some(narrow(place))
+            let index = ops.iter().position(|op| op.source == source)?;
+            Some(narrow(index))
         });
         let (found, algorithm) = searches.run(round, stalled_at);
         self.in_history_numbers(&ops, found, algorithm)
@@ -239,7 +244,7 @@ struct Searches<'a, M: Model> {
     hints: &'a dyn Hints<M>,
     ops: &'a [Op<M::Input, M::Output>],
     /// The step budget of all the round's searches together.
-    all: u64,
+    total_steps: u64,
     /// The limits of each search.
     limits: Limits<'a>,
 }
@@ -255,12 +260,12 @@ impl<M: Model> Searches<'_, M> {
         let mut work = Work::default();
 
         // A contradiction in a small window is found in few steps, so it is sought first.
-        if let Some(op) = self.refute(stalled_at, FIRST_REFUTATION, &mut work) {
+        if let Some(op) = self.refute_window(stalled_at, FIRST_REFUTATION, &mut work) {
             let found = Found::gave_up(stalled_at, Reason::Steps);
             return (refuted_at(op, work, found), Algorithm::WindowedRefutation);
         }
 
-        let limits = self.remaining_limits(UNDIVIDED, work.steps);
+        let limits = self.remaining_limits(FULL_SHARE, work.steps);
         let found = search(self.model, self.ops, Prunings::ALL, limits);
         work += found.work;
         if !is_stalled(&found) {
@@ -268,19 +273,19 @@ impl<M: Model> Searches<'_, M> {
         }
 
         // The search may have stalled because no order gets past its furthest operation.
-        if let Some(op) = self.refute(found.furthest, REFUTATION, &mut work) {
+        if let Some(op) = self.refute_window(found.furthest, REFUTATION, &mut work) {
             return (refuted_at(op, work, found), Algorithm::WindowedRefutation);
         }
-        if let Some(op) = self.outnumber(found.furthest, &mut work) {
+        if let Some(op) = self.refute_by_counting(found.furthest, &mut work) {
             return (refuted_at(op, work, found), Algorithm::ThriftySearch);
         }
 
         // The search in breadth keeps little, so it runs before its round if memory ran out.
         let out_of_memory = found.answer == SearchAnswer::GaveUp(Reason::Bytes);
-        if !out_of_memory && (round < FIRST_BREADTH_ROUND || work.steps >= self.all) {
+        if !out_of_memory && (round < FIRST_BREADTH_ROUND || work.steps >= self.total_steps) {
             return (Found { work, ..found }, Algorithm::WindowedSearch);
         }
-        let limits = self.remaining_limits(UNDIVIDED, work.steps);
+        let limits = self.remaining_limits(FULL_SHARE, work.steps);
         let in_breadth = search_breadth(self.model, self.ops, Prunings::ALL, limits);
         work += in_breadth.work;
         let both = in_breadth.after(&found);
@@ -289,7 +294,7 @@ impl<M: Model> Searches<'_, M> {
 
     /// Tries to prove that a window of operations ending at `stalled_at` has no linearization, with
     /// 1/`part` of a round's steps. Returns the operation that no order gets past.
-    fn refute(&self, stalled_at: Option<u32>, part: u64, work: &mut Work) -> Option<u32> {
+    fn refute_window(&self, stalled_at: Option<u32>, part: u64, work: &mut Work) -> Option<u32> {
         let refutation = self
             .refuter()
             .refute(stalled_at?, self.remaining_limits(part, work.steps));
@@ -299,9 +304,9 @@ impl<M: Model> Searches<'_, M> {
 
     /// Tries to show that more answers are wrong than the operations of unknown outcome can
     /// explain.
-    fn outnumber(&self, stalled_at: Option<u32>, work: &mut Work) -> Option<u32> {
-        let limits = self.remaining_limits(UNDIVIDED, work.steps);
-        let refutation = self.refuter().outnumber(stalled_at?, limits);
+    fn refute_by_counting(&self, stalled_at: Option<u32>, work: &mut Work) -> Option<u32> {
+        let limits = self.remaining_limits(FULL_SHARE, work.steps);
+        let refutation = self.refuter().refute_by_counting(stalled_at?, limits);
         *work += refutation.work;
         refutation.refuted
     }
@@ -317,7 +322,7 @@ impl<M: Model> Searches<'_, M> {
     /// The limits of one search with its steps divided by `part`, and capped at what remains after
     /// `spent`.
     fn remaining_limits(&self, part: u64, spent: u64) -> Limits<'_> {
-        let left = self.all.saturating_sub(spent);
+        let left = self.total_steps.saturating_sub(spent);
         Limits {
             steps: (self.limits.steps / part).min(left),
             ..self.limits

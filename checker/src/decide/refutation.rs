@@ -85,7 +85,7 @@ impl<M: Model> Refuter<'_, M> {
 
     /// Tries to show that more answers need an unknown operation than there are such operations:
     /// first in growing windows around the return of `near`, then in the whole partition.
-    pub(crate) fn outnumber(&self, near: u32, limits: Limits<'_>) -> Refutation {
+    pub(crate) fn refute_by_counting(&self, near: u32, limits: Limits<'_>) -> Refutation {
         let unknown = self.ops.iter().filter(|op| op.returned.is_none()).count();
         if unknown == 0 || !self.hints.saturates(self.model, self.ops) {
             return Refutation::default();

@@ -77,7 +77,8 @@ pub fn check_from_plausible(
         return alone;
     }
     for (_, part) in by_key(model, history) {
-        let (judgement, beginning) = from_any(model, &part, budget, Some(&plausible::is_plausible));
+        let (judgement, beginning) =
+            judge_key(model, &part, budget, Some(&plausible::is_plausible));
         if matches!(judgement.verdict, Verdict::Linearizable(_)) {
             shared.extend(beginning);
         }
@@ -106,21 +107,22 @@ fn check_from(
     budget: &Budget,
     admits: Admits<'_>,
 ) -> AnyBeginning {
-    let mut all = AnyBeginning {
-        judgement: nothing_judged(),
+    let mut combined = AnyBeginning {
+        judgement: empty_judgement(),
         beginnings: Vec::new(),
     };
     let mut witness = Witness::default();
     let mut undecided: Option<Exhausted> = None;
 
-    for (key, part) in by_key(model, history) {
-        let (judgement, beginning) = from_any(model, &part, budget, admits);
-        if let Some(value) = beginning {
-            all.beginnings.push((key.clone(), value));
+    for (key, key_history) in by_key(model, history) {
+        let (judgement, initial_value) = judge_key(model, &key_history, budget, admits);
+        if let Some(value) = initial_value {
+            combined.beginnings.push((key.clone(), value));
         }
 
-        match add(&mut all.judgement, judgement) {
-            Verdict::Linearizable(of_key) => witness.partitions.extend(of_key.partitions),
+        let verdict = add_statistics(&mut combined.judgement, judgement);
+        match verdict {
+            Verdict::Linearizable(key_witness) => witness.partitions.extend(key_witness.partitions),
             Verdict::Undecided(why) => {
                 // The first undecided key gives the reason, and the others are only counted.
                 let partitions = undecided.as_ref().map_or(0, |first| first.partitions) + 1;
@@ -128,20 +130,20 @@ fn check_from(
                 first.partitions = partitions;
             }
             illegal @ Verdict::Illegal(_) => {
-                all.judgement.verdict = illegal;
-                return all;
+                combined.judgement.verdict = illegal;
+                return combined;
             }
         }
     }
 
-    all.judgement.verdict = match undecided {
+    combined.judgement.verdict = match undecided {
         Some(why) => Verdict::Undecided(why),
         None => Verdict::Linearizable(witness),
     };
-    all
+    combined
 }
 
-fn nothing_judged() -> Judgement {
+fn empty_judgement() -> Judgement {
     Judgement {
         verdict: Verdict::Linearizable(Witness::default()),
         operations: 0,
@@ -153,7 +155,7 @@ fn nothing_judged() -> Judgement {
 }
 
 /// Adds what a key cost to the whole, and gives its verdict.
-fn add(whole: &mut Judgement, part: Judgement) -> Verdict {
+fn add_statistics(whole: &mut Judgement, part: Judgement) -> Verdict {
     whole.operations += part.operations;
     whole.partitions += part.partitions;
     whole.steps += part.steps;
@@ -180,39 +182,25 @@ fn by_key(
 /// Judges one key whose initial value is unknown, by trying the default and then each candidate.
 /// Also returns the initial value that the judgement assumes, unless that is the default.
 ///
-/// With `admits`, the candidates are the guesses that it accepts. Without it, they also include the
-/// [`Starts`], which aim to cover every value. An unlikely start never makes the key pass, but
-/// leaves it undecided.
-fn from_any(
+/// The key passes if a guessed or likely value explains it, and is illegal if every possible value
+/// fails. Otherwise it is undecided.
+fn judge_key(
     model: Model,
-    part: &RecordedHistory,
+    key_history: &RecordedHistory,
     budget: &Budget,
     admits: Admits<'_>,
 ) -> (Judgement, Option<Value>) {
-    let from_default = decide_recorded(model, None, part, budget);
+    let from_default = decide_recorded(model, None, key_history, budget);
     if !from_default.is_illegal() {
         return (from_default.conclude(), None);
     }
 
-    // The default value does not explain the key, so list the other values to try.
-    let mut guesses = Guesses::from_history(part, for_object!(model, B => B::first_values));
-    let mut starts = Starts::default();
-    if let Some(admits) = admits {
-        guesses
-            .values
-            .retain(|value| admits(value, part.operations()));
-        starts.are_all = guesses.are_all;
-    } else {
-        starts = Starts::from_history(part, for_object!(model, B => B::starts));
-        starts
-            .likely
-            .retain(|value| !guesses.values.contains(value));
-    }
+    let (guesses, other_candidates) = candidate_initial_values(model, key_history, admits);
 
     // One value that explains the key is enough. A value that is undecided might be one.
     let mut undecided = None;
-    for value in guesses.values.iter().chain(&starts.likely) {
-        let decision = decide_recorded(model, Some(value), part, budget);
+    for value in guesses.values.iter().chain(&other_candidates.likely) {
+        let decision = decide_recorded(model, Some(value), key_history, budget);
         if decision.is_undecided() {
             undecided.get_or_insert(decision);
             if budget.stopped() {
@@ -227,11 +215,11 @@ fn from_any(
     }
 
     // The key is illegal only if every possible value is known to fail, the unlikely ones too.
-    let all_fail = starts.are_all
-        && starts
+    let all_fail = other_candidates.is_exhaustive
+        && other_candidates
             .unlikely
             .iter()
-            .all(|value| decide_recorded(model, Some(value), part, budget).is_illegal());
+            .all(|value| decide_recorded(model, Some(value), key_history, budget).is_illegal());
     if !all_fail {
         let mut judgement = from_default.conclude();
         judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
@@ -242,7 +230,36 @@ fn from_any(
         return (judgement, None);
     }
 
-    illegal_from_any(model, part, from_default.conclude(), &guesses, budget)
+    illegal_from_any(
+        model,
+        key_history,
+        from_default.conclude(),
+        &guesses,
+        budget,
+    )
+}
+
+/// Lists the initial values to try: the guesses, and the further candidates that aim to cover every
+/// value. With `admits`, only the guesses that it accepts are listed.
+fn candidate_initial_values(
+    model: Model,
+    key_history: &RecordedHistory,
+    admits: Admits<'_>,
+) -> (Guesses, Starts) {
+    let mut guesses = Guesses::from_history(key_history, for_object!(model, B => B::first_values));
+    let mut other_candidates = Starts::default();
+    if let Some(admits) = admits {
+        guesses
+            .values
+            .retain(|value| admits(value, key_history.operations()));
+        other_candidates.is_exhaustive = guesses.is_exhaustive;
+    } else {
+        other_candidates = Starts::from_history(key_history, for_object!(model, B => B::starts));
+        other_candidates
+            .likely
+            .retain(|value| !guesses.values.contains(value));
+    }
+    (guesses, other_candidates)
 }
 
 /// Chooses the counterexample for a key that no initial value explains. It keeps `plain`, from the

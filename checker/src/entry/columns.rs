@@ -103,24 +103,24 @@ impl<'a> ColumnCheck<'a> {
         }
     }
 
-    /// Gives each key that `is_open` marks a first, short search directly on its rows, and passes
-    /// those that stay open on to the slower algorithms. `order` linearizes the keys that are
-    /// decided already.
-    fn search_rows(self, mut is_open: Vec<bool>, mut order: Vec<Vec<u32>>) -> Decision<'a> {
-        let mut judgement = self.judgement(&is_open);
+    /// Gives each undecided key a first, short search directly on its rows, and passes those that
+    /// stay undecided on to the slower algorithms. `orders` linearizes the keys that are decided
+    /// already.
+    fn search_rows(self, mut is_undecided: Vec<bool>, mut orders: Vec<Vec<u32>>) -> Decision<'a> {
+        let mut judgement = self.judgement(&is_undecided);
         let mut illegal = Vec::new();
-        let mut stalls = vec![None; is_open.len()];
+        let mut stalls = vec![None; is_undecided.len()];
 
-        let results = for_object!(self.history.model(), B => self.search::<B>(&is_open));
+        let results = for_object!(self.history.model(), B => self.search::<B>(&is_undecided));
         for searched in results.unwrap_or_default() {
             let key = searched.key as usize;
             let work = searched.found.work;
             let algorithm = searched.algorithm;
             match searched.found.answer {
-                SearchAnswer::Order(of_key) => order.push(of_key),
+                SearchAnswer::Order(order) => orders.push(order),
                 SearchAnswer::NoOrder => illegal.push(searched),
                 SearchAnswer::GaveUp(reason @ Reason::EvidenceFailed(_)) => {
-                    return self.gave_up(&is_open, reason);
+                    return self.gave_up(&is_undecided, reason);
                 }
                 SearchAnswer::GaveUp(_) => {
                     // The key stays open, and the later searches learn where this one stalled.
@@ -132,11 +132,11 @@ impl<'a> ColumnCheck<'a> {
                 }
             }
 
-            is_open[key] = false;
+            is_undecided[key] = false;
             judgement.steps += work.steps;
             judgement.stored += work.stored;
-            if let Err(place) = judgement.algorithms.binary_search(&algorithm) {
-                judgement.algorithms.insert(place, algorithm);
+            if let Err(index) = judgement.algorithms.binary_search(&algorithm) {
+                judgement.algorithms.insert(index, algorithm);
             }
         }
 
@@ -145,7 +145,7 @@ impl<'a> ColumnCheck<'a> {
             .into_iter()
             .min_by_key(|searched| (searched.found.work.steps, searched.key))
         else {
-            return self.decide_rest(judgement, &is_open, &stalls, order);
+            return self.decide_rest(judgement, &is_undecided, &stalls, orders);
         };
         let key = self.keys.value(self.history, cheapest.key);
         self.illegal_among(judgement, cheapest.numbers, key, cheapest.found.furthest)
@@ -236,23 +236,26 @@ impl<'a> ColumnCheck<'a> {
         Decision::illegal(judgement, conclude)
     }
 
-    /// Decides the keys that the fast algorithms left open, marked in `is_open`. `fast_orders`
+    /// Runs the slower algorithms on the keys that are still undecided, and adds their work to
+    /// `judgement`. `stalls` says where each key's first search gave up, and `fast_orders`
     /// linearizes the other keys.
     fn decide_rest(
         self,
         mut judgement: Judgement,
-        is_open: &[bool],
+        is_undecided: &[bool],
         stalls: &[Option<Stall>],
         fast_orders: Vec<Vec<u32>>,
     ) -> Decision<'a> {
         if self.budget.stopped() {
-            return self.gave_up(is_open, Reason::Stopped);
+            return self.gave_up(is_undecided, Reason::Stopped);
         }
-        if !is_open.is_empty() && !is_open.contains(&true) {
+        let has_keys = !is_undecided.is_empty();
+        let all_decided = !is_undecided.contains(&true);
+        if has_keys && all_decided {
             return Decision::linearizable(judgement, move || self.witness(&fast_orders, &[]));
         }
 
-        let rest = Rest::new(self.history, &self.keys, is_open, stalls);
+        let rest = Rest::new(self.history, &self.keys, is_undecided, stalls);
         let solution = match rest.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
             Err(reason) => {

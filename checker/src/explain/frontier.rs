@@ -18,7 +18,7 @@ const MOST_TRIED: usize = 5_000;
 const MOST_WORK: usize = 200_000_000;
 
 /// The most operations that an explanation lists one by one.
-const TOLD_MOST: usize = 12;
+const MOST_LISTED: usize = 12;
 
 /// The most states that a headline lists.
 const STATES_MOST: usize = 3;
@@ -82,7 +82,7 @@ fn by_numbers<I, O>(
         .filter(|&op| is_completed(&operations[op]) && may_follow(operations, &best.order, op))
         .collect();
 
-    let total = operations.iter().filter(|op| is_completed(op)).count();
+    let total_completed = operations.iter().filter(|op| is_completed(op)).count();
     let headline = match stuck[..] {
         [op] if tried_all && let Some(states) = states_refusing(model, operations, &tried, op) => {
             format!(
@@ -92,14 +92,15 @@ fn by_numbers<I, O>(
             )
         }
         // All other completed operations can be ordered, so the headline blames `op`.
-        [op] if best.completed + 1 == total => {
+        [op] if best.completed + 1 == total_completed => {
             format!(
                 "{}, which fits into no order of the other operations",
                 describe_op(op)
             )
         }
         _ => format!(
-            "no order explains these operations: of the {total} that must have happened {} fit{}",
+            "no order explains these operations: \
+             of the {total_completed} that must have happened {} fit{}",
             best.completed,
             if tried_all {
                 " at most"
@@ -114,14 +115,7 @@ fn by_numbers<I, O>(
         describe_step,
         &describe_states(&[best.state]),
     )];
-    for &op in stuck.iter().take(TOLD_MOST) {
-        let clause = describe_op(op);
-        sentences.push(format!("This cannot come next: {clause}."));
-    }
-    if stuck.len() > TOLD_MOST {
-        let others = stuck.len() - TOLD_MOST;
-        sentences.push(format!("Nor can any of {others} others."));
-    }
+    sentences.extend(describe_stuck(&stuck, describe_op));
     sentences.push(if tried_all {
         ALL_STUCK.to_owned()
     } else {
@@ -135,6 +129,20 @@ fn by_numbers<I, O>(
         marked,
         ..Explanation::default()
     }
+}
+
+/// Says for each operation that it cannot come next. Those beyond a limit are only counted.
+fn describe_stuck(stuck: &[usize], describe_op: &dyn Fn(usize) -> String) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for &op in stuck.iter().take(MOST_LISTED) {
+        let clause = describe_op(op);
+        sentences.push(format!("This cannot come next: {clause}."));
+    }
+    if stuck.len() > MOST_LISTED {
+        let others = stuck.len() - MOST_LISTED;
+        sentences.push(format!("Nor can any of {others} others."));
+    }
+    sentences
 }
 
 /// The states in which some order lets an operation take effect, if they are few and the operation
@@ -175,7 +183,7 @@ fn describe_order(order: &[usize], step: impl Fn(usize) -> String, state: &str) 
     if order.is_empty() {
         return format!("At the start {state}.");
     }
-    let mut before = order.len().saturating_sub(TOLD_MOST);
+    let mut before = order.len().saturating_sub(MOST_LISTED);
     if before == 1 {
         before = 0;
     }

@@ -16,7 +16,7 @@ pub(crate) struct Scene<'a> {
 
 impl Scene<'_> {
     /// The operations of a function that happened or may have.
-    pub(crate) fn possible(&self, f: &Function) -> Vec<usize> {
+    pub(crate) fn possible_calls(&self, f: &Function) -> Vec<usize> {
         (0..self.operations.len())
             .filter(|&op| self.operations[op].outcome != Outcome::Failed)
             .filter(|&op| self.operations[op].input.f == *f)
@@ -24,8 +24,8 @@ impl Scene<'_> {
     }
 
     /// The operations of a function that happened.
-    pub(crate) fn certain(&self, f: &Function) -> Vec<usize> {
-        let mut certain = self.possible(f);
+    pub(crate) fn completed_calls(&self, f: &Function) -> Vec<usize> {
+        let mut certain = self.possible_calls(f);
         certain.retain(|&op| self.answer(op).is_some());
         certain
     }
@@ -55,29 +55,29 @@ impl Scene<'_> {
     }
 
     /// The index of a recorded operation in the counterexample, if it is part of it.
-    pub(crate) fn place_of(&self, operation: &Operation<Call, Answer>) -> Option<usize> {
+    pub(crate) fn index_of(&self, operation: &Operation<Call, Answer>) -> Option<usize> {
         self.operations
             .iter()
             .position(|shown| shown.call == operation.call)
     }
 
     /// The object's initial elements.
-    pub(crate) fn start(&self) -> &[Value] {
+    pub(crate) fn initial_elements(&self) -> &[Value] {
         items(self.initial)
     }
 
     /// How often a value is there at the start.
-    pub(crate) fn starts_with(&self, value: &Value) -> usize {
-        count(self.start(), value)
+    pub(crate) fn initial_copies(&self, value: &Value) -> usize {
+        count(self.initial_elements(), value)
     }
 
     /// Describes an operation and the time of its call.
-    pub(crate) fn deed_at(&self, op: usize) -> String {
+    pub(crate) fn describe_with_time(&self, op: usize) -> String {
         self.words.deed_at(op)
     }
 
     /// An explanation with this headline, and a sentence for each operation in `involved`.
-    pub(crate) fn tell(&self, headline: String, involved: &[usize]) -> Explanation {
+    pub(crate) fn explanation(&self, headline: String, involved: &[usize]) -> Explanation {
         let mut involved = involved.to_vec();
         involved.sort_unstable();
         involved.dedup();

@@ -172,7 +172,7 @@ impl<'a> Words<'a> {
     }
 
     /// Whether the object had elements that are left out.
-    pub(crate) fn elides(&self) -> bool {
+    pub(crate) fn omits_elements(&self) -> bool {
         let puts = |op: &Operation<Call, Answer>| (self.wording.inserts)(&op.input.f);
         self.left_out().any(puts) || self.elides_answers()
     }
@@ -218,7 +218,7 @@ impl<'a> Words<'a> {
     pub(crate) fn deed(&self, op: usize) -> String {
         let process = self.operations[op].process;
         (self.wording.merged)(self, op).unwrap_or_else(|| {
-            let did = (self.wording.predicate)(self, op).unwrap_or_else(|| self.did(op));
+            let did = (self.wording.predicate)(self, op).unwrap_or_else(|| self.predicate(op));
             format!("p{process} {did}")
         })
     }
@@ -265,7 +265,7 @@ impl<'a> Words<'a> {
         if updates { "written" } else { "seen" }
     }
 
-    /// An operation as a noun: "p3's write of x=1".
+    /// Describes an operation as a noun: "p3's write of x=1".
     pub(crate) fn doing(&self, op: usize) -> String {
         let call = &self.operations[op].input;
         let argument = call.value.as_ref().unwrap_or(&Value::Null);
@@ -351,8 +351,8 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// What an operation did, as the predicate of a sentence: "read x=1".
-    fn did(&self, op: usize) -> String {
+    /// Describes what an operation did, as the predicate of a sentence: "read x=1".
+    fn predicate(&self, op: usize) -> String {
         let Operation {
             input: call,
             outcome,
@@ -405,12 +405,12 @@ impl<'a> Words<'a> {
             Function::Release if answer.is_none() => format!("tried to release {object}"),
             Function::Renew if answer.is_none() => format!("tried to renew {object}"),
             Function::Release => format!("released {object}"),
-            _ => self.did_besides(op, answer),
+            _ => self.other_predicate(op, answer),
         }
     }
 
     /// The predicate for an operation on a lease, a stream, a source of ids or an echo service.
-    fn did_besides(&self, op: usize, answer: Option<&Answer>) -> String {
+    fn other_predicate(&self, op: usize, answer: Option<&Answer>) -> String {
         let call = &self.operations[op].input;
         let object = self.it(op);
         let argument = call.value.as_ref().map_or_else(String::new, short);

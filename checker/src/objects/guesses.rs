@@ -11,10 +11,10 @@ use testimony_core::{Function, Outcome, Position, RecordedHistory, Value};
 use crate::spec::operations::Recorded;
 
 /// The most initial values that are tried.
-pub(crate) const MOST: usize = 64;
+pub(crate) const MOST_GUESSES: usize = 64;
 
 /// A placeholder for an initial value that no answer reveals.
-pub(crate) const SOMETHING: &str = "(unknown)";
+pub(crate) const PLACEHOLDER: &str = "(unknown)";
 
 /// Initial values that may explain a history which is illegal from an empty object.
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ pub(crate) struct Guesses {
     /// The guessed values, the likeliest first.
     pub(crate) values: Vec<Value>,
     /// Whether the guesses are exhaustive: if none explains the history, no plausible value does.
-    pub(crate) are_all: bool,
+    pub(crate) is_exhaustive: bool,
     /// Whether an operation saw that there was nothing at first.
     pub(crate) was_empty: bool,
 }
@@ -38,12 +38,12 @@ impl Guesses {
         let distinct = values
             .into_iter()
             .filter(|value| seen.insert(value.clone()));
-        let mut values: Vec<Value> = distinct.take(MOST + 1).collect();
-        let are_all = values.len() <= MOST;
-        values.truncate(MOST);
+        let mut values: Vec<Value> = distinct.take(MOST_GUESSES + 1).collect();
+        let is_exhaustive = values.len() <= MOST_GUESSES;
+        values.truncate(MOST_GUESSES);
         Guesses {
             values,
-            are_all,
+            is_exhaustive,
             ..Guesses::default()
         }
     }

@@ -109,7 +109,7 @@ impl Object for PriorityQueue {
             (enqueues.sighted(value, op) == Sighted::Before).then(|| value.clone())
         }));
         Guesses {
-            are_all: first.is_empty() || enqueues.is_empty(),
+            is_exhaustive: first.is_empty() || enqueues.is_empty(),
             ..Guesses::all([Value::list(first)])
         }
     }
@@ -137,17 +137,17 @@ impl Reductions for PriorityQueue {
     }
 
     fn elements(&self, operations: &[Recorded]) -> Vec<Value> {
-        distinct(operations.iter().filter_map(moved), &self.0)
+        distinct(operations.iter().filter_map(transferred_value), &self.0)
     }
 
     fn without(&self, operations: &[Recorded], gone: &FxHashSet<Value>) -> Option<Vec<Recorded>> {
         Some(filter(operations, |op| {
-            moved(op).is_none_or(|value| !gone.contains(&canonical(value)))
+            transferred_value(op).is_none_or(|value| !gone.contains(&canonical(value)))
         }))
     }
 }
 
-fn moved(operation: &Recorded) -> Option<&Value> {
+fn transferred_value(operation: &Recorded) -> Option<&Value> {
     returned_value(operation).or(operation.input.value.as_ref())
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct Starts {
     /// duplicate or a wrong order looks the same, so a history that needs one of them is undecided.
     pub(crate) unlikely: Vec<Value>,
     /// Whether the candidates are exhaustive: if none explains the history, no initial value does.
-    pub(crate) are_all: bool,
+    pub(crate) is_exhaustive: bool,
     elements: usize,
 }
 
@@ -35,7 +35,7 @@ impl Starts {
     /// An empty list that counts as exhaustive. The caller then adds all candidates that matter.
     pub(crate) fn exhaustive() -> Self {
         Starts {
-            are_all: true,
+            is_exhaustive: true,
             ..Starts::default()
         }
     }
@@ -45,7 +45,7 @@ impl Starts {
     pub(crate) fn add(&mut self, elements: Vec<Value>, is_likely: bool) -> bool {
         self.elements += elements.len();
         if self.likely.len() + self.unlikely.len() == STARTS_MAX || self.elements > ELEMENTS_MAX {
-            self.are_all = false;
+            self.is_exhaustive = false;
             return false;
         }
         if is_likely {
@@ -71,7 +71,7 @@ impl From<Guesses> for Starts {
     fn from(guesses: Guesses) -> Self {
         Starts {
             likely: guesses.values,
-            are_all: guesses.are_all,
+            is_exhaustive: guesses.is_exhaustive,
             ..Starts::default()
         }
     }
@@ -110,12 +110,12 @@ pub(crate) struct Dequeued<'a> {
     pub(crate) sighted: Sighted,
 }
 
-/// The dequeues that may have taken an initial element. Once the queue was found empty, its initial
-/// elements are gone, and so is all that was enqueued before.
+/// Lists the dequeues that may have taken an initial element. Once the queue was found empty, its
+/// initial elements are gone, and so is all that was enqueued before.
 pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeued<'a>> {
     let finds_nothing =
         |op: &Recorded| op.input.f == Function::Dequeue && returned_value(op) == Some(&Value::Null);
-    let empty = operations.iter().find(|op| finds_nothing(op));
+    let first_empty_dequeue = operations.iter().find(|op| finds_nothing(op));
     let emptied_by = first_return(operations, finds_nothing);
     let enqueues = Insertions::new(operations, &Function::Enqueue);
 
@@ -123,11 +123,11 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
     // was found empty.
     let mut dequeues = Vec::new();
     let mut surplus: FxHashMap<&Value, i64> = FxHashMap::default();
-    let mut unanswered = 0;
+    let mut unanswered_dequeues = 0;
     for &op in operations.iter().filter(|op| op.called <= emptied_by) {
         if op.input.f == Function::Dequeue {
             match returned_value(op) {
-                None => unanswered += 1,
+                None => unanswered_dequeues += 1,
                 Some(Value::Null) => {}
                 Some(element) => {
                     *surplus.entry(element).or_default() += 1;
@@ -141,8 +141,8 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
             }
         } else if let Some(element) = &op.input.value
             && let Some(returned) = op.returned
-            && let Some(empty) = empty
-            && returned < empty.called
+            && let Some(first_empty_dequeue) = first_empty_dequeue
+            && returned < first_empty_dequeue.called
         {
             *surplus.entry(element).or_default() -= 1;
         }
@@ -150,6 +150,6 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
 
     // An element can be initial only if more copies may have left than those enqueues brought. A
     // dequeue without an answer may have taken any element.
-    dequeues.retain(|dequeue| surplus[dequeue.element] + unanswered > 0);
+    dequeues.retain(|dequeue| surplus[dequeue.element] + unanswered_dequeues > 0);
     dequeues
 }

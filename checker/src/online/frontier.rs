@@ -135,7 +135,7 @@ impl Frontier {
         let slots = &self.slots;
         let rows = &mut self.rows;
         for row in rows.iter_mut() {
-            absorb(slots, machine, row);
+            apply_legal_reads(slots, machine, row);
         }
     }
 
@@ -254,7 +254,7 @@ impl Frontier {
 }
 
 /// Lets every open pure operation happen that is legal in `row`, and returns whether there was one.
-fn absorb(slots: &[Option<Slot>], machine: &mut dyn Steps, row: &mut [u32]) -> bool {
+fn apply_legal_reads(slots: &[Option<Slot>], machine: &mut dyn Steps, row: &mut [u32]) -> bool {
     let mut again = true;
     let mut any = false;
     while std::mem::take(&mut again) {

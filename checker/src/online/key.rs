@@ -26,10 +26,10 @@ impl<M: Follow> Key<M> {
         }
     }
 
-    pub(super) fn standing(&self) -> &WatchState {
+    pub(super) fn status(&self) -> &WatchState {
         match self {
             Key::Fast(..) => &WatchState::Fine,
-            Key::BySearch(watch, _) => watch.standing(),
+            Key::BySearch(watch, _) => watch.status(),
         }
     }
 
@@ -37,13 +37,13 @@ impl<M: Follow> Key<M> {
     pub(super) fn is_late(&self) -> bool {
         match self {
             Key::Fast(fast) => fast.is_late(),
-            Key::BySearch(watch, numbers) => watch.is_late() || numbers.late,
+            Key::BySearch(watch, numbers) => watch.is_late() || numbers.missed_late_answer,
         }
     }
 
     /// Whether the stream can no longer show that this key is linearizable.
     pub(super) fn is_lost(&self) -> bool {
-        matches!(self.standing(), WatchState::GivenUp(_)) || self.is_late()
+        matches!(self.status(), WatchState::GivenUp(_)) || self.is_late()
     }
 
     /// Whether the search holds events of this key that may still need a check.
@@ -85,20 +85,20 @@ impl<M: Follow> Key<M> {
         {
             return op;
         }
-        let (watch, numbers) = self.by_search(last);
+        let (watch, numbers) = self.switch_to_search(last);
         let after = after.and_then(|after| numbers.of(after));
         let op = watch.call(input, after, last);
         numbers.called(op)
     }
 
-    /// Checks the outcome of the operation `op`, which ends with the event `at`. The fast path
+    /// Checks the outcome of the operation `op`, which ends with `event`. The fast path
     /// judges it if it can. Otherwise the key goes over to the search for good.
     pub(super) fn end(
         &mut self,
         machine: &mut Machine<M>,
         op: u64,
         outcome: Outcome<M::Output>,
-        at: EndEvent,
+        event: EndEvent,
         limits: &StreamLimits,
     ) {
         let mut needs_confirming = false;
@@ -106,7 +106,7 @@ impl<M: Follow> Key<M> {
             match fast.end(op, &outcome) {
                 Judged::Legal => {
                     if let Err(reason) = fast.trim(limits.window) {
-                        self.give_up(reason, at.id);
+                        self.give_up(reason, event.id);
                     }
                     return;
                 }
@@ -116,22 +116,26 @@ impl<M: Follow> Key<M> {
         }
 
         // The search takes over what the fast path does not cover, or calls illegal.
-        let (watch, numbers) = self.by_search(at.id - 1);
+        let (watch, numbers) = self.switch_to_search(event.id - 1);
         match numbers.end(op) {
-            Number::Watched(op) => watch.end(machine, op, outcome, at, limits),
+            Number::Watched(op) => watch.end(machine, op, outcome, event, limits),
             // An operation that is known to have taken effect cannot fail.
             Number::Done
-                if matches!(outcome, Outcome::Failed) && *watch.standing() == WatchState::Fine =>
+                if matches!(outcome, Outcome::Failed) && *watch.status() == WatchState::Fine =>
             {
-                watch.condemn(at);
+                watch.mark_illegal(event);
             }
             Number::Done => {}
             // The operation hung until it was forgotten, so its outcome cannot be checked.
-            Number::Gone => numbers.late |= !matches!(outcome, Outcome::Unknown),
+            Number::Forgotten => {
+                if !matches!(outcome, Outcome::Unknown) {
+                    numbers.missed_late_answer = true;
+                }
+            }
         }
 
         if needs_confirming {
-            confirm(watch, machine, at, limits);
+            confirm(watch, machine, event, limits);
         }
     }
 
@@ -145,7 +149,7 @@ impl<M: Follow> Key<M> {
 
     /// Gives up, saying why. The last event was `last`.
     pub(super) fn give_up(&mut self, reason: Reason, last: EventId) {
-        let (watch, _) = self.by_search(last);
+        let (watch, _) = self.switch_to_search(last);
         watch.give_up(reason);
     }
 
@@ -158,7 +162,7 @@ impl<M: Follow> Key<M> {
     }
 
     /// Hands over to the search, if that has not been done. All up to the event `last` is legal.
-    fn by_search(&mut self, last: EventId) -> (&mut Watch<M>, &mut WatchNumbers) {
+    fn switch_to_search(&mut self, last: EventId) -> (&mut Watch<M>, &mut WatchNumbers) {
         if let Key::Fast(fast) = self {
             let handover = fast.hand_over();
             let numbers = WatchNumbers::after(&handover, fast.is_late());
@@ -180,10 +184,10 @@ fn confirm<M: Follow>(
     limits: &StreamLimits,
 ) {
     watch.catch_up(machine, limits);
-    match watch.standing() {
+    match watch.status() {
         WatchState::Illegal(..) => {}
         // If the search runs out of steps, the fast path's verdict stands.
-        WatchState::GivenUp(Reason::Steps) => watch.condemn(at),
+        WatchState::GivenUp(Reason::Steps) => watch.mark_illegal(at),
         WatchState::GivenUp(_) => {}
         WatchState::Fine => watch.give_up(Reason::EvidenceFailed(
             "the search does not find what the fast path calls a contradiction".to_owned(),
@@ -202,7 +206,7 @@ pub(crate) struct WatchNumbers {
     /// The search's number of the first call after the handover.
     first: u64,
     /// Whether an operation has ended that had been forgotten for being open too long.
-    late: bool,
+    missed_late_answer: bool,
 }
 
 /// How the search knows an operation that is ending: by a number, as already applied, or not at
@@ -212,11 +216,11 @@ enum Number {
     /// The operation is known to have taken effect.
     Done,
     /// The operation was open for too long, and has been forgotten.
-    Gone,
+    Forgotten,
 }
 
 impl WatchNumbers {
-    fn after<M: Model>(handover: &Handover<M>, late: bool) -> Self {
+    fn after<M: Model>(handover: &Handover<M>, missed_late_answer: bool) -> Self {
         let Handover {
             earlier,
             done,
@@ -229,7 +233,7 @@ impl WatchNumbers {
             open: watched.chain(done.iter().map(|&op| (op, None))).collect(),
             since: *next,
             first: earlier.len() as u64,
-            late,
+            missed_late_answer,
         }
     }
 
@@ -252,7 +256,7 @@ impl WatchNumbers {
             None => match self.open.remove(&op) {
                 Some(Some(number)) => Number::Watched(number),
                 Some(None) => Number::Done,
-                None => Number::Gone,
+                None => Number::Forgotten,
             },
         }
     }

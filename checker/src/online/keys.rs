@@ -80,7 +80,7 @@ impl<B: Follow> WatchedKeys<B> {
 
     /// Remembers the violation that was found of a key, if it is the earliest.
     fn note_violation(&mut self, key: u32) {
-        let WatchState::Illegal(at, event) = *self.objects[key as usize].standing() else {
+        let WatchState::Illegal(at, event) = *self.objects[key as usize].status() else {
             return;
         };
         if self.found.as_ref().is_none_or(|(earlier, _)| at < *earlier) {
@@ -138,7 +138,7 @@ impl<B: Follow> Watched for WatchedKeys<B> {
             Err(problem) => object.give_up(Reason::NotCovered(problem), self.ended),
         }
         self.notes[ticket.key as usize].steps += self.machine.taken() - before;
-        if matches!(object.standing(), WatchState::Illegal(..)) && self.found.is_none() {
+        if matches!(object.status(), WatchState::Illegal(..)) && self.found.is_none() {
             self.note_violation(ticket.key);
             self.catch_up();
         }
@@ -173,7 +173,7 @@ impl<B: Follow> Watched for WatchedKeys<B> {
 
     fn why_lost(&self, key: u32) -> Option<Lost> {
         let object = &self.objects[key as usize];
-        let reason = match object.standing() {
+        let reason = match object.status() {
             WatchState::GivenUp(reason) => reason.clone(),
             _ if object.is_late() => too_late(),
             _ => return None,

@@ -130,7 +130,7 @@ pub(super) trait Steps {
     /// The labels that must precede an operation, if they are known.
     fn needs(&mut self, state: MachineState, label: MachineLabel) -> Option<Arc<[MachineLabel]>>;
     /// Whether an operation has the input of one that is needed.
-    fn asks(&self, label: MachineLabel, need: MachineLabel) -> bool;
+    fn has_input_of(&self, label: MachineLabel, need: MachineLabel) -> bool;
     fn is_pure(&self, label: MachineLabel) -> bool;
     /// The state after an operation, or `None` where it is illegal.
     fn step(&mut self, state: MachineState, label: MachineLabel) -> Option<MachineState>;
@@ -162,7 +162,7 @@ impl<M: Follow> Steps for Machine<M> {
         Some(needs)
     }
 
-    fn asks(&self, label: MachineLabel, need: MachineLabel) -> bool {
+    fn has_input_of(&self, label: MachineLabel, need: MachineLabel) -> bool {
         self.input(label) == self.input(need)
     }
 

@@ -66,7 +66,7 @@ struct KeyLog<B: Decode> {
     /// The index of each open operation, by the number in its ticket.
     open: FxHashMap<u64, u32>,
     bytes: usize,
-    standing: WatchState,
+    status: WatchState,
     /// The position up to which the key is known to be legal.
     legal: Position,
     /// How many events the key had when it was last judged.
@@ -215,7 +215,7 @@ impl<B: Decode> Reviewed<B> {
         if let Some(log) = &mut self.logs[key as usize] {
             log.judge(&self.object, &budget);
             note(&mut self.found, log);
-            if matches!(log.standing, WatchState::GivenUp(_)) {
+            if matches!(log.status, WatchState::GivenUp(_)) {
                 log.patience *= 4;
             } else {
                 log.patience = u64::MAX;
@@ -236,7 +236,7 @@ impl<B: Decode> Reviewed<B> {
 
 /// Notes the violation of a key, if it has one and it is the earliest.
 fn note<B: Decode>(found: &mut Option<(EventId, Violation)>, log: &KeyLog<B>) {
-    if let WatchState::Illegal(at, event) = log.standing
+    if let WatchState::Illegal(at, event) = log.status
         && found.as_ref().is_none_or(|(first, _)| at < *first)
     {
         let key = log.key.clone();
@@ -258,7 +258,7 @@ impl<B: Decode> KeyLog<B> {
             told: Vec::new(),
             open: FxHashMap::default(),
             bytes: 0,
-            standing: WatchState::Fine,
+            status: WatchState::Fine,
             legal: 0,
             judged: 0,
             patience: 1,
@@ -295,7 +295,7 @@ impl<B: Decode> KeyLog<B> {
 
     fn is_due(&self, in_the_end: bool) -> bool {
         let grown = self.events() - self.judged;
-        match self.standing {
+        match self.status {
             WatchState::Illegal(..) => false,
             // The final judgement has a larger budget, so it may succeed.
             WatchState::GivenUp(_) if in_the_end => true,
@@ -306,7 +306,7 @@ impl<B: Decode> KeyLog<B> {
     /// Finds out whether all is legal, and if not, since when.
     fn judge(&mut self, object: &Reviewer<B>, budget: &Budget) {
         self.judged = self.events();
-        self.standing = match self.is_legal(object, Position::MAX, budget) {
+        self.status = match self.is_legal(object, Position::MAX, budget) {
             Ok(true) => {
                 let ends = self.told.iter().map(|op| op.ended);
                 let last = ends.filter(|ended| *ended < Position::MAX).max();
@@ -447,7 +447,7 @@ impl<B: Decode> Watched for Reviewed<B> {
         let lost = self.followed.why_lost(key)?;
         match &self.logs[key as usize] {
             None => Some(lost),
-            Some(log) => match &log.standing {
+            Some(log) => match &log.status {
                 WatchState::Fine | WatchState::Illegal(..) => None,
                 WatchState::GivenUp(reason) => Some(Lost {
                     reason: reason.clone(),

@@ -13,6 +13,10 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 /// No state.
 pub(crate) const NONE: u32 = u32::MAX;
 
+/// The index in a row of the state before an optional operation that must still be followed.
+pub(super) const STATE_BEFORE_OPTIONAL: usize = 0;
+/// The index in a row of the object's state.
+pub(super) const STATE: usize = 1;
 /// The index in a row at which the bit mask of applied operations starts.
 const MASK: usize = 2;
 
@@ -187,7 +191,7 @@ fn uses_no_more(one: &[u32], other: &[u32]) -> bool {
 
 /// The state of a row.
 pub(super) fn state(row: &[u32]) -> u32 {
-    row[1]
+    row[STATE]
 }
 
 /// Whether the operation in a slot has happened.

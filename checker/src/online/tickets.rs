@@ -12,7 +12,10 @@ pub struct Tickets(FxHashMap<u64, Ticket>);
 impl Tickets {
     /// Drains the calls and outcomes in `paired` into the stream, and returns how many operations
     /// completed.
+    ///
+    /// The stream gives each call a ticket, by which its end and later calls refer to it.
     pub fn tell(&mut self, stream: &mut Stream, paired: &mut Vec<Paired>) -> u64 {
+        let Tickets(open_tickets) = self;
         let mut completed = 0;
         let mut ended = Vec::new();
         for event in paired.drain(..) {
@@ -26,10 +29,10 @@ impl Tickets {
                 } => {
                     let after: Vec<Ticket> = after
                         .iter()
-                        .filter_map(|earlier| self.0.get(earlier).copied())
+                        .filter_map(|earlier| open_tickets.get(earlier).copied())
                         .collect();
                     let ticket = stream.call(process, &call, &after);
-                    self.0.insert(operation, ticket);
+                    open_tickets.insert(operation, ticket);
                 }
                 Paired::End {
                     operation,
@@ -37,8 +40,10 @@ impl Tickets {
                     outcome,
                     origin,
                 } => {
-                    completed += u64::from(matches!(outcome, Outcome::Completed(_)));
-                    if let Some(&ticket) = self.0.get(&operation) {
+                    if matches!(outcome, Outcome::Completed(_)) {
+                        completed += 1;
+                    }
+                    if let Some(&ticket) = open_tickets.get(&operation) {
                         stream.end(ticket, &call, &outcome, origin);
                         ended.push(operation);
                     }
@@ -49,7 +54,7 @@ impl Tickets {
         // Drop the tickets of ended operations. Calls rank before ends of the same time, so no
         // later call links to them.
         for operation in ended {
-            self.0.remove(&operation);
+            open_tickets.remove(&operation);
         }
 
         completed

@@ -47,7 +47,7 @@ use super::{EventId, StreamLimits};
 use crate::spec::verdict::Reason;
 
 /// The fewest buffered events that trigger a check of the history so far.
-const HELD: usize = 256;
+const MIN_EVENTS_PER_CHECK: usize = 256;
 
 /// An event that ends an operation.
 #[derive(Clone, Copy)]
@@ -59,7 +59,7 @@ pub(super) struct EndEvent {
 
 /// The search that follows one key.
 pub(crate) struct Watch<M: Follow> {
-    standing: WatchState,
+    status: WatchState,
     /// The possible configurations before the first buffered event. They depend only on a prefix
     /// that is known to be legal.
     checkpoint: Frontier,
@@ -73,10 +73,10 @@ pub(crate) struct Watch<M: Follow> {
     /// The number of the first operation in `ops`.
     first: u64,
     /// The last event up to which the prefix is known to be legal.
-    legal: EventId,
+    legal_until: EventId,
     /// The number of buffered events at which the history so far is checked next.
-    due: usize,
-    late: bool,
+    next_check_at: usize,
+    missed_late_answer: bool,
 }
 
 /// The verdict on an object so far.
@@ -117,7 +117,7 @@ struct Tracked<I, O> {
 /// Why a frontier cannot go on: it has become empty, or it has exceeded a limit.
 #[derive(Clone, Copy)]
 enum Trouble {
-    Dead,
+    NoOrder,
     TooMany,
 }
 
@@ -131,26 +131,26 @@ impl<M: Follow> Watch<M> {
     /// An object without any call yet.
     pub(super) fn new() -> Self {
         Watch {
-            standing: WatchState::Fine,
+            status: WatchState::Fine,
             checkpoint: Frontier::start(),
             settled: None,
             played: 0,
             events: VecDeque::new(),
             ops: VecDeque::new(),
             first: 0,
-            legal: 0,
-            due: HELD,
-            late: false,
+            legal_until: 0,
+            next_check_at: MIN_EVENTS_PER_CHECK,
+            missed_late_answer: false,
         }
     }
 
-    pub(super) fn standing(&self) -> &WatchState {
-        &self.standing
+    pub(super) fn status(&self) -> &WatchState {
+        &self.status
     }
 
     /// Whether an operation that hung for too long did return in the end.
     pub(super) fn is_late(&self) -> bool {
-        self.late
+        self.missed_late_answer
     }
 
     /// Whether there are buffered events, which may still need a check.
@@ -179,7 +179,7 @@ impl<M: Follow> Watch<M> {
     /// of an earlier one that the same process completes at the same time.
     pub(super) fn call(&mut self, input: M::Input, after: Option<u64>, since: EventId) -> u64 {
         let op = self.first + self.ops.len() as u64;
-        if self.standing != WatchState::Fine {
+        if self.status != WatchState::Fine {
             // Numbers must keep rising, because another check of the key may use them.
             self.first += 1;
             return op;
@@ -209,7 +209,7 @@ impl<M: Follow> Watch<M> {
         event: EndEvent,
         limits: &StreamLimits,
     ) {
-        if self.standing != WatchState::Fine {
+        if self.status != WatchState::Fine {
             return;
         }
 
@@ -217,7 +217,9 @@ impl<M: Follow> Watch<M> {
         let Some(tracked) = self.tracked_mut(op).filter(|op| op.is_open()) else {
             // The operation hung for so long that it was taken as unknown. Its answer can no longer
             // be checked.
-            self.late |= !is_unknown;
+            if !is_unknown {
+                self.missed_late_answer = true;
+            }
             return;
         };
 
@@ -234,14 +236,14 @@ impl<M: Follow> Watch<M> {
             origin,
             completed: matches!(self.tracked(op), Some(op) if op.is_completed()),
         });
-        self.settle(machine, limits);
+        self.advance_settled_frontier(machine, limits);
 
         // The settled frontier lags behind open operations, so the whole prefix is checked whenever
         // the events held have doubled.
-        if self.events.len() >= self.due {
+        if self.events.len() >= self.next_check_at {
             self.catch_up(machine, limits);
             self.abandon_hanging_operations(machine, limits);
-            self.due = HELD.max(self.events.len() * 2);
+            self.next_check_at = MIN_EVENTS_PER_CHECK.max(self.events.len() * 2);
         }
     }
 
@@ -256,7 +258,7 @@ impl<M: Follow> Watch<M> {
     }
 
     /// Lets the settled frontier follow up to the call of the oldest open operation.
-    fn settle(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
+    fn advance_settled_frontier(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
         let may_play = |watch: &Self| match watch.events.get(watch.played) {
             None => false,
             Some(HeldEvent::End { .. }) => true,
@@ -304,7 +306,7 @@ impl<M: Follow> Watch<M> {
             HeldEvent::End { .. } => {}
         }
         if frontier.is_dead() {
-            return Err(Trouble::Dead);
+            return Err(Trouble::NoOrder);
         }
         Ok(())
     }
@@ -347,7 +349,7 @@ impl<M: Follow> Watch<M> {
 
     /// Whether the prefix that ends with the event `limit` is legal, starting from a frontier
     /// before the event held at `from`.
-    fn probe(
+    fn check_prefix(
         &self,
         machine: &mut Machine<M>,
         mut frontier: Frontier,
@@ -370,16 +372,16 @@ impl<M: Follow> Watch<M> {
             HeldEvent::End { at, .. } => Some(*at),
             HeldEvent::Call(_) => None,
         });
-        let Some(last) = last.filter(|&last| last > self.legal) else {
+        let Some(last) = last.filter(|&last| last > self.legal_until) else {
             return;
         };
         let (frontier, from) = match &self.settled {
             Some(settled) => (settled.clone(), self.played),
             None => (self.checkpoint.clone(), 0),
         };
-        match self.probe(machine, frontier, from, last, limits) {
+        match self.check_prefix(machine, frontier, from, last, limits) {
             Ok(()) => {
-                self.legal = last;
+                self.legal_until = last;
                 self.move_checkpoint();
             }
             Err(trouble) => self.stop(machine, trouble, limits),
@@ -396,7 +398,7 @@ impl<M: Follow> Watch<M> {
         for event in self.events.drain(..self.played) {
             match event {
                 HeldEvent::Call(_) => calls += 1,
-                HeldEvent::End { at, .. } => self.legal = self.legal.max(at),
+                HeldEvent::End { at, .. } => self.legal_until = self.legal_until.max(at),
             }
         }
         self.played = 0;
@@ -410,14 +412,14 @@ impl<M: Follow> Watch<M> {
 
     /// Takes operations that have been open for too long as unknown for good.
     fn abandon_hanging_operations(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
-        while self.standing == WatchState::Fine && self.events.len() > limits.window / 2 {
+        while self.status == WatchState::Fine && self.events.len() > limits.window / 2 {
             let Some(hanging) = self.ops.iter_mut().find(|op| op.is_open()) else {
                 return;
             };
             hanging.fate = Fate::Unknown;
             hanging.ended = 0;
-            self.settle(machine, limits);
-            if self.standing == WatchState::Fine {
+            self.advance_settled_frontier(machine, limits);
+            if self.status == WatchState::Fine {
                 self.move_checkpoint();
             }
         }
@@ -425,9 +427,9 @@ impl<M: Follow> Watch<M> {
 
     /// Ends the search: finds the first illegal event if the frontier is empty, and else gives up.
     fn stop(&mut self, machine: &mut Machine<M>, trouble: Trouble, limits: &StreamLimits) {
-        self.standing = match trouble {
+        self.status = match trouble {
             Trouble::TooMany => WatchState::GivenUp(Reason::Steps),
-            Trouble::Dead => self.first_illegal(machine, limits),
+            Trouble::NoOrder => self.first_illegal(machine, limits),
         };
         self.forget();
     }
@@ -440,7 +442,7 @@ impl<M: Follow> Watch<M> {
             .events
             .iter()
             .filter_map(|event| match event {
-                HeldEvent::End { at, origin, .. } if *at > self.legal => Some((*at, *origin)),
+                HeldEvent::End { at, origin, .. } if *at > self.legal_until => Some((*at, *origin)),
                 HeldEvent::End { .. } | HeldEvent::Call(_) => None,
             })
             .collect();
@@ -457,9 +459,9 @@ impl<M: Follow> Watch<M> {
                 ends.len() - 1
             };
             let (prefix_end, _) = ends[middle];
-            match self.probe(machine, self.checkpoint.clone(), 0, prefix_end, limits) {
+            match self.check_prefix(machine, self.checkpoint.clone(), 0, prefix_end, limits) {
                 Err(Trouble::TooMany) => return WatchState::GivenUp(Reason::Steps),
-                Err(Trouble::Dead) => {
+                Err(Trouble::NoOrder) => {
                     illegal_from = middle;
                     is_confirmed = true;
                 }
@@ -477,15 +479,15 @@ impl<M: Follow> Watch<M> {
 
     /// Marks the key as illegal from `event` on without a search, because the caller has proved
     /// that.
-    pub(super) fn condemn(&mut self, event: EndEvent) {
-        self.standing = WatchState::Illegal(event.id, event.origin);
+    pub(super) fn mark_illegal(&mut self, event: EndEvent) {
+        self.status = WatchState::Illegal(event.id, event.origin);
         self.forget();
     }
 
     /// Gives up, saying why.
     pub(super) fn give_up(&mut self, reason: Reason) {
-        if self.standing == WatchState::Fine {
-            self.standing = WatchState::GivenUp(reason);
+        if self.status == WatchState::Fine {
+            self.status = WatchState::GivenUp(reason);
             self.forget();
         }
     }

@@ -31,9 +31,9 @@ pub(super) struct Breadth<'a, 'm> {
     lister: Lister<'a>,
     lookahead: Lookahead,
     /// Configurations at the present position that have yet to be expanded.
-    work: ConfigurationRows,
+    frontier: ConfigurationRows,
     /// Configurations at the next position.
-    next: ConfigurationRows,
+    next_frontier: ConfigurationRows,
     /// Configurations at the present position that have been expanded.
     seen: DeadTable,
     trails: Trails,
@@ -84,8 +84,8 @@ impl<'a, 'm> Breadth<'a, 'm> {
             lister: Lister::new(window, prunings, limits.budget, automaton.labels()),
             lookahead: Lookahead::new(window, automaton, prunings),
             automaton,
-            work: ConfigurationRows::default(),
-            next: ConfigurationRows::default(),
+            frontier: ConfigurationRows::default(),
+            next_frontier: ConfigurationRows::default(),
             seen: DeadTable::new(1 + slot_words, used_words, prunings.dominance),
             trails: Trails::default(),
             candidates: Vec::new(),
@@ -97,9 +97,9 @@ impl<'a, 'm> Breadth<'a, 'm> {
         }
     }
 
-    /// Searches breadth first from the states `starts`, one return at a time. `work` holds the
-    /// configurations before the return, and `next` receives those in which the returning operation
-    /// has happened. The trail of each records the order that led to it.
+    /// Searches breadth first from the states `starts`, one return at a time. `frontier` holds the
+    /// configurations before the return, and `next_frontier` receives those in which the returning
+    /// operation has happened. The trail of each records the order that led to it.
     pub(super) fn run(mut self, starts: &[StateId]) -> Found {
         for &state in starts {
             let head = Head {
@@ -107,30 +107,30 @@ impl<'a, 'm> Breadth<'a, 'm> {
                 before: NONE,
                 trail: NONE,
             };
-            self.work.push(head, &self.here.done, &self.here.used);
+            self.frontier.push(head, &self.here.done, &self.here.used);
         }
 
         while !self.here.at_end() {
             if let Some(reason) = self.expand_position() {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
-            if self.next.heads.is_empty() {
+            if self.next_frontier.heads.is_empty() {
                 return self.found(SearchAnswer::NoOrder);
             }
 
             // Only the configurations that got past this return are kept.
-            self.here.pass();
-            std::mem::swap(&mut self.work, &mut self.next);
+            self.here.pass_return();
+            std::mem::swap(&mut self.frontier, &mut self.next_frontier);
             self.seen.clear();
-            if self.trails.are_many() {
-                let heads = self.work.heads.iter_mut();
+            if self.trails.needs_collection() {
+                let heads = self.frontier.heads.iter_mut();
                 self.trails
                     .collect(heads.map(|head| &mut head.trail).collect());
             }
         }
 
         // Any configuration that got past the last return gives an order.
-        let answer = match self.work.heads.first() {
+        let answer = match self.frontier.heads.first() {
             Some(head) => SearchAnswer::Order(self.trails.trail(head.trail)),
             None => SearchAnswer::NoOrder,
         };
@@ -139,7 +139,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
 
     /// Expands every configuration at the present position. Returns a reason if it gives up.
     fn expand_position(&mut self) -> Option<Reason> {
-        while let Some(mut head) = self.work.pop(&mut self.here) {
+        while let Some(mut head) = self.frontier.pop(&mut self.here) {
             if let Some(reason) = self.exhausted() {
                 return Some(reason);
             }
@@ -159,7 +159,8 @@ impl<'a, 'm> Breadth<'a, 'm> {
     /// Keeps a configuration for the next position.
     fn keep_for_next_position(&mut self, head: Head, returning: u32) {
         self.here.free(returning);
-        self.next.push(head, &self.here.done, &self.here.used);
+        self.next_frontier
+            .push(head, &self.here.done, &self.here.used);
     }
 
     /// Whether the lookahead shows that a required operation can no longer become legal.
@@ -221,7 +222,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
             trail: self.trails.push(head.trail, op),
         };
         self.here.mark(op);
-        self.work.push(next, &self.here.done, &self.here.used);
+        self.frontier.push(next, &self.here.done, &self.here.used);
         self.here.unmark(op);
     }
 
@@ -264,7 +265,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
     }
 
     fn bytes(&self) -> u64 {
-        let rows = self.work.bytes() + self.next.bytes() + self.trails.bytes();
+        let rows = self.frontier.bytes() + self.next_frontier.bytes() + self.trails.bytes();
         let tables = self.seen.bytes() + self.automaton.bytes();
         (rows + tables + self.window.bytes()) as u64
     }

@@ -73,7 +73,18 @@ impl<'w> Lister<'w> {
             candidates.truncate(kept);
         }
 
-        // The search tries candidates from the end, so the most promising ones go there.
+        self.move_enabling_last(here, automaton, candidates, start);
+    }
+
+    /// Reverses the candidates from `start` on, and moves those that make the returning operation
+    /// legal to the end, where the search tries them first.
+    fn move_enabling_last(
+        &mut self,
+        here: &Configuration<'_>,
+        automaton: &mut Automaton<'_>,
+        candidates: &mut Vec<u32>,
+        start: usize,
+    ) {
         let returning = here.label(here.returning());
         self.enabling.clear();
         self.rest.clear();

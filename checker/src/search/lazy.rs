@@ -11,8 +11,9 @@
 //!
 //! - *Now.* An open update happens; or a write that is *r*, makes *r* legal, or is followed at once
 //!   by an update.
-//! - *Hidden.* If *r* is in the past: a write in the past that is *r*, or makes *r* legal, goes
-//!   before the last write, with every pure operation in the past that fits.
+//! - *Hidden* ([`Move::BeforeLastWrite`]). If *r* is in the past: a write in the past that is *r*,
+//!   or makes *r* legal, goes before the last write, with every pure operation in the past that
+//!   fits.
 //!
 //! # Why nothing is lost
 //!
@@ -58,7 +59,7 @@ use rules::{Rules, Tabled};
 /// The steps without progress after which the search first tries to refute a window.
 const PATIENCE: u64 = 32;
 /// The factor by which the allowed steps grow with each further stall at the same return.
-const GROWTH: u64 = 4;
+const PATIENCE_GROWTH: u64 = 4;
 /// After this many steps without progress the search gives up, because other algorithms are more
 /// promising.
 const MOST_STALLED_STEPS: u64 = 512;
@@ -114,9 +115,10 @@ fn by_table(
     })
 }
 
-/// Runs the search with lazy writes. After `patience` steps without progress, it tries to prove
-/// that the latest returns, at least `smallest_window` of them, have no order. `None` if too many
-/// operations are open or unknown, or one returns before its call.
+/// Searches depth first for an order, and places a write only when a return forces it to. After
+/// `patience` steps without progress, it tries to prove that the latest returns, at least
+/// `smallest_window` of them, have no order. `None` if too many operations are open or unknown, or
+/// one returns before its call.
 fn with_patience<R: Rules>(
     rules: R,
     rows: &[Row<R::Label>],
@@ -127,7 +129,7 @@ fn with_patience<R: Rules>(
     let mut search = LazySearch {
         walker: Walker::new(rules, rows)?,
         limits,
-        dead: Dead::default(),
+        dead_ends: Dead::default(),
         frames: Vec::with_capacity((rows.len() / 2).min(512)),
         moves: Vec::new(),
         steps: 0,
@@ -139,8 +141,8 @@ fn with_patience<R: Rules>(
 
     Some(Found {
         work: Work {
-            steps: search.steps + search.walker.alone,
-            stored: search.dead.len() as u64,
+            steps: search.steps + search.walker.sequential_updates,
+            stored: search.dead_ends.len() as u64,
         },
         furthest: search.walker.returning_at(search.furthest),
         states: 0,
@@ -156,7 +158,7 @@ fn with_patience<R: Rules>(
 struct LazySearch<'a, R: Rules> {
     walker: Walker<'a, R>,
     limits: Limits<'a>,
-    dead: Dead,
+    dead_ends: Dead,
     /// The backtracking stack. It omits configurations that certainly have no second move.
     frames: Vec<LazyFrame>,
     /// The untried moves of all frames. The last one is tried next.
@@ -187,14 +189,16 @@ enum End {
 }
 
 impl<R: Rules> LazySearch<'_, R> {
-    /// Searches until it stalls, by taking `first_patience` steps without getting further. Then it
-    /// tries to refute a window: to prove that the latest returns have no order from any state. If
-    /// that fails, it searches on with more patience, and in the end gives up.
+    /// Alternates between searching for an order and trying to prove that there is none.
+    ///
+    /// The search stalls when it takes `patience` steps without getting past another return. A
+    /// short window of the history before that return may then have no order from any state, which
+    /// refutes the whole history. If not, the search resumes with more patience, up to a limit.
     fn decide(&mut self, first_patience: u64, smallest_window: u32) -> End {
         let mut patience = first_patience;
         let mut stalled_at = 0;
         loop {
-            let end = self.run(self.walker.returns(), |search| {
+            let outcome = self.run(self.walker.returns(), |search| {
                 // The longer patience holds only at the return where the search last stalled.
                 let allowed = if search.furthest == stalled_at {
                     patience
@@ -203,39 +207,47 @@ impl<R: Rules> LazySearch<'_, R> {
                 };
                 search.steps_at_progress + allowed
             });
-            if end != End::Stalled {
-                return end;
+            if outcome != End::Stalled {
+                return outcome;
             }
             if stalled_at != self.furthest {
                 patience = first_patience;
                 stalled_at = self.furthest;
             }
 
-            // After a long stall, other algorithms are more promising. A search that has come far
-            // may stall longer.
-            let may_refute = self.has_windows && self.walker.here.unknown <= MANY_UNKNOWN;
-            let max_patience = if may_refute {
-                MOST_STALLED_STEPS
-            } else {
-                first_patience
-            };
-            if patience > max_patience.max(u64::from(self.furthest) / RETURNS_PER_STALLED_STEP) {
-                return end;
+            if patience > self.max_patience(first_patience) {
+                return End::Stalled;
             }
 
-            // A stall may mean that no order gets past this return, which a window can prove.
-            patience *= GROWTH;
-            if may_refute && self.refute(smallest_window, self.steps + 2 * patience) {
+            patience *= PATIENCE_GROWTH;
+            let step_limit = self.steps + 2 * patience;
+            if self.may_refute() && self.refute(smallest_window, step_limit) {
                 return End::Dead;
             }
             self.steps_at_progress = self.steps;
         }
     }
 
+    /// Whether an attempt to refute a window is likely to finish.
+    fn may_refute(&self) -> bool {
+        self.has_windows && self.walker.here.unknown <= MANY_UNKNOWN
+    }
+
+    /// The steps without progress after which other algorithms are more promising. A search that
+    /// has come far may stall longer.
+    fn max_patience(&self, first_patience: u64) -> u64 {
+        let least = if self.may_refute() {
+            MOST_STALLED_STEPS
+        } else {
+            first_patience
+        };
+        least.max(u64::from(self.furthest) / RETURNS_PER_STALLED_STEP)
+    }
+
     /// Searches depth first until it has passed `end` returns, or has taken the steps that
     /// `step_limit` allows. A configuration is dead if every move from it has failed.
     fn run(&mut self, end: u32, step_limit: impl Fn(&Self) -> u64) -> End {
-        while let Some(slot) = self.walker.advance(end) {
+        while let Some(returning_slot) = self.walker.advance(end) {
             if self.walker.here.position > self.furthest {
                 self.furthest = self.walker.here.position;
                 self.steps_at_progress = self.steps;
@@ -244,20 +256,20 @@ impl<R: Rules> LazySearch<'_, R> {
             if self.steps > step_limit(self) {
                 return End::Stalled;
             }
-            let spent = self.steps + self.walker.alone;
+            let total_steps = self.steps + self.walker.sequential_updates;
             if let Some(reason) = self
                 .limits
-                .exhausted(spent, self.steps + 1, || self.bytes())
+                .exhausted(total_steps, self.steps + 1, || self.bytes())
             {
                 return End::Exhausted(reason);
             }
 
-            // The operation in `slot` returns and has not happened. Guess a move, and keep a frame
-            // only if there may be another.
+            // The operation in `returning_slot` returns and has not happened. Guess a move, and
+            // keep a frame only if there may be another.
             self.steps += 1;
-            if !self.dead.contains(&self.walker.here) {
-                let guess = self.walker.guess(slot);
-                if guess.is_none() || self.walker.has_choice(slot) {
+            if !self.dead_ends.contains(&self.walker.here) {
+                let guess = self.walker.guess(returning_slot);
+                if guess.is_none() || self.walker.has_choice(returning_slot) {
                     self.frames.push(LazyFrame {
                         here: self.walker.here,
                         trail: self.walker.trail.len(),
@@ -267,7 +279,7 @@ impl<R: Rules> LazySearch<'_, R> {
                     });
                 }
                 if let Some(guess) = guess {
-                    self.walker.make(guess, slot);
+                    self.walker.make(guess, returning_slot);
                     continue;
                 }
             }
@@ -297,7 +309,7 @@ impl<R: Rules> LazySearch<'_, R> {
             // After `needs_update` only some moves were tried, so the configuration need not be
             // dead.
             if !frame.here.needs_update {
-                self.dead.insert(&frame.here);
+                self.dead_ends.insert(&frame.here);
             }
             self.frames.pop();
         }
@@ -325,9 +337,9 @@ impl<R: Rules> LazySearch<'_, R> {
             }
 
             // Within a window, an unknown operation may happen again after each return.
-            self.walker.counted = 0;
+            self.walker.stays_used_mask = 0;
             outcome = self.search_window(&frame.here, step_limit);
-            self.walker.counted = u64::MAX;
+            self.walker.stays_used_mask = u64::MAX;
             if outcome != End::Reached {
                 break;
             }
@@ -342,14 +354,11 @@ impl<R: Rules> LazySearch<'_, R> {
         outcome == End::Dead
     }
 
-    /// Searches from `start` to the furthest return, with every subset of the open updates done and
-    /// from every possible state. It is dead only if all of these are.
+    /// Searches the window from `start` to the furthest return, without assuming how the history
+    /// got to `start`. So it tries every subset of the open updates as done, and every possible
+    /// state. Returns `End::Dead` only if none of these has an order.
     fn search_window(&mut self, start: &Here, step_limit: u64) -> End {
-        // Counting down under a mask yields every subset of the mask's bits.
-        let subsets = std::iter::successors(Some(start.updates), |subset| {
-            Some(subset.checked_sub(1)? & start.updates)
-        });
-        for done_updates in subsets {
+        for done_updates in subsets_of(start.updates) {
             self.walker.go_back(start);
             let opening = self.walker.opening(done_updates, self.furthest);
             let Some(states) = self.walker.rules.starts(&opening) else {
@@ -363,9 +372,9 @@ impl<R: Rules> LazySearch<'_, R> {
                 self.walker.go_back(&Here {
                     state,
                     done: start.pure | done_updates,
-                    past: start.writes,
+                    open_at_last_write: start.writes,
                     used: 0,
-                    unknown_past: start.unknown,
+                    unknown_at_last_write: start.unknown,
                     needs_update: false,
                     ..*start
                 });
@@ -386,6 +395,11 @@ impl<R: Rules> LazySearch<'_, R> {
     fn bytes(&self) -> u64 {
         let stacks = self.frames.capacity() * size_of::<LazyFrame>()
             + self.moves.capacity() * size_of::<Move>();
-        (3 * stacks + self.dead.bytes() + self.walker.bytes()) as u64
+        (3 * stacks + self.dead_ends.bytes() + self.walker.bytes()) as u64
     }
+}
+
+/// Every subset of a bit set, by counting down under its mask.
+fn subsets_of(set: u64) -> impl Iterator<Item = u64> {
+    std::iter::successors(Some(set), move |subset| Some(subset.checked_sub(1)? & set))
 }

@@ -33,39 +33,17 @@ impl Lookahead {
             return Lookahead { next: Vec::new() };
         }
 
-        // For each operation, count the earlier updates that may do more than extend the state,
-        // such as overwrites.
-        let mut non_growing_before = Vec::with_capacity(window.len() + 1);
-        let mut count = 0;
-        for op in 0..window.len() {
-            non_growing_before.push(count);
-            let grows = automaton.grows(window.label[op]);
-            count += u32::from(!grows && !window.pure[op]);
-        }
-        non_growing_before.push(count);
+        let non_growing_before = count_non_growing_updates(window, automaton);
 
-        // From each operation on, find the first pure and the first other required operation whose
-        // answer can rule out a state.
-        let mut next_telling = vec![[NONE; 2]; window.len() + 1];
-        for op in (0..window.len()).rev() {
-            next_telling[op] = next_telling[op + 1];
-            if window.rank[op] != NONE && automaton.tells(window.label[op]) {
-                let [pure, other] = &mut next_telling[op];
-                if window.pure[op] {
-                    *pure = narrow(op);
-                } else {
-                    *other = narrow(op);
-                }
-            }
-        }
+        let next_revealing = next_revealing_answers(window, automaton);
 
-        // Such an answer counts at a position only if nothing but growth is called from there to
+        // An answer counts at a position only if nothing but growth is called from there to
         // its return.
-        let mut next = Vec::with_capacity(window.arrived.len());
-        for &called_so_far in &window.arrived {
-            let mut foreseen = next_telling[called_so_far as usize];
+        let mut next = Vec::with_capacity(window.calls_by_return.len());
+        for &called_so_far in &window.calls_by_return {
+            let mut foreseen = next_revealing[called_so_far as usize];
             for op in foreseen.iter_mut().filter(|op| **op != NONE) {
-                let called_by_then = window.arrived[window.rank[*op as usize] as usize];
+                let called_by_then = window.calls_by_return[window.rank[*op as usize] as usize];
                 if non_growing_before[called_by_then as usize]
                     != non_growing_before[called_so_far as usize]
                 {
@@ -110,4 +88,38 @@ fn only_growth(window: &Window, here: &Configuration<'_>, automaton: &Automaton<
             let label = window.label[class.ops[0] as usize];
             automaton.grows(label) || automaton.is_pure(label) || !here.may_use(class)
         })
+}
+
+/// For each operation, and for the end, counts the earlier updates that may do more than extend the
+/// state, such as overwrites.
+fn count_non_growing_updates(window: &Window, automaton: &Automaton<'_>) -> Vec<u32> {
+    let mut non_growing_before = Vec::with_capacity(window.len() + 1);
+    let mut count = 0;
+    for op in 0..window.len() {
+        non_growing_before.push(count);
+        let grows = automaton.grows(window.label[op]);
+        if !grows && !window.pure[op] {
+            count += 1;
+        }
+    }
+    non_growing_before.push(count);
+    non_growing_before
+}
+
+/// From each operation on, finds the first pure and the first other required operation whose answer
+/// can rule out a state. An entry is `NONE` if there is no such operation.
+fn next_revealing_answers(window: &Window, automaton: &Automaton<'_>) -> Vec<[u32; 2]> {
+    let mut next_revealing = vec![[NONE; 2]; window.len() + 1];
+    for op in (0..window.len()).rev() {
+        next_revealing[op] = next_revealing[op + 1];
+        if !window.is_optional(narrow(op)) && automaton.tells(window.label[op]) {
+            let [pure, other] = &mut next_revealing[op];
+            if window.pure[op] {
+                *pure = narrow(op);
+            } else {
+                *other = narrow(op);
+            }
+        }
+    }
+    next_revealing
 }

@@ -52,7 +52,7 @@ pub(crate) struct Window {
     /// Where an operation stands in `returns`; `NONE` if it is optional.
     pub(crate) rank: Vec<u32>,
     /// For each position, how many operations have been called by then.
-    pub(crate) arrived: Vec<u32>,
+    pub(crate) calls_by_return: Vec<u32>,
     /// The slot of an operation that must happen.
     pub(crate) slot: Vec<u32>,
     /// For each operation, the previous holder of its slot.
@@ -65,8 +65,9 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// Builds the window. Returns `None` if an operation returns before its call, which no order
-    /// explains.
+    /// Precomputes the tables that a search needs about `ops`: the order of their returns, their
+    /// links, and how many have been called by each return. `None` if an operation returns before
+    /// its call, which no order explains.
     pub(crate) fn new(ops: &[Labelled], automaton: &Automaton<'_>, alike: Alike) -> Option<Self> {
         if ops
             .iter()
@@ -87,7 +88,7 @@ impl Window {
             has_links: linked.contains(&true),
             linked,
             rank: ranks(&returns, ops.len()),
-            arrived: arrivals(ops, &returns),
+            calls_by_return: arrivals(ops, &returns),
             slot: vec![NONE; ops.len()],
             previous: vec![NONE; ops.len()],
             slots: 0,
@@ -98,7 +99,8 @@ impl Window {
             returns,
         };
 
-        // Required operations are tracked by slot, and optional ones by class.
+        // A completed operation gets a slot, its bit while it is open. Those of unknown outcome are
+        // grouped into classes of equal ones.
         window.assign_slots();
         window.assign_classes(alike);
         Some(window)
@@ -122,7 +124,7 @@ impl Window {
         let mut last: Vec<u32> = Vec::new();
         let mut called = 0;
         for position in 0..self.returns.len() {
-            while called < self.arrived[position] {
+            while called < self.calls_by_return[position] {
                 if self.rank[called as usize] != NONE {
                     self.assign_slot(called, &mut free, &mut last);
                 }

@@ -29,8 +29,8 @@ const PRUNED_FACTOR: u64 = 2;
 /// The priced search, whose steps are fast, gets this many times the steps of the plain one.
 const PRICED_FACTOR: u64 = 8;
 
-/// Returns the first method that also finds the counterexample illegal, or an error if one finds an
-/// order.
+/// Judges a counterexample again by independent methods, the simplest first. Returns the first
+/// method that also finds it illegal, or an error if one finds an order.
 pub(super) fn confirm<I, O>(
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,
@@ -45,23 +45,7 @@ pub(super) fn confirm<I, O>(
         }
     }
 
-    // List the searches to try, each with its steps. The one with all prunings comes last.
-    let count = history.operations().len() as u64;
-    let steps = (CONFIRM_STEPS * CONFIRM_FEW / count).max(CONFIRM_LEAST);
-    let mut searches = Vec::new();
-    // Where brute force had too many states, a search without prunings has them too.
-    if !is_small {
-        searches.push((ConfirmedBy::Search, steps));
-        searches.push((ConfirmedBy::ThriftySearch, steps * PRICED_FACTOR));
-        // A retry gets further only with more steps than the first search had.
-        let retry_steps = RETRY_STEPS * RETRY_OPERATIONS / count.max(RETRY_OPERATIONS);
-        if retry_steps > steps && most_open(history) <= RETRY_MOST_OPEN {
-            searches.push((ConfirmedBy::Search, retry_steps));
-        }
-    }
-    searches.push((ConfirmedBy::PrunedSearch, steps * PRUNED_FACTOR));
-
-    for (by, steps) in searches {
+    for (by, steps) in searches_to_try(history) {
         let limits = Limits {
             steps: steps.min(budget.steps),
             bytes: budget.bytes,
@@ -81,6 +65,27 @@ pub(super) fn confirm<I, O>(
 
     // No other method finished, so the verdict rests on the algorithm that found it.
     Ok(ConfirmedBy::Finder)
+}
+
+/// Lists the searches that may confirm a counterexample, each with its steps. The one with all
+/// prunings comes last.
+fn searches_to_try<I, O>(history: &History<I, O>) -> Vec<(ConfirmedBy, u64)> {
+    let is_small = history.operations().len() <= ORACLE_MOST;
+    let count = history.operations().len() as u64;
+    let steps = (CONFIRM_STEPS * CONFIRM_FEW / count).max(CONFIRM_LEAST);
+    let mut searches = Vec::new();
+    // Where brute force had too many states, a search without prunings has them too.
+    if !is_small {
+        searches.push((ConfirmedBy::Search, steps));
+        searches.push((ConfirmedBy::ThriftySearch, steps * PRICED_FACTOR));
+        // A retry gets further only with more steps than the first search had.
+        let retry_steps = RETRY_STEPS * RETRY_OPERATIONS / count.max(RETRY_OPERATIONS);
+        if retry_steps > steps && most_open(history) <= RETRY_MOST_OPEN {
+            searches.push((ConfirmedBy::Search, retry_steps));
+        }
+    }
+    searches.push((ConfirmedBy::PrunedSearch, steps * PRUNED_FACTOR));
+    searches
 }
 
 /// How many operations that returned were open at once, at most. O(n log n).

@@ -31,7 +31,7 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
         None
     }
     /// An outcome with which a completed operation is legal in every state.
-    fn anywhere(&self, _operation: &Operation<I, O>) -> Option<Outcome<O>> {
+    fn always_legal_outcome(&self, _operation: &Operation<I, O>) -> Option<Outcome<O>> {
         None
     }
     /// The only element that the operations concern, if there is just one. An operation on it then

@@ -112,13 +112,13 @@ pub(super) struct Shrinker<'a, I, O> {
     judge: &'a dyn Judge<I, O>,
     reductions: &'a dyn Reductions<I, O>,
     budget: &'a Budget,
-    spent: u64,
+    phase_steps: u64,
     /// The steps that all phases have spent, and their limit.
-    spent_in_all: u64,
+    total_steps: u64,
     total_limit: u64,
     /// The steps that searches have spent in all phases, and their limit.
-    searched: u64,
-    searched_most: u64,
+    search_steps: u64,
+    search_limit: u64,
     check_limit: u64,
     phase_limit: u64,
     /// The remaining operations, which are known to be illegal.
@@ -151,12 +151,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             judge,
             reductions: judge.reductions(),
             budget,
-            spent: 0,
-            spent_in_all: 0,
+            phase_steps: 0,
+            total_steps: 0,
             total_limit,
-            searched: 0,
+            search_steps: 0,
             // A small step budget limits shrinking, too.
-            searched_most: SEARCHED_MOST.min(budget.steps.saturating_mul(PHASE_FACTOR)),
+            search_limit: SEARCHED_MOST.min(budget.steps.saturating_mul(PHASE_FACTOR)),
             check_limit: u64::MAX,
             phase_limit: u64::MAX,
             current,
@@ -179,30 +179,46 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             let keep: Vec<bool> = (0..self.current.len())
                 .map(|op| places.contains(&op))
                 .collect();
-            self.accept(select(&self.current, &keep));
+            self.adopt_if_illegal(select(&self.current, &keep));
         }
 
         let is_short = self.current.len() <= RETRIED;
-        let (unshrunk, with_lead, small_enough) = match self.narrow_between_answers(lead.as_ref()) {
-            Some(unshrunk) => (unshrunk, self.shrink_nearby(), FEW),
-            None if is_short && matches!(lead, Some(Lead::Elements(_))) => {
-                // Skip the second attempt if the result is already minimal: two operations, or one
-                // if the object can be cut to a range of offsets or turns.
-                let small_enough = if self.reductions.places(&self.current).is_empty() {
-                    2
-                } else {
-                    1
-                };
-                (self.current.clone(), self.shrink_all(lead), small_enough)
-            }
-            None => return self.shrink_all(lead),
-        };
+        if let Some(unshrunk) = self.narrow_between_answers(lead.as_ref()) {
+            let with_lead = self.shrink_nearby();
+            return self.retry_without_lead(unshrunk, with_lead, FEW);
+        }
+        if is_short && matches!(lead, Some(Lead::Elements(_))) {
+            let small_enough = self.minimal_length();
+            let unshrunk = self.current.clone();
+            let with_lead = self.shrink_all(lead);
+            return self.retry_without_lead(unshrunk, with_lead, small_enough);
+        }
+        self.shrink_all(lead)
+    }
+
+    /// The length at which a counterexample counts as minimal: two operations, or one if the object
+    /// can be cut to a range of offsets or turns.
+    fn minimal_length(&self) -> usize {
+        if self.reductions.places(&self.current).is_empty() {
+            2
+        } else {
+            1
+        }
+    }
+
+    /// Shrinks again without the object's hint, unless `with_lead` is small enough, and returns the
+    /// shorter result. A history may have several contradictions, and the hint need not name the
+    /// smallest.
+    fn retry_without_lead(
+        &mut self,
+        unshrunk: Vec<Operation<I, O>>,
+        with_lead: Shrunk<I, O>,
+        small_enough: usize,
+    ) -> Shrunk<I, O> {
         if with_lead.operations.len() <= small_enough {
             return with_lead;
         }
 
-        // Shrink again without the object's hint: a history may have several contradictions, and
-        // the hint need not name the smallest.
         self.follows_leads = false;
         self.go_back_to(Shrunk {
             operations: unshrunk,
@@ -234,24 +250,17 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let Some(check_cost) = self.measure_check() else {
             return self.shrunk();
         };
-        self.check_limit = CHECK_STEPS.max(check_cost.saturating_mul(CHECK_FACTOR));
-        let folding_factor = if self.reductions.folds() {
-            FOLDING_FACTOR
-        } else {
-            1
-        };
-        self.phase_limit =
-            PHASE_STEPS.max(check_cost.saturating_mul(PHASE_FACTOR * folding_factor));
+        self.scale_limits_to(check_cost);
 
         // The passes that drop many operations at once come before those that relax single ones.
         if self.follows_leads {
-            self.new_phase().take_suspects();
+            self.new_phase().narrow_to_suspects();
         }
         self.new_phase().excerpt();
-        self.new_phase().erase();
+        self.new_phase().erase_elements();
         // Try an excerpt again, because dropping elements may have created more places to cut.
         self.new_phase().excerpt();
-        self.new_phase().cut();
+        self.new_phase().cut_to_prefix();
         self.new_phase().start_late();
 
         let before_relaxing = self.shrunk();
@@ -287,6 +296,18 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
+    /// Sets the step limits of one check and of one phase, given the cost of a first check.
+    fn scale_limits_to(&mut self, check_cost: u64) {
+        self.check_limit = CHECK_STEPS.max(check_cost.saturating_mul(CHECK_FACTOR));
+        let folding_factor = if self.reductions.folds() {
+            FOLDING_FACTOR
+        } else {
+            1
+        };
+        self.phase_limit =
+            PHASE_STEPS.max(check_cost.saturating_mul(PHASE_FACTOR * folding_factor));
+    }
+
     fn go_back_to(&mut self, earlier: Shrunk<I, O>) {
         self.current = earlier.operations;
         self.notes = earlier.notes;
@@ -299,18 +320,18 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.lift_limits();
         let all = History::from_operations(self.current.clone());
         let is_illegal = self.is_illegal(&all);
-        is_illegal.then_some(self.spent)
+        is_illegal.then_some(self.phase_steps)
     }
 
     fn lift_limits(&mut self) {
         self.check_limit = u64::MAX;
         self.phase_limit = u64::MAX;
-        self.spent = 0;
+        self.phase_steps = 0;
     }
 
     /// Starts a new phase by resetting the count of its steps.
     fn new_phase(&mut self) -> &mut Self {
-        self.spent = 0;
+        self.phase_steps = 0;
         self
     }
 
@@ -340,7 +361,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             self.loosen_each();
             self.relax_groups(Forget::Outcome);
             self.weaken_each();
-            self.cut();
+            self.cut_to_prefix();
             self.fold();
             if self.current == before {
                 return;
@@ -349,8 +370,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn is_out_of_budget(&mut self) -> bool {
-        let enough = self.spent_in_all >= self.total_limit || self.searched >= self.searched_most;
-        let is_over = enough || self.spent >= self.phase_limit || self.budget.stopped();
+        let enough = self.total_steps >= self.total_limit || self.search_steps >= self.search_limit;
+        let is_over = enough || self.phase_steps >= self.phase_limit || self.budget.stopped();
         if is_over {
             self.log.row(self.pass).out_of_budget = true;
         }
@@ -364,7 +385,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     /// Adopts `operations` if they are still illegal, and returns whether they are.
-    fn accept(&mut self, operations: Vec<Operation<I, O>>) -> bool {
+    fn adopt_if_illegal(&mut self, operations: Vec<Operation<I, O>>) -> bool {
         self.replace(operations).is_some()
     }
 
@@ -391,7 +412,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let search_steps_left = if self.check_limit == u64::MAX {
             u64::MAX
         } else {
-            self.searched_most - self.searched
+            self.search_limit - self.search_steps
         };
         let steps = self
             .check_limit
@@ -408,9 +429,9 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
         // A check costs time for each operation, even if its search takes no step.
         let cost = solution.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
-        self.spent += cost;
-        self.spent_in_all += cost;
-        self.searched += solution.work.steps;
+        self.phase_steps += cost;
+        self.total_steps += cost;
+        self.search_steps += solution.work.steps;
 
         let row = self.log.row(self.pass);
         row.tried += 1;
@@ -435,42 +456,42 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }));
     }
 
-    /// Cuts to the shortest prefix that is illegal: what explains a longer prefix explains a
-    /// shorter one. Most often it ends near the end, so ever more is cut off until too much is, and
-    /// then the place is found by bisection.
-    fn cut(&mut self) {
+    /// Cuts the history to its shortest prefix that is still illegal. That prefix usually ends near
+    /// the end, so the search goes back in doubling steps until a prefix is legal, and then
+    /// bisects.
+    fn cut_to_prefix(&mut self) {
         self.pass = Pass::CUT;
         let mut ends: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
         ends.sort_unstable();
         ends.dedup();
 
-        // Both bounds count the ends in a prefix. The step doubles until a prefix is legal.
-        let mut legal = 0;
-        let mut illegal = ends.len();
+        // The length of a prefix is its number of `ends`.
+        let mut longest_legal = 0;
+        let mut shortest_illegal = ends.len();
         let mut step = 1;
-        while legal + 1 < illegal && !self.is_out_of_budget() {
-            let middle = if legal == 0 {
-                illegal.saturating_sub(step).max(1)
+        while longest_legal + 1 < shortest_illegal && !self.is_out_of_budget() {
+            let length = if longest_legal == 0 {
+                shortest_illegal.saturating_sub(step).max(1)
             } else {
-                legal.midpoint(illegal)
+                longest_legal.midpoint(shortest_illegal)
             };
             step *= 2;
 
-            let prefix = History::from_operations(self.prefix(ends[middle - 1]));
+            let prefix = History::from_operations(self.prefix(ends[length - 1]));
             if self.is_illegal(&prefix) {
-                illegal = middle;
+                shortest_illegal = length;
             } else {
-                legal = middle;
+                longest_legal = length;
             }
         }
-        if illegal == 0 {
+        if shortest_illegal == 0 {
             return;
         }
 
         // This also drops operations that were called after the last return and never returned.
-        let prefix = self.prefix(ends[illegal - 1]);
-        if prefix.len() < self.current.len() || illegal < ends.len() {
-            self.accept(prefix);
+        let prefix = self.prefix(ends[shortest_illegal - 1]);
+        if prefix.len() < self.current.len() || shortest_illegal < ends.len() {
+            self.adopt_if_illegal(prefix);
         }
     }
 
@@ -500,7 +521,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     fn start_at(&mut self, place: usize, anchor: &Anchor<I, O>) -> bool {
         let anchored = self.anchored_at(place, anchor);
         let operation = self.current[place].call.index;
-        if anchored.len() >= self.current.len() || !self.accept(anchored) {
+        if anchored.len() >= self.current.len() || !self.adopt_if_illegal(anchored) {
             return false;
         }
         if let Anchor::State(weaker) = anchor {
@@ -513,27 +534,24 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         true
     }
 
-    /// The history from the anchor at `place` on: an operation after which the state is known,
-    /// whatever came before. Operations that returned before it are dropped, as are pure ones that
-    /// overlap it. Overlapping updates lose their answer or their outcome.
-    fn anchored_at(&self, place: usize, anchor: &Anchor<I, O>) -> Vec<Operation<I, O>> {
-        let Operation {
-            called,
-            returned,
-            call,
-            ..
-        } = &self.current[place];
+    /// Returns the history from the anchor at `anchor_index` on: an operation after which the state
+    /// is known, whatever came before. Operations that returned before it are dropped, as are pure
+    /// ones that overlap it. Overlapping updates lose their answer or their outcome.
+    fn anchored_at(&self, anchor_index: usize, anchor: &Anchor<I, O>) -> Vec<Operation<I, O>> {
+        let anchor_op = &self.current[anchor_index];
         let overlaps_anchor = |op: &Operation<I, O>| {
-            op.returned.is_some() && Some(op.called) <= *returned && op.call != *call
+            op.returned.is_some()
+                && Some(op.called) <= anchor_op.returned
+                && op.call != anchor_op.call
         };
 
         let mut keep = Vec::with_capacity(self.current.len());
-        for (other, op) in self.current.iter().enumerate() {
-            let is_dropped = if other == place {
+        for (index, op) in self.current.iter().enumerate() {
+            let is_dropped = if index == anchor_index {
                 // No operation is needed to set the initial state.
                 matches!(anchor, Anchor::Start)
             } else {
-                op.returned.is_some_and(|end| end < *called)
+                op.returned.is_some_and(|end| end < anchor_op.called)
                     || (overlaps_anchor(op) && self.judge.is_pure(op))
             };
             keep.push(!is_dropped);
@@ -544,13 +562,13 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         // if it can happen in any state, and so before that write.
         for operation in &mut anchored {
             if let Anchor::State(write) = anchor
-                && operation.call == *call
+                && operation.call == anchor_op.call
             {
                 operation.input = write.input.clone();
                 operation.outcome = write.outcome.clone();
             } else if overlaps_anchor(operation) {
                 if let Anchor::State(_) = anchor
-                    && let Some(outcome) = self.reductions.anywhere(operation)
+                    && let Some(outcome) = self.reductions.always_legal_outcome(operation)
                 {
                     operation.outcome = outcome;
                 } else {
@@ -605,24 +623,25 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let mut keep = vec![true; length_before];
         let mut has_changed = false;
         let mut notes = Vec::new();
-        for place in group {
-            let is_open = relaxed[place].returned.is_none();
-            let keeps_answer = self.reductions.keeps_answer(&self.current, place);
-            if is_open || keeps_answer || self.is_anchor(place) || self.continues_a_drain(place) {
+        for index in group {
+            let is_unknown = relaxed[index].returned.is_none();
+            let keeps_answer = self.reductions.keeps_answer(&self.current, index);
+            if is_unknown || keeps_answer || self.is_anchor(index) || self.continues_a_drain(index)
+            {
                 continue;
             }
 
             // `select` passes the `after` link of a dropped operation on to its successor.
-            if self.judge.is_pure(&relaxed[place]) {
-                keep[place] = false;
-            } else if forget == Forget::Outcome && self.stands_for_others(&relaxed[place]) {
+            if self.judge.is_pure(&relaxed[index]) {
+                keep[index] = false;
+            } else if forget == Forget::Outcome && self.stands_for_others(&relaxed[index]) {
                 // If a merged addition became optional, it could be dropped as too large for a
                 // read. The explanation would then omit an amount that was certainly added.
                 continue;
             } else if forget == Forget::Outcome {
-                open(&mut relaxed[place]);
-            } else if let Some(weaker) = self.reductions.weaker(&relaxed[place]) {
-                notes.push(weaken(&mut relaxed[place], weaker));
+                open(&mut relaxed[index]);
+            } else if let Some(weaker) = self.reductions.weaker(&relaxed[index]) {
+                notes.push(weaken(&mut relaxed[index], weaker));
             } else {
                 continue;
             }
@@ -642,7 +661,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             }
         }
 
-        if !self.accept(relaxed) {
+        if !self.adopt_if_illegal(relaxed) {
             return false;
         }
         self.notes.extend(notes);
@@ -663,7 +682,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 let mut operations = self.current.clone();
                 let note = weaken(&mut operations[place], looser);
                 let left = self.without_unnoticed(&operations);
-                if left.len() < operations.len() && self.accept(left) {
+                if left.len() < operations.len() && self.adopt_if_illegal(left) {
                     self.notes.push(note);
                 }
             }
@@ -709,7 +728,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             if let Some(weaker) = self.reductions.weaker(&self.current[place]) {
                 let mut operations = self.current.clone();
                 let note = weaken(&mut operations[place], weaker);
-                if self.accept(operations) {
+                if self.adopt_if_illegal(operations) {
                     self.notes.push(note);
                 }
             }

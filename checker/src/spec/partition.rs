@@ -98,11 +98,11 @@ fn parts<I, O, J, P>(
     // Number the keys as they appear, and count their operations.
     let mut key_numbers: FxHashMap<Option<Value>, u32> = FxHashMap::default();
     let mut keys: Vec<KeyCount> = Vec::new();
-    let mut place_of: Vec<u32> = Vec::with_capacity(operations.len());
+    let mut key_number_by_op: Vec<u32> = Vec::with_capacity(operations.len());
     for operation in operations {
         let key = key_of(&operation.input);
         // An operation with the key of the previous one needs no lookup in the map.
-        let key_number = match place_of.last() {
+        let key_number = match key_number_by_op.last() {
             Some(&previous) if keys[previous as usize].key == key => previous,
             _ => *key_numbers.entry(key).or_insert_with_key(|key| {
                 keys.push(KeyCount {
@@ -113,14 +113,14 @@ fn parts<I, O, J, P>(
             }),
         };
         keys[key_number as usize].operations += 1;
-        place_of.push(key_number);
+        key_number_by_op.push(key_number);
     }
 
     let mut sorted_keys: Vec<usize> = (0..keys.len()).collect();
     sorted_keys.order_by_key(|&key| &keys[key].key);
-    let mut rank = vec![0; keys.len()];
+    let mut partition_by_key_number = vec![0; keys.len()];
     for (partition, &key) in sorted_keys.iter().enumerate() {
-        rank[key] = partition;
+        partition_by_key_number[key] = partition;
     }
 
     let parts = sorted_keys
@@ -131,7 +131,13 @@ fn parts<I, O, J, P>(
             ops: Vec::with_capacity(keys[key].operations),
         })
         .collect();
-    (parts, Places { rank, place_of })
+    (
+        parts,
+        Places {
+            partition_by_key_number,
+            key_number_by_op,
+        },
+    )
 }
 
 /// A key, and the number of operations on it.
@@ -143,14 +149,14 @@ struct KeyCount {
 /// Which partition each operation belongs to.
 struct Places {
     /// The index of each key's partition. Keys are numbered in the order of their first appearance.
-    rank: Vec<usize>,
+    partition_by_key_number: Vec<usize>,
     /// The number of each operation's key.
-    place_of: Vec<u32>,
+    key_number_by_op: Vec<u32>,
 }
 
 impl Places {
     fn part_of(&self, number: usize) -> usize {
-        self.rank[self.place_of[number] as usize]
+        self.partition_by_key_number[self.key_number_by_op[number] as usize]
     }
 }
 

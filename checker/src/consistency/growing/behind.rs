@@ -18,7 +18,7 @@ struct Arrivals<'a> {
     /// that.
     elements: Vec<(Moment, u32)>,
     /// For each entry, the number of the last answer that had it.
-    met: Vec<u32>,
+    last_listed_by: Vec<u32>,
 }
 
 /// The elements missing from an answer.
@@ -52,14 +52,14 @@ impl Growing {
     fn lacking(&self) -> Vec<Stale> {
         let mut arrivals = Arrivals::new(self);
         let mut stale = Vec::new();
-        for (number, act) in (1..).zip(&self.acts) {
+        for (number, act) in (1..).zip(&self.operations) {
             let Some(shown) = act.shown().filter(|shown| shown.denies()) else {
                 continue;
             };
-            if let Some(lack) = arrivals.lacking(shown, number, act.start) {
+            if let Some(lack) = arrivals.missing_from_answer(shown, number, act.start) {
                 stale.push(Stale {
                     read: act.source,
-                    by: self.acts[lack.by as usize].source,
+                    by: self.operations[lack.by as usize].source,
                     lag: act.start.abs_diff(lack.since),
                     versions: lack.elements,
                 });
@@ -77,7 +77,7 @@ impl<'a> Arrivals<'a> {
             .map(|(number, entry)| (entry.effect, number))
             .collect();
         entries.sort_unstable();
-        let numbered = (0..).zip(&key.acts).filter(|(_, act)| act.puts);
+        let numbered = (0..).zip(&key.operations).filter(|(_, act)| act.puts);
         let mut elements: Vec<(Moment, u32)> = numbered
             .map(|(number, act)| match act.entry {
                 Some(entry) => {
@@ -93,53 +93,81 @@ impl<'a> Arrivals<'a> {
             key,
             entries,
             elements,
-            met: vec![0; key.entries.len()],
+            last_listed_by: vec![0; key.entries.len()],
         }
     }
 
-    /// The elements that an answer lacks although they had arrived, that is, were certainly
+    /// Finds the elements that an answer lacks although they had arrived, that is, were certainly
     /// present, when it was `called`. `None` if it lacks none.
+    fn missing_from_answer(
+        &mut self,
+        shown: &Shown,
+        answer_id: u32,
+        called: Moment,
+    ) -> Option<Lack> {
+        if let Some(listed) = &shown.all {
+            return self.missing_from_list(listed, answer_id, called);
+        }
+        if let Some((entry, is_present)) = shown.one
+            && !is_present
+        {
+            let lack = self.lack_of_entry(entry);
+            return (lack.since < called).then_some(lack);
+        }
+        self.missing_beyond_length(shown.max_length, called)
+    }
+
+    /// Finds the arrivals that a list of all elements omits. The list is stale since the first of
+    /// them.
     ///
-    /// `answer` is a number from 1 on that no other answer has. It marks the answer's entries in
-    /// `met`, which therefore needs no clearing.
-    fn lacking(&mut self, shown: &Shown, answer: u32, called: Moment) -> Option<Lack> {
-        let arrival = |entry: u32| self.key.entries[entry as usize].effect;
-        let lack = |entry: u32, elements: u64| Lack {
-            since: arrival(entry),
-            by: self.key.entries[entry as usize].effect_by,
-            elements,
-        };
+    /// `answer_id` is a number from 1 on that no other answer has, so `last_listed_by` needs no
+    /// clearing.
+    fn missing_from_list(
+        &mut self,
+        listed: &[u32],
+        answer_id: u32,
+        called: Moment,
+    ) -> Option<Lack> {
+        let arrived = self.entries.partition_point(|&(moment, _)| moment < called);
+        let arrived_and_listed = listed
+            .iter()
+            .filter(|&&entry| self.key.entries[entry as usize].effect < called)
+            .count();
 
-        // An answer that lists all elements is stale since the first arrival that it omits.
-        if let Some(all) = &shown.all {
-            let arrived = self.entries.partition_point(|&(moment, _)| moment < called);
-            let listed = all.iter().filter(|&&entry| arrival(entry) < called).count();
-            for &entry in all {
-                self.met[entry as usize] = answer;
-            }
-            let &(_, first) = self.entries[..arrived]
-                .iter()
-                .find(|(_, entry)| self.met[*entry as usize] != answer)?;
-            return Some(lack(first, (arrived - listed) as u64));
+        for &entry in listed {
+            self.last_listed_by[entry as usize] = answer_id;
         }
+        let &(_, first_omitted) = self.entries[..arrived]
+            .iter()
+            .find(|(_, entry)| self.last_listed_by[*entry as usize] != answer_id)?;
+        Some(Lack {
+            elements: (arrived - arrived_and_listed) as u64,
+            ..self.lack_of_entry(first_omitted)
+        })
+    }
 
-        // An answer that denies one element is stale if that element had arrived.
-        if let Some((entry, false)) = shown.one {
-            return (arrival(entry) < called).then(|| lack(entry, 1));
-        }
-
-        // Otherwise the answer only bounds a log's length, and lacks the arrivals beyond that.
-        let initial_length = self.key.log?;
+    /// Finds the arrivals that do not fit into a log of `max_length` elements.
+    fn missing_beyond_length(&self, max_length: u64, called: Moment) -> Option<Lack> {
+        let initial_length = self.key.initial_log_length?;
         let arrived = self
             .elements
             .partition_point(|&(moment, _)| moment < called);
-        let elements = (initial_length + arrived as u64).checked_sub(shown.most)?;
-        let first = usize::try_from(shown.most.checked_sub(initial_length)?).ok()?;
-        let &(since, by) = self.elements[..arrived].get(first)?;
+        let elements = (initial_length + arrived as u64).checked_sub(max_length)?;
+        let first_missing = usize::try_from(max_length.checked_sub(initial_length)?).ok()?;
+        let &(since, by) = self.elements[..arrived].get(first_missing)?;
         Some(Lack {
             since,
             by,
             elements,
         })
+    }
+
+    fn lack_of_entry(&self, entry: u32) -> Lack {
+        let entry = &self.key.entries[entry as usize];
+        Lack {
+            since: entry.effect,
+            by: entry.effect_by,
+            elements: 1,
+        }
     }
 }

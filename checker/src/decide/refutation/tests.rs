@@ -86,7 +86,7 @@ fn refuted<B: Object>(schedule: &Schedule, history: &RecordedHistory, name: &str
     };
     let last = (0..narrow(part.ops.len())).filter(|&op| part.ops[op as usize].returned.is_some());
     let is_refuted = |&op: &u32| {
-        let outnumbered = || refuter.outnumber(op, limits).refuted;
+        let outnumbered = || refuter.refute_by_counting(op, limits).refuted;
         refuter
             .refute(op, limits)
             .refuted

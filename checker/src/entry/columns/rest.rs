@@ -9,8 +9,8 @@ use testimony_core::compact::{CompactHistory, Fate, NEVER, Row};
 use super::replay;
 use crate::decide::keys::Keys;
 use crate::decide::solution::{Solution, Solved};
-use crate::entry::in_the_file;
 use crate::entry::recorded::RecordedJudge;
+use crate::entry::with_file_indices;
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::spec::budget::Budget;
@@ -84,24 +84,25 @@ impl<'a> Rest<'a> {
             }
             Solved::Undecided(why) => {
                 let whole = self.history.select(&self.numbers);
-                *why = in_the_file(why.clone(), &judge, &whole);
+                *why = with_file_indices(why.clone(), &judge, &whole);
             }
             Solved::Illegal(..) => {}
         }
         Ok(solution)
     }
 
-    /// The operations by key, smallest key first, as judges take them.
+    /// Decodes the rows of the chosen keys into one partition for each key, smallest key first.
+    /// Fails if a row is malformed.
     fn parts<B: Object>(&self) -> Result<Vec<Part<B>>, String> {
         if let Some(problem) = self.malformed() {
             return Err(problem);
         }
 
-        // Only the chosen keys get a part, so `part_of` maps a key's number to its part.
+        // Only the chosen keys get a part, so `part_index_by_key` maps a key's number to its part.
         let mut parts: Vec<Part<B>> = Vec::new();
-        let mut part_of = vec![0; self.keys.len() as usize];
+        let mut part_index_by_key = vec![0; self.keys.len() as usize];
         for key in (0..self.keys.len()).filter(|&key| self.chosen[key as usize]) {
-            part_of[key as usize] = parts.len();
+            part_index_by_key[key as usize] = parts.len();
             parts.push(Partition {
                 stall: self.stalls[key as usize],
                 key: self.keys.value(self.history, key),
@@ -109,10 +110,10 @@ impl<'a> Rest<'a> {
             });
         }
 
-        for (source, &number) in (0..).zip(&self.numbers) {
-            let row = &self.history.rows()[number as usize];
-            let (input, seen) = decode_row::<B>(self.history, number as usize)?;
-            let part = &mut parts[part_of[self.keys.number(row.key) as usize]];
+        for (source, &row_number) in (0..).zip(&self.numbers) {
+            let row = &self.history.rows()[row_number as usize];
+            let (input, seen) = decode_row::<B>(self.history, row_number as usize)?;
+            let part = &mut parts[part_index_by_key[self.keys.number(row.key) as usize]];
             part.ops.push(Op {
                 source,
                 input,

@@ -164,7 +164,7 @@ impl Reductions for OwnJudge<'_> {
 
     /// The outcome of a completed overwrite, which is legal in every state; `None` for other
     /// operations.
-    fn anywhere(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
+    fn always_legal_outcome(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
         self.is_overwrite(operation)
             .then(|| operation.outcome.clone())
     }

@@ -22,6 +22,8 @@ const FURTHEST: usize = 512;
 /// Limits on the configurations at one return and on all steps. They end the sweep within seconds.
 const MOST_CONFIGURATIONS: usize = 100_000;
 const MOST_STEPS: u64 = 20_000_000;
+/// Each open operation needs a bit of a `u128`.
+const MOST_OPEN: usize = 128;
 
 /// A state, and a bit for each open operation that has happened.
 type Candidate = (u32, u128);
@@ -33,8 +35,8 @@ struct Cut {
     open: Vec<usize>,
     states: Vec<u32>,
     /// The open operations that have happened in all configurations, and in some.
-    always: u128,
-    sometimes: u128,
+    done_in_all: u128,
+    done_in_some: u128,
 }
 
 struct Sweep<'a> {
@@ -47,51 +49,55 @@ struct Sweep<'a> {
     steps: u64,
 }
 
-/// Ever longer endings of an illegal history, for the shrinker to try. Each comes with the index of
-/// an operation that is rewritten to set the states that the dropped prefix can reach.
+/// Lists ever longer suffixes of an illegal history, for the shrinker to try. In each, one
+/// operation is rewritten to set the states that the dropped prefix can reach; its index comes with
+/// the suffix.
 ///
-/// A sweep through the history leaves a cut after each return: the possible states there, and which
-/// open operations have happened in all orders or only in some.
+/// A suffix starts at a cut: a summary of the possible states after one return.
 pub(super) fn late_starts(
     states: &OwnStates<'_>,
     operations: &[Recorded],
     budget: &Budget,
 ) -> Vec<(u64, Vec<Recorded>)> {
-    let sweep = Sweep {
-        states,
-        operations,
-        budget,
-        called: 0,
-        open: Vec::new(),
-        configurations: vec![(0, 0)],
-        steps: 0,
-    };
-    let Some((cuts, stuck_at)) = sweep.run() else {
+    let Some((cuts, stuck_at)) = Sweep::new(states, operations, budget).run() else {
         return Vec::new();
     };
 
     // Go back in ranges that double, and take from each the cut with the fewest uncertain
     // operations, then the fewest states. The latest cut would leave the wrong answer alone,
     // without what led to it.
-    let mut endings = Vec::new();
+    let mut suffixes = Vec::new();
     let mut distance = 2;
     while let Some(cut) = cuts
         .iter()
         .rev()
         .skip(distance)
         .take(distance)
-        .min_by_key(|cut| ((cut.always ^ cut.sometimes).count_ones(), cut.states.len()))
+        .min_by_key(|cut| (cut.uncertain_operations(), cut.states.len()))
     {
-        if let Some((index, rest)) = cut.since(states, operations) {
-            let ending = prefix(&rest, stuck_at, |op| states.model.reads(&op.input.f));
-            endings.push((index, ending));
+        if let Some((index, rest)) = cut.history_after(states, operations) {
+            let suffix = prefix(&rest, stuck_at, |op| states.model.reads(&op.input.f));
+            suffixes.push((index, suffix));
         }
         distance *= 2;
     }
-    endings
+    suffixes
 }
 
-impl Sweep<'_> {
+impl<'a> Sweep<'a> {
+    /// Starts in the initial state, number 0, with no operation done.
+    fn new(states: &'a OwnStates<'a>, operations: &'a [Recorded], budget: &'a Budget) -> Self {
+        Sweep {
+            states,
+            operations,
+            budget,
+            called: 0,
+            open: Vec::new(),
+            configurations: vec![(0, 0)],
+            steps: 0,
+        }
+    }
+
     /// Returns the last cuts, and the return that no order gets past. The sweep ignores links, so
     /// it may get through; then that is the last return. `None` if it takes too long.
     fn run(mut self) -> Option<(VecDeque<Cut>, Position)> {
@@ -101,7 +107,7 @@ impl Sweep<'_> {
         returns.order_by(|&op| self.end(op));
         let mut cuts = VecDeque::new();
         for &op in &returns {
-            self.pass(op)?;
+            self.advance_past_return(op)?;
             if self.configurations.is_empty() {
                 return Some((cuts, self.end(op)));
             }
@@ -113,8 +119,8 @@ impl Sweep<'_> {
                 called: self.called,
                 open: self.open.clone(),
                 states: sorted_once(self.configurations.iter().map(|&(state, _)| state)),
-                always: done().fold(u128::MAX, |all, done| all & done),
-                sometimes: done().fold(0, |any, done| any | done),
+                done_in_all: done().fold(u128::MAX, |all, done| all & done),
+                done_in_some: done().fold(0, |any, done| any | done),
             });
         }
         Some((cuts, self.end(*returns.last()?)))
@@ -133,58 +139,43 @@ impl Sweep<'_> {
     ///
     /// A configuration is a state and a set `done`, whose bit i says that `self.open[i]` has
     /// happened.
-    fn pass(&mut self, returning: usize) -> Option<()> {
-        // Open the operations that were called by now. A read without an answer shows nothing.
-        while let Some(op) = self.operations.get(self.called)
-            && op.called <= self.end(returning)
-        {
-            if !self.is_read(self.called) || self.end(self.called) != NEVER {
-                self.open.push(self.called);
-            }
-            self.called += 1;
-        }
+    fn advance_past_return(&mut self, returning: usize) -> Option<()> {
+        self.open_calls_until(self.end(returning));
 
-        // Each open operation needs a bit of a `u128`.
-        if self.open.len() > 128 {
+        if self.open.len() > MOST_OPEN {
             return None;
         }
 
         let returning_slot = self.open.iter().position(|&op| op == returning)?;
         // Of equal operations, those that return earlier may as well go first.
-        let predecessors_by_slot: Vec<u128> =
-            self.open.iter().map(|&op| self.alike_before(op)).collect();
+        let predecessors_by_slot: Vec<u128> = self
+            .open
+            .iter()
+            .map(|&op| self.equal_and_returning_earlier(op))
+            .collect();
         let mut to_expand = std::mem::take(&mut self.configurations);
         let mut seen = FxHashSet::default();
-        while let Some((state, mut done)) = to_expand.pop() {
+        while let Some((state, done)) = to_expand.pop() {
             if seen.len() > MOST_CONFIGURATIONS || self.steps > MOST_STEPS || self.budget.stopped()
             {
                 return None;
             }
 
-            // A read changes nothing, so it takes effect as soon as the state allows it.
-            for read in 0..self.open.len() {
-                if done >> read & 1 == 0
-                    && self.is_read(self.open[read])
-                    && !self.step(state, read).is_empty()
-                {
-                    done |= 1 << read;
-                }
-            }
+            let done = self.with_legal_reads(state, done);
             if !seen.insert((state, done)) {
                 continue;
             }
 
-            if done >> returning_slot & 1 == 1 {
-                // Remove the returning operation's bit, and shift the higher bits down.
-                let below = (1 << returning_slot) - 1;
+            if has_slot(done, returning_slot) {
                 self.configurations
-                    .push((state, done & below | done >> 1 & !below));
+                    .push((state, without_slot(done, returning_slot)));
                 continue;
             }
 
             // The returning operation has yet to happen, so try each update that may come next.
             for (update, predecessors) in predecessors_by_slot.iter().enumerate() {
-                let may_be_next = done >> update & 1 == 0 && predecessors & !done == 0;
+                let predecessors_are_done = predecessors & !done == 0;
+                let may_be_next = !has_slot(done, update) && predecessors_are_done;
                 if may_be_next && !self.is_read(self.open[update]) {
                     for next in self.step(state, update) {
                         to_expand.push((next, done | 1 << update));
@@ -197,9 +188,37 @@ impl Sweep<'_> {
         Some(())
     }
 
+    /// Opens the operations that were called by `now`, except reads without an answer, which show
+    /// nothing.
+    fn open_calls_until(&mut self, now: Position) {
+        while let Some(op) = self.operations.get(self.called)
+            && op.called <= now
+        {
+            let is_unanswered_read = self.is_read(self.called) && self.end(self.called) == NEVER;
+            if !is_unanswered_read {
+                self.open.push(self.called);
+            }
+            self.called += 1;
+        }
+    }
+
+    /// Adds the open reads that are legal in `state` to the set `done`. A read changes nothing, so
+    /// it may as well take effect at once.
+    fn with_legal_reads(&mut self, state: u32, mut done: u128) -> u128 {
+        for slot in 0..self.open.len() {
+            if !has_slot(done, slot)
+                && self.is_read(self.open[slot])
+                && !self.step(state, slot).is_empty()
+            {
+                done |= 1 << slot;
+            }
+        }
+        done
+    }
+
     /// A bit for each open operation that equals `op` and returns earlier. Those may as well go
     /// first.
-    fn alike_before(&self, op: usize) -> u128 {
+    fn equal_and_returning_earlier(&self, op: usize) -> u128 {
         let said = |op: usize| (&self.operations[op].input, &self.operations[op].outcome);
         let goes_first =
             |other| (self.end(other), other) < (self.end(op), op) && said(other) == said(op);
@@ -219,10 +238,10 @@ impl Sweep<'_> {
 }
 
 impl Cut {
-    /// The history without what happened before this cut. One earlier operation stays, rewritten to
-    /// set the states that are possible at the cut, and its index is returned too. `None` if no
-    /// operation can take that part.
-    fn since(
+    /// Returns the history without what happened before this cut. One earlier operation stays,
+    /// rewritten to set the states that are possible at the cut, and its index is returned too.
+    /// `None` if no operation can take that part.
+    fn history_after(
         &self,
         states: &OwnStates<'_>,
         operations: &[Recorded],
@@ -232,8 +251,8 @@ impl Cut {
         let mut operations = operations.to_vec();
         let mut keep: Vec<bool> = (0..operations.len()).map(|op| op >= self.called).collect();
         for (slot, &op) in self.open.iter().enumerate() {
-            keep[op] = self.always >> slot & 1 == 0;
-            if self.sometimes >> slot & 1 == 1 {
+            keep[op] = !has_slot(self.done_in_all, slot);
+            if has_slot(self.done_in_some, slot) {
                 open(&mut operations[op]);
             }
         }
@@ -243,16 +262,8 @@ impl Cut {
             op.after = op.after.filter(|&before| before as usize >= self.called);
         }
 
-        // The states are set by the last operation to return before the first completed one that is
-        // kept.
-        let first_completed =
-            (0..keep.len()).find(|&op| keep[op] && operations[op].returned.is_some())?;
-        let earlier = (0..first_completed).filter(|&op| {
-            operations[op]
-                .returned
-                .is_some_and(|end| end < operations[first_completed].called)
-        });
-        let start_at = earlier.max_by_key(|&op| operations[op].returned)?;
+        // One earlier operation becomes the one that sets the possible states.
+        let start_at = last_return_before_kept(&operations, &keep)?;
         keep[start_at] = true;
         let start = &mut operations[start_at];
         start.input.f = START.into();
@@ -262,4 +273,29 @@ impl Cut {
         start.outcome = Outcome::Completed(Answer::default());
         Some((start.call.index, select(&operations, &keep)))
     }
+
+    /// How many open operations have happened in some configurations, but not in all.
+    fn uncertain_operations(&self) -> u32 {
+        (self.done_in_all ^ self.done_in_some).count_ones()
+    }
+}
+
+fn has_slot(set: u128, slot: usize) -> bool {
+    set >> slot & 1 == 1
+}
+
+/// Removes a slot's bit from a set, and shifts the higher bits down, as `Vec::remove` does.
+fn without_slot(set: u128, slot: usize) -> u128 {
+    let lower_slots = (1 << slot) - 1;
+    (set & lower_slots) | ((set >> 1) & !lower_slots)
+}
+
+/// The last operation to return before the call of the first completed one that is kept.
+fn last_return_before_kept(operations: &[Recorded], keep: &[bool]) -> Option<usize> {
+    let first_completed =
+        (0..keep.len()).find(|&op| keep[op] && operations[op].returned.is_some())?;
+    let first_call = operations[first_completed].called;
+    (0..first_completed)
+        .filter(|&op| operations[op].returned.is_some_and(|end| end < first_call))
+        .max_by_key(|&op| operations[op].returned)
 }

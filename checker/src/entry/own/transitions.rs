@@ -44,7 +44,7 @@ struct Table {
     program: Box<dyn Program>,
     /// The states seen so far, numbered. The initial state has number 0.
     states: Interner<Value>,
-    known: FxHashMap<(u32, Function, Value), Known>,
+    cache: FxHashMap<(u32, Function, Value), Known>,
     bytes: usize,
     most_bytes: u64,
     failure: Option<Reason>,
@@ -56,7 +56,7 @@ impl OwnModel {
         let mut table = Table {
             program,
             states: Interner::new(),
-            known: FxHashMap::default(),
+            cache: FxHashMap::default(),
             bytes: 0,
             most_bytes: u64::MAX,
             failure: None,
@@ -138,9 +138,9 @@ impl Table {
         number
     }
 
-    /// The possible answers of `call` in `state`, each with its next state. The user's program is
-    /// asked only the first time. The list is empty once the program has failed or the cache is
-    /// full.
+    /// Returns the possible answers of `call` in `state`, each with its next state. The user's
+    /// program is asked only the first time. The list is empty once the program has failed or the
+    /// cache is full.
     fn ask(&mut self, state: u32, call: &Call) -> Known {
         if self.bytes as u64 > self.most_bytes {
             self.failure.get_or_insert(Reason::Bytes);
@@ -149,16 +149,16 @@ impl Table {
             return Known::default();
         }
 
-        let question = (
+        let cache_key = (
             state,
             call.f.clone(),
             call.value.clone().unwrap_or_default(),
         );
-        if let Some(known) = self.known.get(&question) {
-            return Arc::clone(known);
+        if let Some(transitions) = self.cache.get(&cache_key) {
+            return Arc::clone(transitions);
         }
 
-        let (_, _, argument) = &question;
+        let (_, _, argument) = &cache_key;
         let reply = match self
             .program
             .transitions(self.states.get(state), call.f.name(), argument)
@@ -173,12 +173,12 @@ impl Table {
             .map(|(answer, _)| ENTRY_BYTES + owned_bytes(answer))
             .sum::<usize>()
             .max(ENTRY_BYTES);
-        let known: Known = reply
+        let transitions: Known = reply
             .iter()
             .map(|(answer, next)| (answer.canonical(), self.number(next)))
             .collect();
-        self.known.insert(question, Arc::clone(&known));
-        known
+        self.cache.insert(cache_key, Arc::clone(&transitions));
+        transitions
     }
 
     fn fail(&mut self, state: u32, call: &Call, how: &str) -> Known {

@@ -10,10 +10,28 @@ pub(super) fn seconds(nanoseconds: u64, decimals: usize) -> String {
     format!("{whole}.{} s", &digits[..decimals])
 }
 
-/// The fewest decimals, 3 at least, that keep different times apart. `None` if some event has no
-/// time, or if an operation precedes another against their times. Under a clock error, operations
-/// overlap although their times are apart, which is no reason to hide the times.
+/// Returns the fewest decimals of a second, 3, 6 or 9, that keep different times apart. `None` if
+/// the times should not be shown.
 pub(super) fn decimals(operations: &[&Operation<Call, Answer>]) -> Option<usize> {
+    let mut times = consistent_times(operations)?;
+    times.sort_unstable();
+
+    for decimals in [3, 6, 9] {
+        let unit = 10_u64.pow(9 - decimals);
+        let keeps_apart = times
+            .windows(2)
+            .all(|pair| pair[0] == pair[1] || pair[0] / unit < pair[1] / unit);
+        if keeps_apart {
+            return Some(decimals as usize);
+        }
+    }
+    None
+}
+
+/// Collects the times of all calls and returns. `None` if some event has no time, or if an
+/// operation precedes another against their times. Under a clock error, operations overlap although
+/// their times are apart, which is no reason to hide the times.
+fn consistent_times(operations: &[&Operation<Call, Answer>]) -> Option<Vec<u64>> {
     let mut events = Vec::new();
     for operation in operations {
         let called = operation.call.time?;
@@ -35,16 +53,5 @@ pub(super) fn decimals(operations: &[&Operation<Call, Answer>]) -> Option<usize>
         }
         times.push(time);
     }
-    times.sort_unstable();
-
-    for decimals in [3, 6, 9] {
-        let unit = 10_u64.pow(9 - decimals);
-        let keeps_apart = times
-            .windows(2)
-            .all(|pair| pair[0] == pair[1] || pair[0] / unit < pair[1] / unit);
-        if keeps_apart {
-            return Some(decimals as usize);
-        }
-    }
-    None
+    Some(times)
 }

@@ -24,7 +24,7 @@ struct CounterAct {
     /// How much the operation adds; 0 for a read.
     amount: i128,
     /// The value that the operation found, minus the initial value.
-    found: Option<i128>,
+    observed: Option<i128>,
     /// Whether the adds called before this operation returned cannot explain the value that it
     /// found.
     wrong: bool,
@@ -42,7 +42,7 @@ struct CompletedAdd {
 #[derive(Debug)]
 pub(crate) struct CounterKey {
     /// The operations, in the order of their calls.
-    acts: Vec<CounterAct>,
+    operations: Vec<CounterAct>,
     /// Whether the counter both grows and shrinks, so that staleness cannot be measured.
     goes_both_ways: bool,
 }
@@ -63,52 +63,55 @@ impl CounterKey {
 
         // A counter that shrinks is treated as a growing one, with every sign changed.
         let sign = if shrinks { -1 } else { 1 };
-        let mut acts = Vec::with_capacity(numbers.len());
+        let mut operations = Vec::with_capacity(numbers.len());
         for &source in numbers {
             let (start, end) = spans[source as usize];
             let op = operation(source);
-            acts.push(CounterAct {
+            operations.push(CounterAct {
                 source,
                 start,
                 end,
                 amount: sign * amount(op),
-                found: found(op).map(|value| sign * (value - counter.initial())),
+                observed: observed(op).map(|value| sign * (value - counter.initial())),
                 wrong: false,
             });
         }
 
         let mut key = CounterKey {
-            acts,
+            operations,
             goes_both_ways: grows && shrinks,
         };
-        key.find_wrong();
+        key.mark_wrong_answers();
         key
     }
 
     /// Marks the answers below the initial value, or above the sum of all adds called by then.
-    fn find_wrong(&mut self) {
+    fn mark_wrong_answers(&mut self) {
         let mut called = vec![0];
         let mut sum = 0;
-        for act in &self.acts {
+        for act in &self.operations {
             sum += act.amount;
             called.push(sum);
         }
-        for number in 0..self.acts.len() {
+        for number in 0..self.operations.len() {
             let CounterAct {
-                found, end, amount, ..
-            } = self.acts[number];
-            let (Some(found), Some(end), false) = (found, end, self.goes_both_ways) else {
+                observed,
+                end,
+                amount,
+                ..
+            } = self.operations[number];
+            let (Some(observed), Some(end), false) = (observed, end, self.goes_both_ways) else {
                 continue;
             };
-            let most = called[self.acts.partition_point(|act| act.start <= end)] - amount;
-            self.acts[number].wrong = found < 0 || found > most;
+            let most = called[self.operations.partition_point(|act| act.start <= end)] - amount;
+            self.operations[number].wrong = observed < 0 || observed > most;
         }
     }
 
     /// Counts the answers that can be examined, that are ambiguous, and that nothing explains.
     pub(super) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
-        for act in self.acts.iter().filter(|act| act.found.is_some()) {
+        for act in self.operations.iter().filter(|act| act.observed.is_some()) {
             answers.all += 1;
             match (self.goes_both_ways, act.wrong) {
                 (true, _) => answers.ambiguous += 1,
@@ -124,15 +127,15 @@ impl CounterKey {
         if act.wrong || self.goes_both_ways {
             None
         } else {
-            act.found
+            act.observed
         }
     }
 
-    /// The answers that are below the sum of the adds that returned before their call, in the order
-    /// of their calls. Other reads are no evidence, since they may be too high. O(n log n).
+    /// Lists the answers that are below the sum of the adds that returned before their call, in the
+    /// order of their calls. Other reads are no evidence, since they may be too high. O(n log n).
     pub(super) fn stale(&self) -> Vec<Stale> {
         let mut adds = Vec::new();
-        for act in &self.acts {
+        for act in &self.operations {
             if act.amount > 0
                 && let Some(end) = act.end
             {
@@ -146,35 +149,36 @@ impl CounterKey {
         adds.sort_unstable();
         let largest_amount = adds.iter().map(|add| add.amount).max().unwrap_or(1);
 
-        // `sums[i]` is what had surely been added when `adds[i]` returned.
-        let mut sums = Vec::with_capacity(adds.len());
+        // `prefix_sums[i]` is what had surely been added when `adds[i]` returned.
+        let mut prefix_sums = Vec::with_capacity(adds.len());
         let mut sum = 0;
         for add in &adds {
             sum += add.amount;
-            sums.push(sum);
+            prefix_sums.push(sum);
         }
 
         let mut stale = Vec::new();
-        for act in &self.acts {
-            let Some(found) = self.examined_value(act) else {
+        for act in &self.operations {
+            let Some(observed) = self.examined_value(act) else {
                 continue;
             };
 
             // Of the adds that returned before the call, the answer is high enough for only the
             // first `covered_adds`.
             let returned_adds = adds.partition_point(|add| add.end < act.start);
-            let covered_adds = sums[..returned_adds].partition_point(|&sum| sum <= found);
+            let covered_adds = prefix_sums[..returned_adds].partition_point(|&sum| sum <= observed);
             let Some(first_missed) = adds[..returned_adds].get(covered_adds) else {
                 continue;
             };
 
             // At least this many adds are missing, even if each had the largest amount.
-            let missing = (sums[returned_adds - 1] - found + largest_amount - 1) / largest_amount;
+            let shortfall = prefix_sums[returned_adds - 1] - observed;
+            let missing_adds = (shortfall + largest_amount - 1) / largest_amount;
             stale.push(Stale {
                 read: act.source,
                 by: first_missed.source,
                 lag: act.start.abs_diff(first_missed.end),
-                versions: u64::try_from(missing).unwrap_or(u64::MAX),
+                versions: u64::try_from(missing_adds).unwrap_or(u64::MAX),
             });
         }
         stale
@@ -189,22 +193,22 @@ fn amount(operation: &KeyedCounterOp) -> i128 {
 }
 
 /// The value that a completed operation found.
-fn found(operation: &KeyedCounterOp) -> Option<i128> {
+fn observed(operation: &KeyedCounterOp) -> Option<i128> {
     match &operation.outcome {
         Outcome::Completed(CounterOutput::Value(value)) => Some(value - amount(operation)),
         Outcome::Completed(CounterOutput::Done) | Outcome::Failed | Outcome::Unknown => None,
     }
 }
 
-/// Finds the stale answers of every key, and adds them to `found`.
+/// Finds the stale answers of every key, and adds them to `findings`.
 pub(super) fn examine(
     initial: Option<&Value>,
-    found: &mut Findings<'_>,
+    findings: &mut Findings<'_>,
 ) -> Result<Counted, String> {
     let counter = Counter::starting_as(initial)?;
-    found.each_key::<Counter>(|found, key, all, numbers| {
-        let sum = CounterKey::new(&counter, all, numbers, found.spans);
-        found.add_answers(key, &sum.answers(), sum.stale());
+    findings.each_key::<Counter>(|findings, key, all, numbers| {
+        let sum = CounterKey::new(&counter, all, numbers, findings.spans);
+        findings.add_answers(key, &sum.answers(), sum.stale());
     })?;
     Ok(Counted::Adds)
 }

@@ -52,6 +52,10 @@ impl Hints<Counter> for CounterHints {
         judged.decided(Algorithm::CounterGreedy, ops)
     }
 
+    /// Searches for an order with two algorithms, which get half of the steps each. The search by
+    /// levels goes from each observed value to the next higher one, and covers only counters that
+    /// move one way. The search by sums covers any amounts. `None` if neither covers the
+    /// operations.
     fn search(
         &self,
         model: &Counter,
@@ -62,28 +66,27 @@ impl Hints<Counter> for CounterHints {
             return None;
         }
 
-        // The levels can refute too, but get lost among the unknown adds of many amounts.
-        let half = Limits {
+        // The search by levels comes first, because only it can prove that there is no order. It
+        // gets lost among unknown adds of many amounts.
+        let half_limits = Limits {
             steps: limits.steps / 2,
             ..limits
         };
         let by_levels =
-            direction(ops).and_then(|sign| levels::search(sign, model.initial(), ops, half));
-        let Some(earlier) = by_levels else {
-            return Some((
-                sums::search(model.initial(), ops, limits)?,
-                Algorithm::CounterSums,
-            ));
+            direction(ops).and_then(|sign| levels::search(sign, model.initial(), ops, half_limits));
+        let Some(by_levels) = by_levels else {
+            let by_sums = sums::search(model.initial(), ops, limits)?;
+            return Some((by_sums, Algorithm::CounterSums));
         };
-        if earlier.is_decided() {
-            return Some((earlier, Algorithm::CounterLevels));
+        if by_levels.is_decided() {
+            return Some((by_levels, Algorithm::CounterLevels));
         }
 
-        let Some(mut found) = sums::search(model.initial(), ops, half) else {
-            return Some((earlier, Algorithm::CounterLevels));
+        let Some(mut by_sums) = sums::search(model.initial(), ops, half_limits) else {
+            return Some((by_levels, Algorithm::CounterLevels));
         };
-        found.work += earlier.work;
-        Some((found.after(&earlier), Algorithm::CounterSums))
+        by_sums.work += by_levels.work;
+        Some((by_sums.after(&by_levels), Algorithm::CounterSums))
     }
 
     fn search_plainly(
@@ -153,27 +156,30 @@ fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> PartitionResu
     }
 }
 
-/// The counter as a monotone object, and whether a failure of the greedy then proves a violation.
-/// It does not if unknown adds were left out. `None` if the counter grows and shrinks, or if the
+/// Restates a counter as a height that only grows, which a greedy algorithm can decide. A counter
+/// that only shrinks has its signs flipped. `None` if the counter moves both ways, or if the
 /// completed adds without a result differ in amount.
+///
+/// Also returns whether the restatement is exact. If it leaves out adds of unknown outcome, a
+/// failure of the greedy algorithm proves nothing.
 fn as_monotone(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool)> {
     let sign = direction(ops)?;
-    let stride = stride(ops)?;
+    let stride = common_amount(ops)?;
     let mut object = MonotoneObject {
         start: sign * initial,
         roles: Vec::with_capacity(ops.len()),
         steps: Vec::new(),
         stride: sign * stride,
         spare: Vec::new(),
-        saves: false,
+        prefers_free_operations: false,
     };
 
-    let mut certain = true;
+    let mut is_exact = true;
     for (number, op) in ops.iter().enumerate() {
         let role = role(op, sign, stride);
 
         // An add that returned the sum shows between which two heights it took effect.
-        if role == Role::Told
+        if role == Role::KnownStep
             && let (CounterInput::Add(amount), Some(CounterOutput::Value(sum))) =
                 (&op.input, &op.seen)
         {
@@ -184,12 +190,14 @@ fn as_monotone(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool
             });
         }
 
-        certain &= role != Role::Dropped || is_idle(op);
+        if role == Role::Dropped && !changes_nothing(op) {
+            is_exact = false;
+        }
         object.roles.push(role);
     }
 
     object.steps.sort_unstable_by_key(|step| step.from);
-    Some((object, certain))
+    Some((object, is_exact))
 }
 
 /// Classifies an operation for the greedy algorithm. `sign` is the counter's direction, and
@@ -199,7 +207,7 @@ fn role(op: &CounterOp, sign: Height, stride: i128) -> Role {
         (CounterInput::Read | CounterInput::Add(0), Some(CounterOutput::Value(seen))) => {
             Role::Sees(sign * seen)
         }
-        (CounterInput::Add(_), Some(CounterOutput::Value(_))) => Role::Told,
+        (CounterInput::Add(_), Some(CounterOutput::Value(_))) => Role::KnownStep,
         (CounterInput::Add(0), Some(CounterOutput::Done)) => Role::Blind,
         // A read without a value is illegal, so it gets a role that cannot be met.
         (CounterInput::Read, Some(CounterOutput::Done)) => Role::SeesAtMost(Height::MIN),
@@ -209,7 +217,7 @@ fn role(op: &CounterOp, sign: Height, stride: i128) -> Role {
 }
 
 /// Whether an operation changes nothing, whether or not it happens.
-fn is_idle(op: &CounterOp) -> bool {
+fn changes_nothing(op: &CounterOp) -> bool {
     matches!(op.input, CounterInput::Read | CounterInput::Add(0))
 }
 
@@ -228,10 +236,10 @@ fn direction(ops: &[CounterOp]) -> Option<Height> {
 
 /// The common amount of the adds that returned no value; `None` if the completed ones differ. If
 /// all are of unknown outcome and differ, or there are none, it is 0, and none of them is used.
-fn stride(ops: &[CounterOp]) -> Option<i128> {
+fn common_amount(ops: &[CounterOp]) -> Option<i128> {
     let amounts = |returned: bool| {
         ops.iter()
-            .filter(move |op| op.returned.is_some() == returned && !is_idle(op))
+            .filter(move |op| op.returned.is_some() == returned && !changes_nothing(op))
             .filter(|op| !matches!(op.seen, Some(CounterOutput::Value(_))))
             .filter_map(|op| match op.input {
                 CounterInput::Add(amount) => Some(amount),

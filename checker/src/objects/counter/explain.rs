@@ -52,13 +52,13 @@ impl<'earlier> CounterScene<'earlier> {
             other => number(other).ok()?,
         };
         let adds: Option<Vec<(usize, i128)>> = scene
-            .possible(&Function::Add)
+            .possible_calls(&Function::Add)
             .into_iter()
             .map(|op| Some((op, number(scene.argument(op)).ok()?)))
             .collect();
-        let reads = scene.certain(&Function::Read).into_iter();
+        let reads = scene.completed_calls(&Function::Read).into_iter();
         let read = |op| Some((op, scene.answer(op)?.value.as_ref()?));
-        let added = scene.certain(&Function::Add).into_iter();
+        let added = scene.completed_calls(&Function::Add).into_iter();
         let results = added.filter_map(|op| Some((op, scene.result(op)?)));
         let observed = reads.filter_map(read).chain(results);
         let observed = observed.filter_map(|(op, value)| {
@@ -81,10 +81,10 @@ impl<'earlier> CounterScene<'earlier> {
         }
         let headline = format!(
             "{}, but the counter began at {}, and all additions are multiples of {divisor}",
-            self.scene.deed_at(observed.op),
+            self.scene.describe_with_time(observed.op),
             self.initial
         );
-        Some(self.scene.tell(headline, &[observed.op]))
+        Some(self.scene.explanation(headline, &[observed.op]))
     }
 
     /// The bounds of the value after an operation, from the start or from an earlier value, and the
@@ -159,7 +159,7 @@ impl<'earlier> CounterScene<'earlier> {
 
         // The sentence must hold for the whole recording, whose bounds can be wider.
         let LeapBounds { least, most } = self.recorded_bounds(since, observed.op)?;
-        let because = if least == most {
+        let expectation = if least == most {
             format!("it must be {least}")
         } else if observed.value < least {
             format!("it must be {least} or more")
@@ -169,12 +169,12 @@ impl<'earlier> CounterScene<'earlier> {
             format!("it can only be some other number from {least} to {most}")
         };
 
-        let deed = self.scene.deed_at(observed.op);
+        let observation = self.scene.describe_with_time(observed.op);
         let headline = match since {
-            None => format!("{deed}, but given the additions so far {because}"),
+            None => format!("{observation}, but given the additions so far {expectation}"),
             Some(earlier) => format!(
-                "{deed}, but {} had already seen {} (returned at {}), \
-                 and given the additions since {because}",
+                "{observation}, but {} had already seen {} (returned at {}), \
+                 and given the additions since {expectation}",
                 self.scene.words.process(earlier.op),
                 earlier.value,
                 self.scene.words.ended(earlier.op)
@@ -184,7 +184,7 @@ impl<'earlier> CounterScene<'earlier> {
         let mut involved = adds;
         involved.push(observed.op);
         involved.extend(since.map(|earlier| earlier.op));
-        Some(self.scene.tell(headline, &involved))
+        Some(self.scene.explanation(headline, &involved))
     }
 }
 

@@ -63,49 +63,43 @@ struct MergedAdds {
 }
 
 /// Shrinks a counterexample by merging adds that no answer tells apart: those without a result that
-/// lie between the same two observations and overlap none. The add whose call has the index `apart`
-/// stays as it is. `None` if nothing can be merged.
-fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
-    // Reads observe the counter, and so do adds that return the sum.
-    let mut observation_calls: Vec<Position> = Vec::new();
-    let mut observation_returns: Vec<Position> = Vec::new();
-    for op in operations {
-        if answer(op).is_some() && (result(op).is_some() || op.input.f == Function::Read) {
-            observation_calls.push(op.called);
-            observation_returns.extend(op.returned);
-        }
-    }
-    observation_calls.sort_unstable();
-    observation_returns.sort_unstable();
+/// lie between the same two observations and overlap none. The add whose call has the index
+/// `exempt_call` stays as it is. `None` if nothing can be merged.
+fn join_additions(
+    operations: &[Recorded],
+    exempt_call: Option<u64>,
+) -> Option<Folded<Call, Answer>> {
+    let observations = ObservationTimes::new(operations);
 
     // The key is the number of observations that returned before the adds were called.
-    let mut sums: FxHashMap<usize, MergedAdds> = FxHashMap::default();
+    let mut groups: FxHashMap<usize, MergedAdds> = FxHashMap::default();
     let mut keep = vec![true; operations.len()];
-    for (place, operation) in operations.iter().enumerate() {
-        let (Some(returned), Some(amount)) = (operation.returned, silently_added(operation)) else {
+    for (index, operation) in operations.iter().enumerate() {
+        let (Some(returned), Some(amount)) = (operation.returned, amount_without_result(operation))
+        else {
             continue;
         };
 
-        // The two counts differ if an observation overlaps the add.
-        let returned_before_add =
-            observation_returns.partition_point(|&other| other < operation.called);
-        let called_by_its_return = observation_calls.partition_point(|&other| other <= returned);
-        if returned_before_add != called_by_its_return || Some(operation.call.index) == apart {
+        let Some(earlier_observations) = observations.count_before(operation.called, returned)
+        else {
+            continue;
+        };
+        if Some(operation.call.index) == exempt_call {
             continue;
         }
 
         // Of each group, only the add that returns last stays.
-        let MergedAdds { last, sum } = sums.entry(returned_before_add).or_insert(MergedAdds {
-            last: place,
+        let MergedAdds { last, sum } = groups.entry(earlier_observations).or_insert(MergedAdds {
+            last: index,
             sum: 0,
         });
         *sum += amount;
-        if *last != place {
+        if *last != index {
             if operations[*last].returned < Some(returned) {
                 keep[*last] = false;
-                *last = place;
+                *last = index;
             } else {
-                keep[place] = false;
+                keep[index] = false;
             }
         }
     }
@@ -113,8 +107,9 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
         return None;
     }
 
+    // The remaining add of each group takes the group's whole amount.
     let mut operations = operations.to_vec();
-    for MergedAdds { last, sum } in sums.into_values() {
+    for MergedAdds { last, sum } in groups.into_values() {
         let call = &mut operations[last].input;
         if amount_of(call) != Some(sum) {
             call.value = Some(Value::Int(i64::try_from(sum).ok()?));
@@ -130,8 +125,38 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
     })
 }
 
+/// When the operations that observe the counter were called and returned. Both lists are sorted.
+struct ObservationTimes {
+    calls: Vec<Position>,
+    returns: Vec<Position>,
+}
+
+impl ObservationTimes {
+    fn new(operations: &[Recorded]) -> Self {
+        // Reads observe the counter, and so do adds that return the sum.
+        let mut calls: Vec<Position> = Vec::new();
+        let mut returns: Vec<Position> = Vec::new();
+        for op in operations {
+            if answer(op).is_some() && (result(op).is_some() || op.input.f == Function::Read) {
+                calls.push(op.called);
+                returns.extend(op.returned);
+            }
+        }
+        calls.sort_unstable();
+        returns.sort_unstable();
+        ObservationTimes { calls, returns }
+    }
+
+    /// How many observations precede an operation with these times. `None` if one overlaps it.
+    fn count_before(&self, called: Position, returned: Position) -> Option<usize> {
+        let returned_before_call = self.returns.partition_point(|&other| other < called);
+        let called_by_return = self.calls.partition_point(|&other| other <= returned);
+        (returned_before_call == called_by_return).then_some(returned_before_call)
+    }
+}
+
 /// The amount of a completed add that returned no value.
-fn silently_added(operation: &Recorded) -> Option<i128> {
+fn amount_without_result(operation: &Recorded) -> Option<i128> {
     answer(operation)?;
     if result(operation).is_some() {
         return None;

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use testimony_core::{Function, Value};
 
-use crate::objects::guesses::{Guesses, Insertions, SOMETHING, Sighted};
+use crate::objects::guesses::{Guesses, Insertions, PLACEHOLDER, Sighted};
 use crate::objects::starts::{ELEMENTS_MAX, Starts};
 use crate::spec::operations::{Recorded, answer, result, returned_value};
 
@@ -21,7 +21,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         .min();
     let skips_offset_zero = lowest_offset.is_some_and(|offset| offset != Value::Int(0));
     let no_guesses = Guesses {
-        are_all: !skips_offset_zero,
+        is_exhaustive: !skips_offset_zero,
         ..Guesses::all([])
     };
 
@@ -46,22 +46,22 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         (last_initial + 1..=elements.len()).map(|end| Value::list(elements[..end].iter().cloned()));
     let guesses = Guesses::all(prefixes);
     Guesses {
-        are_all: guesses.are_all && !skips_offset_zero,
+        is_exhaustive: guesses.is_exhaustive && !skips_offset_zero,
         ..guesses
     }
 }
 
-/// The log's candidate initial contents, one for each possible length. An element never leaves its
-/// offset, so reads supply the elements; unread ones get a placeholder.
+/// Lists the log's candidate initial contents, one for each possible length. An element never
+/// leaves its offset, so reads supply the elements; unread ones get a placeholder.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let appends = Insertions::new(operations, &Function::Append);
 
     // The first read of the whole log supplies the elements, and reads of one offset add to them.
-    let whole = operations.iter().find_map(|op| Some((op, whole_log(op)?)));
-    let mut seen = BTreeMap::new();
-    if let Some((op, elements)) = whole {
+    let first_whole_read = operations.iter().find_map(|op| Some((op, whole_log(op)?)));
+    let mut seen_by_offset = BTreeMap::new();
+    if let Some((op, elements)) = first_whole_read {
         for (offset, element) in elements.iter().enumerate() {
-            seen.insert(offset, (element, appends.sighted(element, op)));
+            seen_by_offset.insert(offset, (element, appends.sighted(element, op)));
         }
     }
     for op in operations.iter().filter(|op| op.input.f == Function::Read) {
@@ -69,27 +69,32 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
             && let Some(element) = result(op)
             && *element != Value::Null
         {
-            seen.entry(offset)
+            seen_by_offset
+                .entry(offset)
                 .or_insert_with(|| (element, appends.sighted(element, op)));
         }
     }
 
-    let longest = seen.keys().last().map_or(0, |last| last.saturating_add(1));
-    let unseen = Value::str(SOMETHING);
+    let longest = seen_by_offset
+        .keys()
+        .last()
+        .map_or(0, |last| last.saturating_add(1));
+    let placeholder = Value::str(PLACEHOLDER);
     let mut starts = Starts::exhaustive();
-    for length in lengths(operations).unwrap_or(0..=longest) {
+    for length in possible_initial_lengths(operations).unwrap_or(0..=longest) {
         if length > ELEMENTS_MAX {
             return Starts::default();
         }
 
         // An element that was seen only after its append probably comes from that append.
-        let mut elements = vec![unseen.clone(); length];
+        let mut elements = vec![placeholder.clone(); length];
         let mut is_likely = true;
-        for (&offset, &(element, sighted)) in seen.range(..length) {
+        for (&offset, &(element, sighted)) in seen_by_offset.range(..length) {
             elements[offset] = element.clone();
             is_likely &= sighted != Sighted::After;
         }
-        if !starts.add(elements, is_likely) {
+        let has_room = starts.add(elements, is_likely);
+        if !has_room {
             break;
         }
     }
@@ -97,7 +102,7 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
 }
 
 /// The initial lengths that fit the first answer which reveals the log's length.
-fn lengths(operations: &[&Recorded]) -> Option<RangeInclusive<usize>> {
+fn possible_initial_lengths(operations: &[&Recorded]) -> Option<RangeInclusive<usize>> {
     let (first, length) = operations.iter().find_map(|op| match op.input.f {
         Function::Append => Some((op, offset(result(op))?)),
         _ => Some((op, whole_log(op)?.len())),

@@ -42,9 +42,9 @@ impl Growing {
         spans: &[Span],
     ) -> Self {
         let mut growing = Growing {
-            acts: Vec::with_capacity(numbers.len()),
+            operations: Vec::with_capacity(numbers.len()),
             entries: Vec::new(),
-            log: Some(log.initial().len() as u64),
+            initial_log_length: Some(log.initial().len() as u64),
             toggled: None,
         };
 
@@ -53,32 +53,37 @@ impl Growing {
         for &source in numbers {
             let operation = &history.operations()[source as usize];
             let act = Act::new(source, spans[source as usize]);
-            growing.acts.push(act);
+            growing.operations.push(act);
             if let LogInput::Append(element) = &operation.input.input {
                 growing.append(element, &mut elements);
             }
         }
 
         elements.last_read_by = vec![0; growing.entries.len()];
-        for number in 0..growing.acts.len() {
-            let act = &growing.acts[number];
+        for number in 0..growing.operations.len() {
+            let act = &growing.operations[number];
             let operation = &history.operations()[act.source as usize];
             if let Some(end) = act.end {
                 let read_id = narrow(number + 1);
-                let sight = elements.observation(operation, end, read_id, growing.log.unwrap_or(0));
-                growing.acts[number].sight = sight;
+                let observation = elements.observation(
+                    operation,
+                    end,
+                    read_id,
+                    growing.initial_log_length.unwrap_or(0),
+                );
+                growing.operations[number].observation = observation;
             }
         }
 
-        growing.settle();
+        growing.apply_observations();
         growing
     }
 
     /// Records that the last operation appends `element`. An element with several appends is not
     /// tracked.
     fn append<'a>(&mut self, element: &'a Value, elements: &mut LogIndex<'a>) {
-        let number = narrow(self.acts.len() - 1);
-        let act = &mut self.acts[number as usize];
+        let number = narrow(self.operations.len() - 1);
+        let act = &mut self.operations[number as usize];
         act.puts = true;
         elements.calls.push(act.start);
         match elements.appenders.get_mut(element) {
@@ -132,7 +137,7 @@ impl<'a> LogIndex<'a> {
             // `max_length` counts this append too, so the offset must be below it.
             (LogInput::Append(_), LogOutput::Offset(offset)) if *offset < max_length => {
                 Observation::Shown(Shown {
-                    most: *offset,
+                    max_length: *offset,
                     ..Shown::default()
                 })
             }
@@ -156,7 +161,7 @@ impl<'a> LogIndex<'a> {
             (None, Value::Null) if self.appenders.contains_key(element) => {
                 return Observation::Hidden;
             }
-            (None, Value::Null) => shown.most = offset,
+            (None, Value::Null) => shown.max_length = offset,
             (None, _) => match self.appenders.get(element) {
                 None => return Observation::Wrong,
                 Some(_) if offset >= called => return Observation::Wrong,
@@ -188,7 +193,7 @@ impl<'a> LogIndex<'a> {
         Observation::Shown(Shown {
             all: Some(all.into()),
             one: None,
-            most: elements.len() as u64,
+            max_length: elements.len() as u64,
         })
     }
 }

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use testimony_core::{Position, Value};
 
 use super::model::{Log, LogInput, LogOutput, LogState};
-use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, tighten_deadline};
 use crate::decide::monotone::climb;
 use crate::decide::stretch::{MOST_STATES, Stretch};
 use crate::decide::timeline::Timeline;
@@ -39,7 +39,7 @@ impl Hints<Log> for LogHints {
             if let Some(&by) = read.get(&element)
                 && !model.starts_with(&element)
             {
-                close(&mut ops[only as usize], by);
+                tighten_deadline(&mut ops[only as usize], by);
             }
         }
         if ops.iter().all(|op| op.returned.is_some()) {
@@ -91,7 +91,7 @@ fn judge(model: &Log, ops: &[LogOp]) -> PartitionResult {
         return PartitionResult::Contradiction;
     };
     match growth(&contents, model.initial().len(), ops) {
-        Growth::FromNowhere => PartitionResult::Contradiction,
+        Growth::NeverAppended => PartitionResult::Contradiction,
         Growth::MonotoneObject {
             mut object,
             certain,
@@ -103,7 +103,7 @@ fn judge(model: &Log, ops: &[LogOp]) -> PartitionResult {
             if certain {
                 return PartitionResult::Contradiction;
             }
-            object.saves = true;
+            object.prefers_free_operations = true;
             climb(&object, &timeline).map_or(PartitionResult::NotCovered, PartitionResult::Order)
         }
     }

@@ -40,11 +40,11 @@ struct LogScene<'a> {
     scene: &'a Scene<'a>,
     appends: Vec<usize>,
     /// The completed reads and appends.
-    certain: Vec<usize>,
+    completed: Vec<usize>,
     /// The element at each offset, and the operation that reports it.
     facts: Vec<OffsetFact<'a>>,
     /// The appends of all processes, including those that are not shown.
-    all: Appends<'a>,
+    all_appends: Appends<'a>,
 }
 
 struct OffsetFact<'a> {
@@ -55,20 +55,21 @@ struct OffsetFact<'a> {
 
 impl<'a> LogScene<'a> {
     fn new(scene: &'a Scene<'a>) -> Self {
-        let reads = scene.certain(&Function::Read);
-        let appends = scene.certain(&Function::Append);
-        let certain: Vec<usize> = reads.into_iter().chain(appends).collect();
-        let appends = scene.possible(&Function::Append);
-        let facts: Vec<OffsetFact<'_>> = certain.iter().flat_map(|&op| facts(scene, op)).collect();
+        let reads = scene.completed_calls(&Function::Read);
+        let appends = scene.completed_calls(&Function::Append);
+        let completed: Vec<usize> = reads.into_iter().chain(appends).collect();
+        let appends = scene.possible_calls(&Function::Append);
+        let facts: Vec<OffsetFact<'_>> =
+            completed.iter().flat_map(|&op| facts(scene, op)).collect();
         let asked = appends.iter().map(|&op| scene.argument(op));
         let elements = asked.chain(facts.iter().map(|fact| fact.element));
-        let all = Appends::new(scene.words.original(), elements);
+        let all_appends = Appends::new(scene.words.original(), elements);
         LogScene {
             scene,
             appends,
-            certain,
+            completed,
             facts,
-            all,
+            all_appends,
         }
     }
 
@@ -77,36 +78,39 @@ impl<'a> LogScene<'a> {
         self.appends.iter().copied().filter(same).collect()
     }
 
-    /// An element that was seen more often than it can have been appended.
+    /// Explains an element that was seen more often than it can have been appended, if there is
+    /// one.
     fn never_appended(&self) -> Option<Explanation> {
         let scene = self.scene;
         for fact in &self.facts {
             // Each copy of an element is initial, or comes from an append that had begun.
             let element = fact.element;
-            let seen = elements(scene, fact.op).map_or(1, |all| count(all, element));
-            let begun = self.all.begun(Some(element), &scene.operations[fact.op]);
-            let most = begun + scene.starts_with(element);
-            if seen <= most {
+            let seen_copies = elements_read(scene, fact.op).map_or(1, |all| count(all, element));
+            let begun = self
+                .all_appends
+                .count_called_by_end(Some(element), &scene.operations[fact.op]);
+            let max_copies = begun + scene.initial_copies(element);
+            if seen_copies <= max_copies {
                 continue;
             }
 
-            let deed = scene.deed_at(fact.op);
+            let observation = scene.describe_with_time(fact.op);
             let mut appends = self.appends_of(element);
-            let headline = if most > 0 {
-                let seen = times(seen);
-                let most = times(most);
+            let headline = if max_copies > 0 {
+                let seen_copies = times(seen_copies);
+                let max_copies = times(max_copies);
                 format!(
-                    "{deed}, where {element} occurs {seen}, \
-                     but the log can have had it at most {most}"
+                    "{observation}, where {element} occurs {seen_copies}, \
+                     but the log can have had it at most {max_copies}"
                 )
             } else if let Some(&first) = appends.first() {
                 let began = scene.words.began(first);
-                format!("{deed}, but no process can have appended {element} before {began}")
+                format!("{observation}, but no process can have appended {element} before {began}")
             } else {
-                format!("{deed}, but no process can have appended {element} by then")
+                format!("{observation}, but no process can have appended {element} by then")
             };
             appends.push(fact.op);
-            return Some(scene.tell(headline, &appends));
+            return Some(scene.explanation(headline, &appends));
         }
         None
     }
@@ -124,7 +128,7 @@ impl<'a> LogScene<'a> {
             scene.words.process(b),
             returned_offset(scene, a)?
         );
-        Some(scene.tell(headline, &[a, b]))
+        Some(scene.explanation(headline, &[a, b]))
     }
 
     /// Explains two operations that report different elements at one offset.
@@ -141,15 +145,15 @@ impl<'a> LogScene<'a> {
                 a.element,
                 b.element
             );
-            Some(scene.tell(headline, &[a.op, b.op]))
+            Some(scene.explanation(headline, &[a.op, b.op]))
         })
     }
 
-    /// A read that lacks an element that was appended before.
+    /// Explains a read that lacks an element whose append had returned before, if there is one.
     fn missing(&self) -> Option<Explanation> {
         let scene = self.scene;
-        for &read in &self.certain {
-            let Some(elements) = elements(scene, read) else {
+        for &read in &self.completed {
+            let Some(elements) = elements_read(scene, read) else {
                 continue;
             };
 
@@ -158,31 +162,32 @@ impl<'a> LogScene<'a> {
                 // Count this append even if only its client's order, not its time, puts it before
                 // the read.
                 let appended_before = self
-                    .all
-                    .ended(Some(element), &scene.operations[read])
+                    .all_appends
+                    .count_returned_before(Some(element), &scene.operations[read])
                     .max(1);
-                let seen = count(elements, element);
-                let least = appended_before + scene.starts_with(element);
-                if !scene.precedes(append, read) || seen >= least {
+                let seen_copies = count(elements, element);
+                let min_copies = appended_before + scene.initial_copies(element);
+                if !scene.precedes(append, read) || seen_copies >= min_copies {
                     continue;
                 }
 
-                let deed = scene.deed_at(read);
-                let headline = if seen == 0 {
+                let observation = scene.describe_with_time(read);
+                let headline = if seen_copies == 0 {
                     let process = scene.words.process(append);
                     let ended = scene.words.ended(append);
                     format!(
-                        "{deed} without {element}, \
+                        "{observation} without {element}, \
                          which {process} had appended (returned at {ended})"
                     )
                 } else {
-                    let seen = times(seen);
-                    let least = times(least);
+                    let seen_copies = times(seen_copies);
+                    let min_copies = times(min_copies);
                     format!(
-                        "{deed}, where {element} occurs {seen}, but the log already had it {least}"
+                        "{observation}, where {element} occurs {seen_copies}, \
+                         but the log already had it {min_copies}"
                     )
                 };
-                return Some(scene.tell(headline, &[append, read]));
+                return Some(scene.explanation(headline, &[append, read]));
             }
         }
         None
@@ -191,23 +196,23 @@ impl<'a> LogScene<'a> {
     /// An operation that found the log shorter than an earlier one.
     fn shrunk(&self) -> Option<Explanation> {
         let scene = self.scene;
-        pairs(&self.certain).find_map(|(first, then)| {
+        pairs(&self.completed).find_map(|(first, then)| {
             let least = least_length_after(scene, first)?;
             let most = most_length_before(scene, then)?;
             if !scene.precedes(first, then) || least <= most {
                 return None;
             }
-            let read = elements(scene, then)
+            let read = elements_read(scene, then)
                 .map(|read| format!(", {},", element_count(read.len() as u64)));
             let headline = format!(
                 "{}{} but the log already had {} when {} (returned at {})",
-                scene.deed_at(then),
+                scene.describe_with_time(then),
                 read.as_deref().unwrap_or(","),
                 element_count(least),
                 scene.words.deed(first),
                 scene.words.ended(first)
             );
-            let mut found = scene.tell(headline, &[first, then]);
+            let mut found = scene.explanation(headline, &[first, then]);
             found.cycle = scene.cycle(first, then);
             Some(found)
         })
@@ -219,11 +224,11 @@ impl<'a> LogScene<'a> {
         self.appends.iter().find_map(|&append| {
             let offset = usize::try_from(returned_offset(scene, append)?).ok()?;
             let operation = &scene.operations[append];
-            let start = scene.start().len();
+            let start = scene.initial_elements().len();
             // The appends that have begun include this one.
-            let most = start + self.all.begun(None, operation) - 1;
-            let least = start + self.all.ended(None, operation);
-            let deed = scene.deed_at(append);
+            let most = start + self.all_appends.count_called_by_end(None, operation) - 1;
+            let least = start + self.all_appends.count_returned_before(None, operation);
+            let deed = scene.describe_with_time(append);
             let headline = if offset > most {
                 let most = element_count(most as u64);
                 format!("{deed}, but the log cannot have had more than {most} before it")
@@ -235,7 +240,7 @@ impl<'a> LogScene<'a> {
             } else {
                 return None;
             };
-            Some(scene.tell(headline, &[append]))
+            Some(scene.explanation(headline, &[append]))
         })
     }
 
@@ -244,38 +249,39 @@ impl<'a> LogScene<'a> {
         let scene = self.scene;
         self.facts.iter().find_map(|fact| {
             let element = fact.element;
-            let (append, offset) = self.all.placed(element)?;
-            if offset == fact.offset || scene.starts_with(element) > 0 {
+            let (append, offset) = self.all_appends.placed(element)?;
+            if offset == fact.offset || scene.initial_copies(element) > 0 {
                 return None;
             }
             let headline = format!(
                 "{}, but p{} appended {element} at offset {offset}",
-                scene.deed_at(fact.op),
+                scene.describe_with_time(fact.op),
                 append.process
             );
-            Some(scene.tell(headline, &[fact.op]))
+            Some(scene.explanation(headline, &[fact.op]))
         })
     }
 
-    /// A list in which an element stands before one that was appended earlier, or without it.
+    /// Explains a read in which an element stands before one that was appended earlier, or without
+    /// it. `None` if there is no such read.
     fn out_of_order(&self) -> Option<Explanation> {
         let scene = self.scene;
 
         // Only an element that entered the log once identifies its append.
-        let once = |op: usize| {
+        let is_unique = |op: usize| {
             let element = scene.argument(op);
-            self.all.once(element) && scene.starts_with(element) == 0
+            self.all_appends.is_appended_at_most_once(element) && scene.initial_copies(element) == 0
         };
 
-        for (first, then) in pairs(&self.appends) {
-            if !(scene.precedes(first, then) && once(first) && once(then)) {
+        for (first, second) in pairs(&self.appends) {
+            if !(scene.precedes(first, second) && is_unique(first) && is_unique(second)) {
                 continue;
             }
 
             let early = scene.argument(first);
-            let late = scene.argument(then);
-            let Some(&read) = self.certain.iter().find(|&&op| {
-                elements(scene, op).is_some_and(|list| is_reversed(list, early, late))
+            let late = scene.argument(second);
+            let Some(&read) = self.completed.iter().find(|&&op| {
+                elements_read(scene, op).is_some_and(|list| is_reversed(list, early, late))
             }) else {
                 continue;
             };
@@ -284,15 +290,15 @@ impl<'a> LogScene<'a> {
                 "{}, where {early} does not come before {late}, \
                  but {} had appended {early} (returned at {}), \
                 before {} began to append {late} at {}",
-                scene.deed_at(read),
+                scene.describe_with_time(read),
                 scene.words.process(first),
                 scene.words.ended(first),
-                scene.words.process(then),
-                scene.words.began(then)
+                scene.words.process(second),
+                scene.words.began(second)
             );
-            let mut found = scene.tell(headline, &[first, then, read]);
-            found.cycle = scene.cycle(first, then);
-            return Some(found);
+            let mut explanation = scene.explanation(headline, &[first, second, read]);
+            explanation.cycle = scene.cycle(first, second);
+            return Some(explanation);
         }
         None
     }
@@ -312,7 +318,7 @@ fn element_count(elements: u64) -> String {
 }
 
 /// The elements that a read of the whole log showed.
-fn elements<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a [Value]> {
+fn elements_read<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a [Value]> {
     let whole = scene.operations[op].input.f == Function::Read && asked_offset(scene, op).is_none();
     match scene.answer(op)?.value.as_ref()? {
         Value::List(elements) if whole => Some(elements),
@@ -340,7 +346,7 @@ fn returned_offset(scene: &Scene<'_>, op: usize) -> Option<u64> {
 
 /// The offsets and elements that an operation reports.
 fn facts<'a>(scene: &'a Scene<'_>, op: usize) -> Vec<OffsetFact<'a>> {
-    if let Some(elements) = elements(scene, op) {
+    if let Some(elements) = elements_read(scene, op) {
         let facts = (0..).zip(elements);
         return facts
             .map(|(offset, element)| OffsetFact {
@@ -371,7 +377,7 @@ fn least_length_after(scene: &Scene<'_>, op: usize) -> Option<u64> {
 
 /// How long the log was at most, just before an operation took effect.
 fn most_length_before(scene: &Scene<'_>, op: usize) -> Option<u64> {
-    if let Some(elements) = elements(scene, op) {
+    if let Some(elements) = elements_read(scene, op) {
         return u64::try_from(elements.len()).ok();
     }
     match asked_offset(scene, op) {

@@ -261,13 +261,15 @@ impl Model for Log {
         )
     }
 
+    /// Returns the log after a call with the answer `seen`, or `None` if that answer is impossible
+    /// in `state`. `seen` is `None` if the outcome is unknown.
     fn step(
         &self,
         state: &LogState,
         input: &LogInput,
         seen: Option<&LogOutput>,
     ) -> Option<LogState> {
-        let same = |legal: bool| legal.then(|| state.clone());
+        let unchanged_if = |legal: bool| legal.then(|| state.clone());
         match (input, seen) {
             (LogInput::Append(element), None | Some(LogOutput::Done)) => {
                 Some(self.representative(state.appended(element.clone())))
@@ -281,9 +283,11 @@ impl Model for Log {
 
             // A read leaves the log as it is. Past the end, it finds null.
             (LogInput::Read | LogInput::ReadAt(_), None) => Some(state.clone()),
-            (LogInput::Read, Some(LogOutput::Elements(elements))) => same(state.equals(elements)),
+            (LogInput::Read, Some(LogOutput::Elements(elements))) => {
+                unchanged_if(state.equals(elements))
+            }
             (LogInput::ReadAt(offset), Some(LogOutput::Element(element))) => {
-                same(state.at(*offset).unwrap_or(&Value::Null) == element)
+                unchanged_if(state.at(*offset).unwrap_or(&Value::Null) == element)
             }
 
             // The answer does not fit the kind of call.

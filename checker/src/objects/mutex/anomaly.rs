@@ -72,50 +72,53 @@ impl MutexAnomaly {
         }
     }
 
-    /// The headline of the anomaly. `words` describes an operation, given its number.
+    /// Describes the anomaly in one sentence. `words` gives the phrases for an operation, given its
+    /// number; its `deed` is a phrase such as "p1 acquired the mutex".
     fn headline<'a>(self, words: impl Fn(usize) -> Words<'a>) -> String {
         // Each `Words` holds a single operation, which has the number 0.
+        const OP: usize = 0;
+
         match self {
-            MutexAnomaly::HeldTwice(first, then)
-                if words(first.grant).process(0) == words(then.grant).process(0) =>
+            MutexAnomaly::HeldTwice(first, second)
+                if words(first.grant).process(OP) == words(second.grant).process(OP) =>
             {
                 let first = words(first.grant);
-                let then = words(then.grant);
+                let second = words(second.grant);
                 format!(
                     "{} {}, but already held it: {} had acquired it {} and had not released it",
-                    then.deed(0),
-                    then.returned(0),
-                    first.process(0),
-                    first.returned(0)
+                    second.deed(OP),
+                    second.returned(OP),
+                    first.process(OP),
+                    first.returned(OP)
                 )
             }
 
-            MutexAnomaly::HeldTwice(first, then) => {
+            MutexAnomaly::HeldTwice(first, second) => {
                 let until = match first.release {
                     Some(release) => {
-                        format!("did not call release before {}", words(release).began(0))
+                        format!("did not call release before {}", words(release).began(OP))
                     }
                     None => "had not released it".to_owned(),
                 };
                 let first = words(first.grant);
-                let then = words(then.grant);
+                let second = words(second.grant);
                 format!(
                     "{} {}, but {} held it: {2} had acquired it {} and {until}",
-                    then.deed(0),
-                    then.returned(0),
-                    first.process(0),
-                    first.returned(0)
+                    second.deed(OP),
+                    second.returned(OP),
+                    first.process(OP),
+                    first.returned(OP)
                 )
             }
 
-            MutexAnomaly::StaleToken(first, then) => {
+            MutexAnomaly::StaleToken(first, second) => {
                 let first = words(first.grant);
-                let then = words(then.grant);
+                let second = words(second.grant);
                 format!(
                     "{}, but {} {}, and tokens must increase",
-                    then.deed_at(0),
-                    first.deed(0),
-                    first.returned(0)
+                    second.deed_at(OP),
+                    first.deed(OP),
+                    first.returned(OP)
                 )
             }
 
@@ -124,28 +127,28 @@ impl MutexAnomaly {
                 let because = match since {
                     Some(since) => format!(
                         "already released it {} and not acquired it since",
-                        words(since).returned(0)
+                        words(since).returned(OP)
                     ),
                     None => "never acquired it".to_owned(),
                 };
                 format!(
                     "{}, but {} had {because}",
-                    release.deed_at(0),
-                    release.process(0)
+                    release.deed_at(OP),
+                    release.process(OP)
                 )
             }
 
             MutexAnomaly::NotBusy { refusal, since } => {
-                let last = match since {
+                let last_holder = match since {
                     Some(since) => {
-                        let holder = words(since).process(0);
+                        let holder = words(since).process(OP);
                         format!(": the last holder, {holder}, had released it")
                     }
                     None => String::new(),
                 };
                 format!(
-                    "{}, but no process can have held it{last}",
-                    words(refusal).deed_at(0)
+                    "{}, but no process can have held it{last_holder}",
+                    words(refusal).deed_at(OP)
                 )
             }
         }
@@ -157,7 +160,7 @@ impl MutexAnomaly {
         operations: &'a [Recorded],
         scene: &Scene<'a>,
     ) -> Option<Explanation> {
-        let place = |op: usize| scene.place_of(&operations[op]);
+        let place = |op: usize| scene.index_of(&operations[op]);
         let shown: Option<Vec<usize>> = self.answers().into_iter().map(place).collect();
         let words = |op| {
             scene
@@ -165,10 +168,13 @@ impl MutexAnomaly {
                 .of_one(place(op).map_or(&operations[op], |place| scene.words.recorded(place)))
         };
         let shown = shown?;
-        let mut explanation = scene.tell(self.headline(words), &shown);
+        let mut explanation = scene.explanation(self.headline(words), &shown);
         let may_hold = |&op: &usize| scene.words.recorded(op).returned.is_none();
         if matches!(self, MutexAnomaly::NotBusy { .. })
-            && scene.possible(&Function::Acquire).iter().any(may_hold)
+            && scene
+                .possible_calls(&Function::Acquire)
+                .iter()
+                .any(may_hold)
         {
             explanation.sentences.push(NEVER_RELEASED.to_owned());
         }

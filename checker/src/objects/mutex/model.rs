@@ -56,6 +56,9 @@ impl Model for Mutex {
         MutexState::default()
     }
 
+    /// Returns the mutex's state after a call with the answer `seen`, or `None` if that answer is
+    /// impossible in `state`. If `seen` is `None`, the outcome is unknown, and the call succeeds if
+    /// it can.
     #[inline]
     fn step(
         &self,
@@ -63,24 +66,24 @@ impl Model for Mutex {
         input: &MutexInput,
         seen: Option<&MutexOutput>,
     ) -> Option<MutexState> {
-        let held = |process, token| MutexState {
+        let held_by = |process, token| MutexState {
             holder: Some(process),
             token,
         };
 
         match (*input, seen) {
             (MutexInput::Acquire { process }, None) => Some(if state.holder.is_none() {
-                held(process, state.token)
+                held_by(process, state.token)
             } else {
                 *state
             }),
             (MutexInput::Acquire { process }, Some(MutexOutput::Granted(token))) => {
                 // A fencing token must exceed all earlier ones.
-                let increases = token.is_none() || *token > state.token;
-                if state.holder.is_some() || !increases {
+                let is_token_valid = token.is_none() || *token > state.token;
+                if state.holder.is_some() || !is_token_valid {
                     return None;
                 }
-                Some(held(process, token.or(state.token)))
+                Some(held_by(process, token.or(state.token)))
             }
             (MutexInput::Acquire { .. }, Some(MutexOutput::Refused)) => {
                 state.holder.is_some().then_some(*state)

@@ -2,7 +2,7 @@
 
 use testimony_core::Value;
 
-use super::model::moved;
+use super::model::transferred_value;
 use crate::spec::operations::Recorded;
 use crate::spec::values::distinct;
 
@@ -47,7 +47,7 @@ impl Arrival {
     ) -> Option<&'a Value> {
         match self {
             Arrival::Initial(place) => initial.get(place as usize),
-            Arrival::Enqueue(op) => moved(&operations[op as usize]),
+            Arrival::Enqueue(op) => transferred_value(&operations[op as usize]),
         }
     }
 }
@@ -76,7 +76,10 @@ impl QueueAnomaly {
             .iter()
             .chain(&behind)
             .filter_map(|entry| entry.value(initial, operations));
-        distinct(others.chain(moved(&operations[self.dequeue as usize])), &[])
+        distinct(
+            others.chain(transferred_value(&operations[self.dequeue as usize])),
+            &[],
+        )
     }
 }
 

@@ -32,10 +32,13 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         return Guesses::all([]);
     }
     // The guess is not exhaustive if there are enqueues, whose values may also have been initial.
-    let are_all = enqueues.is_empty() && first.windows(2).all(in_turn);
+    let is_exhaustive = enqueues.is_empty() && first.windows(2).all(in_turn);
     let values = first.iter().filter_map(|op| answer(op)?.value.clone());
     let guesses = Guesses::all([Value::list(values)]);
-    Guesses { are_all, ..guesses }
+    Guesses {
+        is_exhaustive,
+        ..guesses
+    }
 }
 
 /// The initial elements leave first, so each candidate is what the first dequeues of some order

@@ -18,7 +18,7 @@ use testimony_core::Value;
 
 use super::anomaly::{Cause, QueueAnomaly};
 use super::model::{Queue, QueueInput, QueueOutput};
-use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, tighten_deadline};
 use crate::decide::timeline::{Event, Timeline};
 use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
@@ -26,7 +26,7 @@ use crate::spec::decode::decode_key;
 use crate::spec::operations::Recorded;
 use crate::spec::partition::{Op, retain};
 use crate::spec::verdict::Algorithm;
-use pairs::Ways;
+use pairs::MoveSelection;
 
 type QueueOp = Op<QueueInput, QueueOutput>;
 
@@ -55,7 +55,7 @@ impl Hints<Queue> for QueueHints {
             };
             match dequeued.get(value) {
                 Some(&by) if !repeated.contains(value) && model.starts_empty() => {
-                    close(op, by);
+                    tighten_deadline(op, by);
                 }
                 None if op.returned.is_none() => *keep = false,
                 _ => {}
@@ -80,13 +80,14 @@ impl Hints<Queue> for QueueHints {
         limits: Limits<'_>,
     ) -> Option<(Found, Algorithm)> {
         let covered = ops.iter().all(is_well_formed);
-        let found = covered.then(|| pairs::search(model.initial(), ops, Ways::Few, limits))?;
+        let found =
+            covered.then(|| pairs::search(model.initial(), ops, MoveSelection::Pruned, limits))?;
         Some((found, Algorithm::QueuePairs))
     }
 
     fn search_plainly(&self, model: &Queue, ops: &[QueueOp], limits: Limits<'_>) -> Option<Found> {
         let covered = ops.iter().all(is_well_formed);
-        covered.then(|| pairs::search(model.initial(), ops, Ways::Every, limits))
+        covered.then(|| pairs::search(model.initial(), ops, MoveSelection::Exhaustive, limits))
     }
 }
 

@@ -5,7 +5,7 @@ use testimony_core::{Answer, Call, Function, Operation, Value};
 
 use super::anomaly::{Arrival, Cause, QueueAnomaly};
 use super::decide::anomaly;
-use super::model::moved;
+use super::model::transferred_value;
 use super::shrink::turns::enqueued_in_turn;
 use crate::explain::scene::{Scene, times};
 use crate::explain::words::values::short;
@@ -21,31 +21,31 @@ const OTHER_TURNS: &str =
 /// the values that make it so. `None` if it shows no such anomaly.
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let operations = links_as_positions(scene.operations);
-    let anomaly = anomaly(scene.start(), &operations)?;
-    let dequeue = scene.place_of(&operations[anomaly.dequeue as usize])?;
+    let anomaly = anomaly(scene.initial_elements(), &operations)?;
+    let dequeue = scene.index_of(&operations[anomaly.dequeue as usize])?;
 
     // These dequeues of unknown outcome may have taken a value before the blamed one.
-    let mut unknown_dequeues = scene.possible(&Function::Dequeue);
+    let mut unknown_dequeues = scene.possible_calls(&Function::Dequeue);
     unknown_dequeues.retain(|&op| scene.answer(op).is_none() && !scene.precedes(dequeue, op));
 
     // An excerpt is a counterexample that lacks some operations on its values.
     let is_excerpt = is_excerpt(scene);
-    let because = because(
+    let because = describe_cause(
         scene,
         &operations,
         &anomaly,
         is_excerpt,
         !unknown_dequeues.is_empty(),
     )?;
-    let elements = anomaly.elements(scene.start(), &operations);
+    let elements = anomaly.elements(scene.initial_elements(), &operations);
     let later_dequeue_clause = if anomaly.cause == Cause::Surplus || is_excerpt {
         String::new()
     } else {
-        taken_later(scene, dequeue, &elements).unwrap_or_default()
+        describe_later_dequeue(scene, dequeue, &elements).unwrap_or_default()
     };
     let headline = format!(
         "{}, {because}{later_dequeue_clause}",
-        scene.deed_at(dequeue)
+        scene.describe_with_time(dequeue)
     );
 
     let mut involved: Vec<usize> = elements
@@ -57,7 +57,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         involved.extend(unknown_dequeues);
     }
 
-    let mut explanation = scene.tell(headline, &involved);
+    let mut explanation = scene.explanation(headline, &involved);
     if anomaly.cause == Cause::Overtook {
         let late = operations_on(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
         explanation.cycle = late.and_then(|late| scene.cycle(dequeue, late));
@@ -68,21 +68,26 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     Some(explanation)
 }
 
-/// The second half of the headline, which says why the blamed dequeue is impossible: "but 3 was
-/// ahead of it". `has_unknown` says that a dequeue of unknown outcome may have come before it.
-fn because(
+/// Writes the second half of the headline, which says why the blamed dequeue is impossible: "but 3
+/// was ahead of it". `has_unknown_dequeue` says that a dequeue of unknown outcome may have come
+/// before it.
+fn describe_cause(
     scene: &Scene<'_>,
     operations: &[Recorded],
     anomaly: &QueueAnomaly,
     is_excerpt: bool,
-    has_unknown: bool,
+    has_unknown_dequeue: bool,
 ) -> Option<String> {
-    let dequeue = scene.place_of(&operations[anomaly.dequeue as usize])?;
+    let dequeue = scene.index_of(&operations[anomaly.dequeue as usize])?;
 
     // An excerpt lacks operations on its values, so its sentence does not say how they entered.
     if is_excerpt {
         return Some(match anomaly.cause {
-            Cause::Surplus => why_not_its_turn(scene, moved(&scene.operations[dequeue])?, dequeue),
+            Cause::Surplus => why_not_its_turn(
+                scene,
+                transferred_value(&scene.operations[dequeue])?,
+                dequeue,
+            ),
             Cause::NotEmpty => "but in every order of the others a value was inside".to_owned(),
             _ => "but in every order of the others it was the turn of another value".to_owned(),
         });
@@ -91,26 +96,26 @@ fn because(
     let values = anomaly
         .values
         .iter()
-        .filter_map(|entry| entry.value(scene.start(), operations))
+        .filter_map(|entry| entry.value(scene.initial_elements(), operations))
         .map(short)
         .collect::<Vec<_>>()
         .join(", ");
     let because = match (anomaly.cause, &anomaly.values[..]) {
-        (Cause::Surplus, _) => surplus(scene, dequeue)?,
+        (Cause::Surplus, _) => describe_surplus(scene, dequeue)?,
         (Cause::Overtook, &[ahead]) => format!(
-            "but {values} was ahead of it: {}, {UNTAKEN}",
-            entered(scene, operations, ahead)?
+            "but {values} was ahead of it: {}, {NOT_DEQUEUED_CLAUSE}",
+            describe_arrival(scene, operations, ahead)?
         ),
         (Cause::NotEmpty, &[inside]) => {
             format!(
-                "but {values} was inside: {}, {UNTAKEN}",
-                entered(scene, operations, inside)?
+                "but {values} was inside: {}, {NOT_DEQUEUED_CLAUSE}",
+                describe_arrival(scene, operations, inside)?
             )
         }
         (Cause::NotEmpty, _) => format!(
             "but at every moment until {} one of {values} was inside{}",
             scene.words.ended(dequeue),
-            if has_unknown {
+            if has_unknown_dequeue {
                 ": too few dequeues can have taken them"
             } else {
                 ""
@@ -126,11 +131,15 @@ fn because(
 }
 
 /// A clause that says how a value came into the queue.
-fn entered(scene: &Scene<'_>, operations: &[Recorded], arrival: Arrival) -> Option<String> {
+fn describe_arrival(
+    scene: &Scene<'_>,
+    operations: &[Recorded],
+    arrival: Arrival,
+) -> Option<String> {
     let Arrival::Enqueue(op) = arrival else {
         return Some("it was there from the start".to_owned());
     };
-    let op = scene.place_of(&operations[op as usize])?;
+    let op = scene.index_of(&operations[op as usize])?;
     let process = scene.words.process(op);
     Some(match scene.answer(op) {
         Some(_) => format!("{process} had enqueued it {}", scene.words.returned(op)),
@@ -140,7 +149,7 @@ fn entered(scene: &Scene<'_>, operations: &[Recorded], arrival: Arrival) -> Opti
 
 /// A clause that names the later dequeue of a value, to show that no omitted dequeue of unknown
 /// outcome took it.
-fn taken_later(scene: &Scene<'_>, dequeue: usize, values: &[Value]) -> Option<String> {
+fn describe_later_dequeue(scene: &Scene<'_>, dequeue: usize, values: &[Value]) -> Option<String> {
     let words = scene.words;
     let end = scene.words.recorded(dequeue).returned;
     let hidden = || {
@@ -150,40 +159,41 @@ fn taken_later(scene: &Scene<'_>, dequeue: usize, values: &[Value]) -> Option<St
     };
     hidden().find(|op| op.returned.is_none() && Some(op.called) <= end)?;
     let takes = |op: &Recorded| {
-        moved(op).is_some_and(|value| {
-            values.contains(value) && Some(value) != moved(&scene.operations[dequeue])
+        transferred_value(op).is_some_and(|value| {
+            values.contains(value) && Some(value) != transferred_value(&scene.operations[dequeue])
         })
     };
     let later = hidden().find(|op| op.returned >= end && takes(op))?;
     Some(format!(", given that {}", words.of_one(later).deed_at(0)))
 }
 
-const UNTAKEN: &str = "and no dequeue can have taken it by then";
+const NOT_DEQUEUED_CLAUSE: &str = "and no dequeue can have taken it by then";
 
 /// The operations that enqueued or dequeued a value.
 fn operations_on(scene: &Scene<'_>, value: &Value) -> impl Iterator<Item = usize> {
     let value = Some(canonical(value));
     (0..scene.operations.len())
-        .filter(move |&op| moved(&scene.operations[op]).map(canonical) == value)
+        .filter(move |&op| transferred_value(&scene.operations[op]).map(canonical) == value)
 }
 
-/// Why nothing was left of the value that a dequeue returned.
-fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
-    let value = moved(&scene.operations[dequeue])?;
+/// Writes the clause that says why no copy was left of the value that `dequeue` returned: it was
+/// never enqueued in time, or other dequeues took all copies.
+fn describe_surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
+    let value = transferred_value(&scene.operations[dequeue])?;
 
     // Operations that began after the dequeue had returned can neither supply nor take its copy.
     let (later, others): (Vec<usize>, Vec<usize>) = operations_on(scene, value)
         .filter(|&op| op != dequeue)
         .partition(|&op| scene.precedes(dequeue, op));
     let is_enqueue = |op: &usize| scene.operations[*op].input.f == Function::Enqueue;
-    let (puts, takes): (Vec<usize>, Vec<usize>) = others.into_iter().partition(is_enqueue);
+    let (enqueues, dequeues): (Vec<usize>, Vec<usize>) = others.into_iter().partition(is_enqueue);
 
-    let copies = puts.len() + scene.starts_with(value);
-    Some(match (copies, &takes[..]) {
+    let copies = enqueues.len() + scene.initial_copies(value);
+    Some(match (copies, &dequeues[..]) {
         (0, _) => {
             let when = match later.into_iter().find(is_enqueue) {
-                Some(put) => {
-                    let began = scene.words.began(put);
+                Some(enqueue) => {
+                    let began = scene.words.began(enqueue);
                     let ended = scene.words.ended(dequeue);
                     format!("before {began}, and the dequeue returned at {ended}")
                 }
@@ -198,7 +208,7 @@ fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
         ),
         _ => format!(
             "but other dequeues took it {}, and it had been in the queue at most {}",
-            times(takes.len()),
+            times(dequeues.len()),
             times(copies)
         ),
     })
@@ -208,7 +218,7 @@ fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
 fn was_left(scene: &Scene<'_>, value: &Value, op: usize) -> bool {
     let end = scene.words.recorded(op).returned;
     let all = scene.words.original().iter();
-    let same = all.filter(|other| moved(other) == Some(value));
+    let same = all.filter(|other| transferred_value(other) == Some(value));
     let (puts, takes): (Vec<_>, Vec<_>) =
         same.partition(|other| other.input.f == Function::Enqueue);
     let possible = puts.iter().filter(|put| Some(put.called) <= end).count();
@@ -236,14 +246,16 @@ fn why_not_its_turn(scene: &Scene<'_>, value: &Value, op: usize) -> String {
 /// Whether the counterexample lacks operations on its values.
 fn is_excerpt(scene: &Scene<'_>) -> bool {
     let shown = scene.operations.iter();
-    let values: FxHashSet<&Value> = shown.filter_map(moved).collect();
+    let values: FxHashSet<&Value> = shown.filter_map(transferred_value).collect();
     let end = scene.words.ends_by();
     let mut others = scene
         .words
         .since_anchor()
         .filter(|op| Some(op.called) <= end);
-    let same = |op: &Operation<Call, Answer>| moved(op).is_some_and(|value| values.contains(value));
-    scene.start().is_empty() && others.any(|op| same(op) && !scene.words.shows(op))
+    let same = |op: &Operation<Call, Answer>| {
+        transferred_value(op).is_some_and(|value| values.contains(value))
+    };
+    scene.initial_elements().is_empty() && others.any(|op| same(op) && !scene.words.shows(op))
 }
 
 #[cfg(test)]

@@ -167,7 +167,7 @@ impl Decode for Queue {
 }
 
 /// The value that an operation put in or took out.
-pub(super) fn moved(operation: &Recorded) -> Option<&Value> {
+pub(super) fn transferred_value(operation: &Recorded) -> Option<&Value> {
     let value = match (&operation.input.f, &operation.outcome) {
         (Function::Enqueue, _) => &operation.input.value,
         (_, Outcome::Completed(answer)) => &answer.value,

@@ -12,7 +12,7 @@ use rustc_hash::FxHashSet;
 use testimony_core::{Answer, Call, Function, Value};
 
 use super::decide::anomaly;
-use super::model::{Queue, moved};
+use super::model::{Queue, transferred_value};
 use crate::shrink::reductions::{Anchor, Lead, Reductions};
 use crate::spec::operations::{Recorded, filter, returned_value};
 use crate::spec::values::{canonical, distinct};
@@ -44,12 +44,17 @@ impl Reductions for Queue {
     }
 
     fn elements(&self, operations: &[Recorded]) -> Vec<Value> {
-        distinct(operations.iter().filter_map(moved), self.initial())
+        distinct(
+            operations.iter().filter_map(transferred_value),
+            self.initial(),
+        )
     }
 
     fn without(&self, operations: &[Recorded], gone: &FxHashSet<Value>) -> Option<Vec<Recorded>> {
         let is_gone = |value: &Value| gone.contains(&canonical(value));
-        Some(filter(operations, |op| !moved(op).is_some_and(is_gone)))
+        Some(filter(operations, |op| {
+            !transferred_value(op).is_some_and(is_gone)
+        }))
     }
 
     /// The batches of values ([`Turns`]) from which the shrinker may cut an excerpt. There are none

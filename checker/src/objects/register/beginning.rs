@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use testimony_core::{Function, Position, Value};
 
-use crate::objects::guesses::{Guesses, MOST, SOMETHING, added};
+use crate::objects::guesses::{Guesses, MOST_GUESSES, PLACEHOLDER, added};
 use crate::objects::starts::Starts;
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
@@ -29,38 +29,40 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
 /// Guesses the initial value of a register or a map's key. The first operation to return that
 /// reveals or overwrites the value bounds the search: only operations called by then can have seen
 /// the initial value. Their adds and appends are undone in every combination.
-fn from_found(operations: &[&Recorded], found: fn(&Recorded) -> Option<Value>) -> Guesses {
+fn from_found(operations: &[&Recorded], observed_value: fn(&Recorded) -> Option<Value>) -> Guesses {
     let end = operations
         .iter()
         .find(|op| answer(op).is_some() && (value_found(op).is_some() || changes_cell(op)))
         .and_then(|op| op.returned)
         .unwrap_or(Position::MAX);
-    let early = || operations.iter().filter(|op| op.called <= end);
-    let observed: Vec<Value> = early().filter_map(|op| found(op)).collect();
+    let early_operations = || operations.iter().filter(|op| op.called <= end);
+    let observed: Vec<Value> = early_operations()
+        .filter_map(|op| observed_value(op))
+        .collect();
 
     // An observed number may include any subset of the adds.
-    let added = sums(early().filter_map(|op| added(op)));
-    let mut numbers = Vec::new();
+    let possible_sums = subset_sums(early_operations().filter_map(|op| added(op)));
+    let mut initial_numbers = Vec::new();
     for value in &observed {
         if let Value::Int(number) = value {
-            for sum in &added {
-                numbers.push(Value::Int(number.saturating_sub(*sum)));
+            for sum in &possible_sums {
+                initial_numbers.push(Value::Int(number.saturating_sub(*sum)));
             }
         }
     }
 
     // An observed text may end with any of the appends.
-    let appended = sorted_once(early().filter_map(|op| appended(op)));
-    let mut values = before_appends(observed, &appended);
-    values.extend(numbers);
+    let appended = sorted_once(early_operations().filter_map(|op| appended(op)));
+    let mut values = strip_appended_suffixes(observed, &appended);
+    values.extend(initial_numbers);
 
     // Placeholders stand for an initial value that no answer reveals.
-    values.push(Value::str(SOMETHING));
-    if added.len() > 1 {
+    values.push(Value::str(PLACEHOLDER));
+    if possible_sums.len() > 1 {
         values.push(Value::Int(SOME_NUMBER));
     }
 
-    let was_empty = early().any(|op| {
+    let was_empty = early_operations().any(|op| {
         let seen = answer(op).and_then(|answer| answer.value.as_ref());
         op.input.f == Function::Read && seen == Some(&Value::Null)
     });
@@ -70,8 +72,9 @@ fn from_found(operations: &[&Recorded], found: fn(&Recorded) -> Option<Value>) -
     }
 }
 
-/// The subset sums of these numbers. A list longer than [`MOST`] means that there are too many.
-fn sums(numbers: impl Iterator<Item = i64>) -> Vec<i64> {
+/// The subset sums of these numbers. A list longer than [`MOST_GUESSES`] means that there are too
+/// many.
+fn subset_sums(numbers: impl Iterator<Item = i64>) -> Vec<i64> {
     let mut sums = vec![0];
     for number in numbers {
         let with: Vec<i64> = sums
@@ -79,7 +82,7 @@ fn sums(numbers: impl Iterator<Item = i64>) -> Vec<i64> {
             .map(|sum: &i64| sum.saturating_add(number))
             .collect();
         sums = sorted_once([sums, with].concat());
-        if sums.len() > MOST {
+        if sums.len() > MOST_GUESSES {
             break;
         }
     }
@@ -115,11 +118,11 @@ fn appended(op: &Recorded) -> Option<&str> {
 }
 
 /// The texts that remain when some of the appended suffixes are stripped.
-fn before_appends(observed: Vec<Value>, appended: &[&str]) -> Vec<Value> {
+fn strip_appended_suffixes(observed: Vec<Value>, appended: &[&str]) -> Vec<Value> {
     let mut open: VecDeque<Value> = observed.into();
     let mut all = Vec::new();
     while let Some(value) = open.pop_front() {
-        if all.len() > MOST || all.contains(&value) {
+        if all.len() > MOST_GUESSES || all.contains(&value) {
             continue;
         }
         if let Value::Str(text) = &value {

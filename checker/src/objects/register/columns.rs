@@ -18,7 +18,7 @@ use crate::spec::partition::narrow;
 /// or `None` if that value occurs nowhere in the history. O(n).
 ///
 /// The zone of a value lies between the first return and the last call of the operations that wrote
-/// or saw it. To excuse a register is to leave it to other algorithms.
+/// or saw it. A register that is not covered is left to other algorithms.
 pub(crate) fn zones(
     history: &CompactHistory,
     keys: &Keys,
@@ -31,7 +31,7 @@ pub(crate) fn zones(
     for &(later, _) in history.links() {
         let row = &history.rows()[later as usize];
         if row.fate != Fate::Failed {
-            zones.excuse(keys.number(row.key));
+            zones.mark_not_covered(keys.number(row.key));
         }
     }
 
@@ -46,7 +46,7 @@ pub(crate) fn zones(
 
     for number in remaining_rows.into_iter().flatten() {
         // Stop early if the only register turns out not to be covered.
-        if keys.len() == 1 && zones.is_excused(0) {
+        if keys.len() == 1 && zones.is_not_covered(0) {
             break;
         }
         feeder.feed_row(number, &mut zones);
@@ -140,7 +140,7 @@ impl ZoneFeeder<'_> {
         match role(row) {
             _ if row.fate == Fate::Failed => {}
             Some(role) => zones.add_row(number, self.row(row, role)),
-            None => zones.excuse(self.keys.number(row.key)),
+            None => zones.mark_not_covered(self.keys.number(row.key)),
         }
     }
 

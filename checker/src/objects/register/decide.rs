@@ -27,11 +27,11 @@ use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Algorithm;
-use sums::without_sums;
+use sums::adds_as_swaps;
 use texts::without_appends;
 use unneeded::without_unneeded;
 use unnoticed::without_unnoticed;
-use writers::{Unwritten, close_writers};
+use writers::{Unwritten, require_observed_writers};
 
 type CellOp = Op<CellInput, CellOutput>;
 
@@ -47,7 +47,7 @@ impl Hints<Cell> for CellHints {
             let swaps = without_appends(model.initial(), ops)?;
             return clusters::decide(&Value::Int(texts::FIRST), &swaps);
         }
-        let ops = &*without_sums(model.initial(), ops)?;
+        let ops = &*adds_as_swaps(model.initial(), ops)?;
         clusters::decide(model.initial(), ops)
             .or_else(|| gaps::judge(model.initial(), ops).decided(Algorithm::CellGreedy, ops))
     }
@@ -70,17 +70,22 @@ impl Hints<Cell> for CellHints {
         ))
     }
 
+    /// Makes a register's history cheaper to search, without changing its verdict. Drops the
+    /// operations of unknown outcome that cannot matter, gives deadlines to those that must have
+    /// happened, and merges values that no answer tells apart. `impossible` in the result names an
+    /// operation that no order explains, if one is noticed.
     fn simplify(&self, model: &Cell, ops: &[CellOp], budget: &Budget) -> Simplified<Cell> {
-        let Some(rewritten) = without_sums(model.initial(), ops) else {
+        let Some(rewritten) = adds_as_swaps(model.initial(), ops) else {
             return Simplified::to(ops.to_vec());
         };
 
         // Each simplification makes room for the others, so repeat them until none drops more.
         let mut ops = rewritten.into_owned();
         for _ in 0..ROUNDS {
-            let before = ops.len();
+            let length_before = ops.len();
             ops = without_unneeded(model.initial(), ops);
-            let impossible = match close_writers(model.initial(), &mut ops) {
+            let impossible = match require_observed_writers(model.initial(), &mut ops) {
+                // Two values that were written once cannot both have been there at the same time.
                 Ok(observations) => zones::conflict(&ops, &observations),
                 Err(Unwritten { reader }) => Some(reader),
             };
@@ -92,7 +97,7 @@ impl Hints<Cell> for CellHints {
                     ..Simplified::to(ops)
                 };
             }
-            if ops.len() == before || budget.stopped() {
+            if ops.len() == length_before || budget.stopped() {
                 break;
             }
         }
@@ -171,26 +176,26 @@ fn abstraction(ops: &[CellOp]) -> RegisterAbstraction {
     }
     texts.sort();
 
-    let something = (i64::MIN..)
+    let unused_number = (i64::MIN..)
         .map(Value::Int)
         .find(|value| !mentioned.contains(value))
         .expect("a partition mentions fewer values than there are numbers");
 
     // A text that begins with an unused letter cannot grow into a mentioned one.
-    let some_text = if texts_matter {
+    let unused_text = if texts_matter {
         let unused = ('\u{e000}'..=char::MAX)
             .find(|&letter| !texts.iter().any(|text| text.contains(letter)))
             .expect("few letters are used");
         Value::str(&unused.to_string())
     } else {
-        something.clone()
+        unused_number.clone()
     };
 
     RegisterAbstraction {
         mentioned,
         texts,
-        some_text,
-        something,
+        some_text: unused_text,
+        something: unused_number,
     }
 }
 

@@ -38,7 +38,7 @@ struct Before {
 struct Group {
     value: Value,
     /// The operation that wrote the value; `None` for the initial value.
-    maker: Option<usize>,
+    writer: Option<usize>,
     /// The operations that saw the value.
     readers: Vec<usize>,
 }
@@ -56,13 +56,17 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         return growth::explain(operations, words);
     }
 
-    let restored = with_sums(operations, words)?;
+    let restored = with_recorded_sums(operations, words)?;
     let operations = &*restored;
 
     // If the counterexample shows the operation that replaces its dropped prefix (the anchor), that
     // operation's value serves as the initial one.
-    let is_replaced = words.anchor().is_some_and(|anchor| words.shows(anchor));
-    let start = if is_replaced { None } else { Some(initial) };
+    let starts_at_anchor = words.anchor().is_some_and(|anchor| words.shows(anchor));
+    let start = if starts_at_anchor {
+        None
+    } else {
+        Some(initial)
+    };
     let groups = match groups(start, operations) {
         Ok(groups) => groups,
         Err(reader) => return never_written(reader, initial, operations, words),
@@ -87,7 +91,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
 
 /// The operations with the recorded sums of their adds restored, which shrinking may have dropped.
 /// `None` if some add returned no sum, since the writers of values are then unknown.
-fn with_sums<'a>(
+fn with_recorded_sums<'a>(
     operations: &'a [Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Cow<'a, [Operation<Call, Answer>]>> {
@@ -113,27 +117,27 @@ fn with_sums<'a>(
     Some(Cow::Owned(restored))
 }
 
-/// For each value that was written exactly once, its writer and its readers. The error is the
-/// number of an operation that saw a value which nothing wrote.
+/// Groups each value that was written exactly once with its writer and its readers. The error is
+/// the number of an operation that saw a value which nothing wrote.
 fn groups(
     initial: Option<&Value>,
     operations: &[Operation<Call, Answer>],
 ) -> Result<Vec<Group>, usize> {
     // The initial value counts as made once, by no operation.
-    let mut makers: FxHashMap<Value, Vec<Option<usize>>> = FxHashMap::default();
+    let mut writers: FxHashMap<Value, Vec<Option<usize>>> = FxHashMap::default();
     if let Some(initial) = initial {
-        makers.insert(initial.clone(), vec![None]);
+        writers.insert(initial.clone(), vec![None]);
     }
     for (number, operation) in operations.iter().enumerate() {
         if let Some(value) = made(operation) {
-            makers.entry(value).or_default().push(Some(number));
+            writers.entry(value).or_default().push(Some(number));
         }
     }
 
     let mut readers: FxHashMap<Value, Vec<usize>> = FxHashMap::default();
     for (number, operation) in operations.iter().enumerate() {
         if let Some(value) = seen(operation) {
-            if !makers.contains_key(&value) {
+            if !writers.contains_key(&value) {
                 return Err(number);
             }
             readers.entry(value).or_default().push(number);
@@ -141,12 +145,12 @@ fn groups(
     }
 
     let mut groups = Vec::new();
-    for (value, makers) in makers {
-        if let [maker] = makers[..] {
+    for (value, writers) in writers {
+        if let [writer] = writers[..] {
             let readers = readers.remove(&value).unwrap_or_default();
             groups.push(Group {
                 value,
-                maker,
+                writer,
                 readers,
             });
         }
@@ -220,17 +224,18 @@ fn overwritten(
     })
 }
 
-/// An operation that saw the value ended before the one that made it began.
+/// Explains a read of the group's value that ended before the value's only write began, if there is
+/// one.
 fn seen_too_early(
     group: &Group,
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Explanation> {
-    let maker = group.maker?;
+    let writer = group.writer?;
     let reader = *group
         .readers
         .iter()
-        .find(|&&reader| precedes(operations, reader, maker))?;
+        .find(|&&reader| precedes(operations, reader, writer))?;
 
     // Real time puts the reader first, but the value puts its only writer first.
     Some(Explanation {
@@ -238,17 +243,17 @@ fn seen_too_early(
             "{} (returned at {}) before {} began at {}; no other operation wrote that value",
             words.deed(reader),
             words.ended(reader),
-            words.doing(maker),
-            words.began(maker)
+            words.doing(writer),
+            words.began(writer)
         ),
         sentences: vec![
             format!("{}.", words.sentence(reader)),
-            format!("{}.", words.sentence(maker)),
+            format!("{}.", words.sentence(writer)),
         ],
-        marked: vec![operations[reader].call.index, operations[maker].call.index],
+        marked: vec![operations[reader].call.index, operations[writer].call.index],
         cycle: Some(vec![
-            edge(operations, reader, maker, Why::RealTime),
-            edge(operations, maker, reader, Why::ReadsFrom),
+            edge(operations, reader, writer, Why::RealTime),
+            edge(operations, writer, reader, Why::ReadsFrom),
         ]),
         ..Explanation::default()
     })
@@ -372,20 +377,23 @@ fn stands_before(
         });
     // An unknown update whose value was never read need not have happened.
     let happened = second
-        .maker
-        .filter(|&maker| answer(&operations[maker]).is_some() || !second.readers.is_empty());
-    let swap = happened.filter(|&maker| {
-        let call = &operations[maker].input;
+        .writer
+        .filter(|&writer| answer(&operations[writer]).is_some() || !second.readers.is_empty());
+    let swap = happened.filter(|&writer| {
+        let call = &operations[writer].input;
         call.f == Function::Cas && pair(call).is_some_and(|(old, _)| old == first.value)
     });
-    let initial = (first.maker.is_none() && happened.is_some()).then_some(Precedence::Initial);
+    let initial = (first.writer.is_none() && happened.is_some()).then_some(Precedence::Initial);
     real.map(Precedence::Time)
         .or(swap.map(Precedence::Swap))
         .or(initial)
 }
 
 fn members(group: &Group) -> impl Iterator<Item = usize> {
-    group.maker.into_iter().chain(group.readers.iter().copied())
+    group
+        .writer
+        .into_iter()
+        .chain(group.readers.iter().copied())
 }
 
 /// The cycle made of the edge from `from` to `to`, and the shortest path back.

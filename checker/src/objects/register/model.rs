@@ -173,18 +173,21 @@ impl Model for Cell {
         self.abstract_value(self.initial.clone())
     }
 
+    /// Returns the register's value after a call with the answer `seen`, or `None` if that answer
+    /// is impossible in `state`. `seen` is `None` if the outcome is unknown. Null stands for an
+    /// absent value, and `abstract_value` merges the values that no answer tells apart.
     fn step(&self, state: &Value, input: &CellInput, seen: Option<&CellOutput>) -> Option<Value> {
         use CellInput as In;
         use CellOutput as Out;
 
-        let same = |legal: bool| legal.then(|| state.clone());
+        let unchanged_if = |legal: bool| legal.then(|| state.clone());
         let present = *state != Value::Null;
         match (input, seen) {
             (In::Read | In::Contains, None) | (In::Contains, Some(Out::Done)) => {
                 Some(state.clone())
             }
-            (In::Read, Some(Out::Value(value))) => same(state == value),
-            (In::Contains, Some(Out::Was(was))) => same(present == *was),
+            (In::Read, Some(Out::Value(value))) => unchanged_if(state == value),
+            (In::Contains, Some(Out::Was(was_present))) => unchanged_if(present == *was_present),
 
             (In::Write(value), None | Some(Out::Done)) => Some(self.abstract_value(value.clone())),
             (In::Cas(old, new), None) if state == old => Some(self.abstract_value(new.clone())),
@@ -192,13 +195,15 @@ impl Model for Cell {
             (In::Cas(old, new), Some(Out::Swapped)) => {
                 (state == old).then(|| self.abstract_value(new.clone()))
             }
-            (In::Cas(old, _), Some(Out::NotSwapped(None))) => same(state != old),
+            (In::Cas(old, _), Some(Out::NotSwapped(None))) => unchanged_if(state != old),
             (In::Cas(old, _), Some(Out::NotSwapped(Some(actual)))) => {
-                same(state == actual && state != old)
+                unchanged_if(state == actual && state != old)
             }
 
             (In::Remove, None | Some(Out::Done)) => Some(Value::Null),
-            (In::Remove, Some(Out::Was(was))) => (present == *was).then_some(Value::Null),
+            (In::Remove, Some(Out::Was(was_present))) => {
+                (present == *was_present).then_some(Value::Null)
+            }
 
             // Without an answer, an append or an add that does not fit the value changes nothing.
             (In::Append(text), None) => Some(
@@ -208,14 +213,14 @@ impl Model for Cell {
             (In::Append(text), Some(Out::Done)) => {
                 appended(state, text).map(|value| self.abstract_value(value))
             }
-            (In::Add(more), None) => Some(
-                added(state, *more)
+            (In::Add(amount), None) => Some(
+                added(state, *amount)
                     .map_or_else(|| state.clone(), |value| self.abstract_value(value)),
             ),
-            (In::Add(more), Some(Out::Done)) => {
-                added(state, *more).map(|value| self.abstract_value(value))
+            (In::Add(amount), Some(Out::Done)) => {
+                added(state, *amount).map(|value| self.abstract_value(value))
             }
-            (In::Add(more), Some(Out::Value(sum))) => added(state, *more)
+            (In::Add(amount), Some(Out::Value(sum))) => added(state, *amount)
                 .filter(|found| found == sum)
                 .map(|value| self.abstract_value(value)),
 

@@ -68,15 +68,15 @@ impl Values {
         Ok(key)
     }
 
-    /// Which updates an operation must have seen for its answer to be right. `None` if the answer
-    /// reveals nothing.
+    /// Works out which updates an operation must have seen for its answer to be right. `None` if
+    /// the answer reveals nothing.
     ///
     /// A read of 5 needs a write of 5 as the last update that it saw, or no update if 5 is the
     /// initial value. Where an answer cannot be traced to updates in this way, as on a key with
     /// adds, the need is to replay them on the model.
     fn need(&self, exchange: CellExchange) -> Option<Need> {
         // An answer says that the register held some value, or that it did not.
-        let (value, is_equal) = match exchange {
+        let (value, held_value) = match exchange {
             (In::Append(_) | In::Add(_), Some(_)) if self.is_untraceable => {
                 return Some(Need::Replay);
             }
@@ -95,17 +95,17 @@ impl Values {
         // With appends, a text may be the work of several updates.
         let has_appends = self.speller.borrow().has_appends();
         if has_appends && let Value::Str(read_text) = &value {
-            if !is_equal {
+            if !held_value {
                 return Some(Need::Replay);
             }
             if !read_text.is_empty() {
-                return Some(self.spelling(read_text));
+                return Some(self.need_for_text(read_text));
             }
         }
 
         // Otherwise the last visible update decides the value alone.
         let writers = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
-        let possible_last_updates = if is_equal {
+        let possible_last_updates = if held_value {
             writers.to_vec()
         } else {
             self.updates
@@ -114,7 +114,7 @@ impl Values {
                 .filter(|op| writers.binary_search(op).is_err())
                 .collect()
         };
-        let fits_initial_value = (self.initial == value) == is_equal;
+        let fits_initial_value = (self.initial == value) == held_value;
         Some(Need::Ending(Ending {
             among: self.updates.clone(),
             bases: possible_last_updates,
@@ -125,7 +125,7 @@ impl Values {
     }
 
     /// The write and the appends that a read of the text `whole` must have seen.
-    fn spelling(&self, whole: &str) -> Need {
+    fn need_for_text(&self, whole: &str) -> Need {
         let (length, tail) = match self.speller.borrow_mut().spell(whole.as_bytes()) {
             Spelling::Impossible => return Need::impossible(),
             Spelling::Only(length, tail) => (length, tail),

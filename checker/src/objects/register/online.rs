@@ -78,7 +78,7 @@ pub(crate) struct ZonedRegister {
     /// The values that may be there, now or later.
     values: FxHashMap<Value, Written>,
     line: Line,
-    late: bool,
+    missed_late_answer: bool,
 }
 
 /// An operation that has not ended.
@@ -103,7 +103,7 @@ struct Written {
     called: RegisterMoment,
     /// The first return of an operation that wrote or read the value, which begins its zone. `None`
     /// until the value is known to have been written.
-    began: Option<RegisterMoment>,
+    zone_start: Option<RegisterMoment>,
 }
 
 /// A synthetic operation that summarizes part of a register's past for the search that takes over.
@@ -131,7 +131,7 @@ impl ZonedRegister {
         let start = Written {
             writer: None,
             called: 0,
-            began: Some(0),
+            zone_start: Some(0),
         };
         ZonedRegister {
             now: 0,
@@ -140,7 +140,7 @@ impl ZonedRegister {
             reads: VecDeque::new(),
             values: FxHashMap::from_iter([(initial.clone(), start)]),
             line: Line::starting_with(initial),
-            late: false,
+            missed_late_answer: false,
         }
     }
 
@@ -167,7 +167,7 @@ impl ZonedRegister {
         let Some(written) = self.values.get_mut(value) else {
             return Judged::Illegal;
         };
-        if let Some(began) = written.began {
+        if let Some(began) = written.zone_start {
             return if self.line.extend(began, called) {
                 Judged::Legal
             } else {
@@ -175,7 +175,7 @@ impl ZonedRegister {
             };
         }
         let now = self.now + 1;
-        written.began = Some(now);
+        written.zone_start = Some(now);
         self.line
             .begin(now, called.max(written.called), value.clone());
         if let Some(op) = written.writer
@@ -189,17 +189,17 @@ impl ZonedRegister {
     /// A write has returned. If its value was read, that says nothing new.
     fn write_returned(&mut self, op: u64, value: &Value, called: RegisterMoment) -> Judged {
         let now = self.now + 1;
-        if let Some(written) = self.ended(op, value)
-            && written.began.is_none()
+        if let Some(written) = self.close_write(op, value)
+            && written.zone_start.is_none()
         {
-            written.began = Some(now);
+            written.zone_start = Some(now);
             self.line.begin(now, called, value.clone());
         }
         Judged::Legal
     }
 
     /// Marks the write `op` as no longer open. Returns `None` if its value has been forgotten.
-    fn ended(&mut self, op: u64, value: &Value) -> Option<&mut Written> {
+    fn close_write(&mut self, op: u64, value: &Value) -> Option<&mut Written> {
         let written = self.values.get_mut(value)?;
         (written.writer == Some(op)).then(|| {
             written.writer = None;
@@ -240,8 +240,9 @@ impl ZonedRegister {
         true
     }
 
-    /// A short history, in the order of calls, that allows the same continuations as the real one.
-    /// Also returns the open writes that it treats as completed because their values were read.
+    /// Builds a short history, in the order of calls, that allows the same continuations as the
+    /// real one. Also returns the open writes that it treats as completed because their values were
+    /// read.
     ///
     /// The search takes over from it. A value's zone lies between the first return and the
     /// last call of the operations that wrote or read it.
@@ -264,7 +265,7 @@ impl ZonedRegister {
 
         // A value without a zone has a write that is open or unknown, and may still take effect.
         for (value, written) in &self.values {
-            if written.began.is_some() {
+            if written.zone_start.is_some() {
                 continue;
             }
             past.push(Past {
@@ -316,10 +317,11 @@ impl FastPath<Cell> for ZonedRegister {
             return None;
         }
 
+        let op = self.next;
         let called = self.now + 1;
         let access = match input {
             CellInput::Read => {
-                self.reads.push_back((self.next, called));
+                self.reads.push_back((op, called));
                 OpenAccess::Read { called }
             }
             CellInput::Write(value) => {
@@ -328,9 +330,9 @@ impl FastPath<Cell> for ZonedRegister {
                     return None;
                 }
                 let written = Written {
-                    writer: Some(self.next),
+                    writer: Some(op),
                     called,
-                    began: None,
+                    zone_start: None,
                 };
                 self.values.insert(value.clone(), written);
                 OpenAccess::Write {
@@ -343,16 +345,18 @@ impl FastPath<Cell> for ZonedRegister {
         };
 
         self.now = called;
-        self.open.insert(self.next, access);
+        self.open.insert(op, access);
         self.next += 1;
-        Some(self.next - 1)
+        Some(op)
     }
 
     /// Ends an open operation, and judges whether its outcome fits the history so far.
     fn end(&mut self, op: u64, outcome: &Outcome<CellOutput>) -> Judged {
         let Some(access) = self.open.remove(&op) else {
             // The read was open for so long that its outcome has been taken as unknown.
-            self.late |= !matches!(outcome, Outcome::Unknown);
+            if !matches!(outcome, Outcome::Unknown) {
+                self.missed_late_answer = true;
+            }
             return Judged::Legal;
         };
 
@@ -371,7 +375,7 @@ impl FastPath<Cell> for ZonedRegister {
                 Judged::Legal
             }
             (OpenAccess::Write { value, .. }, Outcome::Unknown) => {
-                self.ended(op, value);
+                self.close_write(op, value);
                 Judged::Legal
             }
             (_, Outcome::Completed(_)) => Judged::NotCovered,
@@ -388,7 +392,7 @@ impl FastPath<Cell> for ZonedRegister {
     }
 
     fn is_late(&self) -> bool {
-        self.late
+        self.missed_late_answer
     }
 
     /// Treats the oldest open reads as unknown, until what they hold fits half of the window.

@@ -59,7 +59,7 @@ impl Reductions for CellReductions {
     }
 
     /// For a write or a map's remove, its outcome without a result, which is legal in every state.
-    fn anywhere(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
+    fn always_legal_outcome(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
         let f = &operation.input.f;
         let overwrites = *f == Function::Write || self.is_map && *f == Function::Remove;
         overwrites.then(|| unanswered(&operation.outcome))

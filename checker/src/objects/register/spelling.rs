@@ -1,5 +1,7 @@
 //! Splits a text that was read into a written beginning and the appends that followed it.
 
+use std::ops::Range;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::Value;
 
@@ -102,22 +104,14 @@ impl Speller {
     /// ones. With `"a"` written, and `"b"`, `"c"` and `"bc"` appended, `"abc"` has two. Counts stop
     /// at 2, since only "none", "one" and "several" matter.
     fn count_splits(&mut self, whole: &[u8]) {
-        // The counts stay valid for the prefixes that this text shares with the last one.
-        let mut shared = whole.len().min(self.whole.len());
-        if whole[..shared] != self.whole[..shared] {
-            let pairs = whole.iter().zip(&self.whole);
-            shared = pairs.take_while(|(a, b)| a == b).count();
-        }
-        self.whole.truncate(shared);
-        self.whole.extend(&whole[shared..]);
-        self.prefixes.truncate(shared + 1);
-        let uncounted = self.prefixes.len()..whole.len() + 1;
-        self.prefixes.resize(uncounted.end, TextPrefix::default());
+        let uncounted = self.switch_to_text(whole);
 
         // A prefix that was written as a whole has one split, without any append.
         let [written_lengths, appended_lengths] = &self.lengths;
         for &end in written_lengths.iter().filter(|end| uncounted.contains(end)) {
-            self.prefixes[end].splits = self.beginnings.contains(&whole[..end]).into();
+            if self.beginnings.contains(&whole[..end]) {
+                self.prefixes[end].splits = 1;
+            }
         }
 
         // An append carries the splits of one prefix over to a longer one. It may start in the
@@ -143,6 +137,23 @@ impl Speller {
                 }
             }
         }
+    }
+
+    /// Makes `whole` the current text, and returns the lengths of the prefixes that have no count
+    /// yet.
+    fn switch_to_text(&mut self, whole: &[u8]) -> Range<usize> {
+        // The counts stay valid for the prefixes that this text shares with the last one.
+        let mut shared = whole.len().min(self.whole.len());
+        if whole[..shared] != self.whole[..shared] {
+            let pairs = whole.iter().zip(&self.whole);
+            shared = pairs.take_while(|(a, b)| a == b).count();
+        }
+        self.whole.truncate(shared);
+        self.whole.extend(&whole[shared..]);
+        self.prefixes.truncate(shared + 1);
+        let uncounted = self.prefixes.len()..whole.len() + 1;
+        self.prefixes.resize(uncounted.end, TextPrefix::default());
+        uncounted
     }
 }
 

@@ -158,11 +158,11 @@ impl Zones {
     }
 
     /// Marks a register as not covered, which leaves it to other algorithms.
-    pub(super) fn excuse(&mut self, register: u32) {
+    pub(super) fn mark_not_covered(&mut self, register: u32) {
         self.out_of_play[register as usize] = true;
     }
 
-    pub(super) fn is_excused(&self, register: u32) -> bool {
+    pub(super) fn is_not_covered(&self, register: u32) -> bool {
         self.out_of_play[register as usize]
     }
 
@@ -183,7 +183,7 @@ impl Zones {
         if made.is_none() {
             self.earlier[number as usize] = std::mem::replace(&mut cluster.reader, number);
         } else if cluster.writer != NONE {
-            self.excuse(row.register);
+            self.mark_not_covered(row.register);
         } else {
             cluster.writer = number;
             if let Some(from) = saw {
@@ -345,14 +345,15 @@ impl Zones {
             reader,
             register,
         } = self.at(first);
-        if register == NONE || self.is_excused(register) {
+        if register == NONE || self.is_not_covered(register) {
             return Ok(None);
         }
 
-        // A value was seen if it was read, or replaced by a compare-and-set.
         let link = self.link(first);
-        let seen = reader != NONE || link.successor != NONE;
-        if writer == NONE && seen {
+        let was_read = reader != NONE;
+        let was_swapped_out = link.successor != NONE;
+        let was_seen = was_read || was_swapped_out;
+        if writer == NONE && was_seen {
             return Err(Clash::Unwritten(first));
         }
 
@@ -365,7 +366,7 @@ impl Zones {
         // A swap's target starts no block. An unknown write or an initial value does only if it was
         // seen.
         let is_unknown_or_initial = first_return == NONE || writer == START;
-        if link.is_target || (is_unknown_or_initial && !seen) {
+        if link.is_target || (is_unknown_or_initial && !was_seen) {
             return Ok(None);
         }
 

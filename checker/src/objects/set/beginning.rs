@@ -1,7 +1,7 @@
 //! Guesses the contents of a set before its first recorded operation.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::{Function, Value};
+use testimony_core::{Function, Position, Value};
 
 use crate::objects::guesses::{Guesses, Insertions, Sighted};
 use crate::objects::starts::{Starts, each_subset, first_return};
@@ -33,12 +33,12 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         return Guesses::all([]);
     }
     Guesses {
-        are_all: perhaps.is_empty(),
+        is_exhaustive: perhaps.is_empty(),
         ..Guesses::all([Value::list(surely), Value::list(sorted_once(listed))])
     }
 }
 
-/// The candidates for the initial elements of a set.
+/// Lists the candidates for the initial elements of a set.
 ///
 /// Whether an element was there initially matters only to the first completed operation on it. So
 /// both cases are tried only if, of the operations that may be first, one saw it and one did not.
@@ -65,38 +65,57 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
 
     let mut always_included = Vec::new();
     let mut tried_both_ways = Vec::new();
-    for (element, mut on_element) in by_element {
-        // Any operation on the element that was called before one had returned may be the first.
-        let end = first_return(&on_element, |_| true);
-        on_element.retain(|op| op.called <= end);
-        let mut sightings: Vec<bool> = on_element
-            .iter()
-            .filter(|op| result(op).is_some())
-            .map(|op| !seen_in_set(op).is_empty())
-            .collect();
-        let early = reads.iter().filter(|(called, _)| *called <= end);
-        sightings.extend(early.map(|(_, seen)| seen.contains(element)));
+    for (element, on_element) in by_element {
+        let sightings = first_sightings(element, on_element, &reads);
 
-        if sightings.contains(&true) && sightings.contains(&false) {
+        let was_seen = sightings.contains(&true);
+        let was_missed = sightings.contains(&false);
+        if was_seen && was_missed {
             tried_both_ways.push(element.clone());
-        } else if sightings.contains(&true) {
+        } else if was_seen {
             always_included.push(element.clone());
         }
     }
 
     // An element that was missed, and that no call removes, was not there.
-    let removed: FxHashSet<&Value> = operations
-        .iter()
-        .filter(|op| op.input.f == Function::Remove)
-        .filter_map(|op| op.input.value.as_ref())
-        .collect();
+    let removed = removed_elements(operations);
     tried_both_ways.retain(|element| removed.contains(element));
 
     let mut starts = Starts::exhaustive();
     each_subset(&always_included, &sorted_once(tried_both_ways), |chosen| {
-        starts.add(sorted_once(chosen), true)
+        let is_likely = true;
+        starts.add(sorted_once(chosen), is_likely)
     });
     starts
+}
+
+/// For each operation that may be the first to observe `element`, whether it found the element
+/// present. `reads` has the call and the result of each whole read.
+fn first_sightings(
+    element: &Value,
+    mut on_element: Vec<&Recorded>,
+    reads: &[(Position, FxHashSet<&Value>)],
+) -> Vec<bool> {
+    // Any operation on the element that was called before one had returned may be the first.
+    let end = first_return(&on_element, |_| true);
+    on_element.retain(|op| op.called <= end);
+    let mut sightings: Vec<bool> = on_element
+        .iter()
+        .filter(|op| result(op).is_some())
+        .map(|op| !seen_in_set(op).is_empty())
+        .collect();
+    let early = reads.iter().filter(|(called, _)| *called <= end);
+    sightings.extend(early.map(|(_, seen)| seen.contains(element)));
+    sightings
+}
+
+/// The elements that some call tries to remove.
+fn removed_elements<'a>(operations: &[&'a Recorded]) -> FxHashSet<&'a Value> {
+    operations
+        .iter()
+        .filter(|op| op.input.f == Function::Remove)
+        .filter_map(|op| op.input.value.as_ref())
+        .collect()
 }
 
 /// The elements that an operation found present.

@@ -51,9 +51,9 @@ impl Growing {
             })
             .collect();
         let mut growing = Growing {
-            acts: Vec::with_capacity(numbers.len()),
+            operations: Vec::with_capacity(numbers.len()),
             entries: Vec::new(),
-            log: None,
+            initial_log_length: None,
             toggled: elements.stale(set.initial(), &effects),
         };
 
@@ -61,18 +61,22 @@ impl Growing {
         for &source in numbers {
             let added = operation(source);
             let act = Act::new(source, spans[source as usize]);
-            growing.acts.push(act);
+            growing.operations.push(act);
             if let SetInput::Add(element) = &added.input.input
-                && !says(added, false)
+                && !has_result(added, false)
             {
                 growing.add(element, &mut elements);
             }
         }
-        for act in growing.acts.iter_mut().filter(|act| act.end.is_some()) {
-            act.sight = elements.observation(operation(act.source));
+        for act in growing
+            .operations
+            .iter_mut()
+            .filter(|act| act.end.is_some())
+        {
+            act.observation = elements.observation(operation(act.source));
         }
 
-        growing.settle();
+        growing.apply_observations();
         growing
     }
 
@@ -81,8 +85,8 @@ impl Growing {
         if elements.constant.binary_search(&element).is_ok() {
             return;
         }
-        let number = narrow(self.acts.len() - 1);
-        self.acts[number as usize].puts = true;
+        let number = narrow(self.operations.len() - 1);
+        self.operations[number as usize].puts = true;
         if elements.removed.contains(element) {
             return;
         }
@@ -97,7 +101,7 @@ impl Growing {
 }
 
 /// Whether an operation completed with the boolean result `was`.
-pub(super) fn says(operation: &KeyedSetOp, was: bool) -> bool {
+pub(super) fn has_result(operation: &KeyedSetOp, was: bool) -> bool {
     operation.outcome == Outcome::Completed(SetOutput::Was(was))
 }
 
@@ -119,10 +123,11 @@ impl<'a> SetIndex<'a> {
             let SetInput::Remove(element) = &operation.input.input else {
                 continue;
             };
-            if !says(operation, false)
-                || first_add_calls
-                    .get(element)
-                    .is_some_and(|&at| Some(at) <= operation.returned)
+            let may_have_been_added = first_add_calls
+                .get(element)
+                .is_some_and(|&called| Some(called) <= operation.returned);
+            if !has_result(operation, false)
+                || may_have_been_added
                 || initial.binary_search(element).is_ok()
             {
                 removed.insert(element);

@@ -15,7 +15,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::{Position, Value};
 
 use super::model::{Set, SetInput, SetOutput, SetState};
-use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, tighten_deadline};
 use crate::decide::stretch::Stretch;
 use crate::decide::timeline::Timeline;
 use crate::search::{Found, Limits};
@@ -59,7 +59,7 @@ impl Hints<Set> for SetHints {
             if let Some([only]) = adders.get(element).map(Vec::as_slice)
                 && !from_start
             {
-                close(&mut ops[*only as usize], by);
+                tighten_deadline(&mut ops[*only as usize], by);
             }
         }
         let keep: Vec<bool> = ops
@@ -145,7 +145,7 @@ fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
         if effect == SetEffect::Nonsense {
             return None;
         }
-        if let Some(element) = elements.about(narrow(number)) {
+        if let Some(element) = elements.element_of(narrow(number)) {
             facts[element as usize].note(effect);
         }
     }
@@ -208,7 +208,7 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
             effect(op),
             SetEffect::Changed(true) | SetEffect::Made(true) | SetEffect::MayHaveMade(true)
         );
-        if adds && let Some(element) = elements.about(narrow(number)) {
+        if adds && let Some(element) = elements.element_of(narrow(number)) {
             let from = &mut added_from[element as usize];
             *from = op.called.min(*from);
         }
@@ -222,7 +222,7 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
             read.windows(2).any(|pair| pair[0] == pair[1])
                 || read.iter().any(|element| by(op, elements.number(element)))
         }
-        _ => effect(op) == SetEffect::Saw(true) && by(op, elements.about(narrow(number))),
+        _ => effect(op) == SetEffect::Saw(true) && by(op, elements.element_of(narrow(number))),
     })
 }
 

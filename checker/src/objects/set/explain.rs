@@ -11,7 +11,7 @@ use crate::spec::operations::{Recorded, result};
 use crate::spec::values::canonical;
 
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
-    let reads = scene.certain(&Function::Read);
+    let reads = scene.completed_calls(&Function::Read);
     let twice = reads.iter().find_map(|&op| listed_twice(scene, op));
     twice.or_else(|| {
         let elements = elements(scene);
@@ -47,12 +47,12 @@ let second = lacks(other, read)?;
         let headline = format!(
             "{} and {}, but neither can have been first: no process can have {first} after the read of {}, \
              or {second} after the read of {}",
-            scene.deed_at(read),
-            scene.deed_at(other),
+            scene.describe_with_time(read),
+            scene.describe_with_time(other),
             scene.words.process(read),
             scene.words.process(other),
         );
-        Some(scene.tell(headline, &[read, other]))
+        Some(scene.explanation(headline, &[read, other]))
     })
 }
 
@@ -81,7 +81,7 @@ fn no_time(scene: &Scene<'_>, read: usize, elements: &[ElementFacts<'_>]) -> Opt
         scene.words.time(&change.call),
     );
     let involved: Vec<usize> = [before, read].into_iter().chain(since).collect();
-    Some(scene.tell(headline, &involved))
+    Some(scene.explanation(headline, &involved))
 }
 
 /// The verb for the update that leaves an element present or missing.
@@ -93,8 +93,8 @@ fn update_verb(there: bool) -> &'static str {
 fn listed_twice(scene: &Scene<'_>, op: usize) -> Option<Explanation> {
     let shown = shown(scene, op)?;
     let element = shown.iter().find(|element| count(shown, element) > 1)?;
-    let deed = scene.deed_at(op);
-    Some(scene.tell(format!("{deed}, which has {element} twice"), &[op]))
+    let deed = scene.describe_with_time(op);
+    Some(scene.explanation(format!("{deed}, which has {element} twice"), &[op]))
 }
 
 /// The elements that a read showed.
@@ -109,13 +109,13 @@ fn shown<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a [Value]> {
 fn elements(scene: &Scene<'_>) -> Vec<Value> {
     let named = [Function::Add, Function::Remove, Function::Contains]
         .iter()
-        .flat_map(|f| scene.possible(f))
+        .flat_map(|f| scene.possible_calls(f))
         .map(|op| scene.argument(op).clone());
     let listed = scene
-        .certain(&Function::Read)
+        .completed_calls(&Function::Read)
         .into_iter()
         .flat_map(|op| shown(scene, op).unwrap_or_default().to_vec());
-    let start = scene.start().iter().cloned();
+    let start = scene.initial_elements().iter().cloned();
     sorted_once(named.chain(listed).chain(start))
 }
 
@@ -135,24 +135,24 @@ impl<'a> ElementFacts<'a> {
     /// Collects whether each operation of a counterexample `found` the element present, and whether
     /// it `left` it present.
     fn new(scene: &'a Scene<'a>, element: &'a Value) -> Self {
-        let about = |f: Function| {
-            let all = scene.possible(&f).into_iter();
+        let calls_on_element = |f: Function| {
+            let all = scene.possible_calls(&f).into_iter();
             all.filter(|&op| scene.argument(op) == element)
         };
-        let reported = |op: usize| match scene.result(op) {
+        let boolean_result = |op: usize| match scene.result(op) {
             Some(Value::Bool(truth)) => Some(*truth),
             _ => None,
         };
 
         // Reads and `contains` leave the element as they found it.
         let mut observations = Vec::new();
-        for op in scene.certain(&Function::Read) {
+        for op in scene.completed_calls(&Function::Read) {
             if let Some(elements) = shown(scene, op) {
                 observations.push((op, elements.contains(element)));
             }
         }
-        for op in about(Function::Contains) {
-            if let Some(is_present) = reported(op) {
+        for op in calls_on_element(Function::Contains) {
+            if let Some(is_present) = boolean_result(op) {
                 observations.push((op, is_present));
             }
         }
@@ -161,8 +161,8 @@ impl<'a> ElementFacts<'a> {
         let mut found = observations.clone();
         let mut left = Vec::new();
         for (f, is_present) in [(Function::Add, true), (Function::Remove, false)] {
-            for op in about(f) {
-                if let Some(changed) = reported(op) {
+            for op in calls_on_element(f) {
+                if let Some(changed) = boolean_result(op) {
                     found.push((op, if changed { !is_present } else { is_present }));
                 }
                 if scene.answer(op).is_some() {
@@ -245,14 +245,14 @@ impl<'a> ElementFacts<'a> {
         let since = self.left.iter().filter(had_ended);
         let since = since.max_by_key(|(op, _)| self.scene.operations[*op].called);
         let since = since.map(|(op, _)| *op);
-        let otherwise = (self.scene.starts_with(self.element) > 0) != there;
+        let otherwise = (self.scene.initial_copies(self.element) > 0) != there;
         let change = self.first_change(since, read, there)?;
         (since.is_some() || otherwise).then_some((since, change))
     }
 
     /// Explains an answer that contradicts the initial state, which no update can have changed.
     fn since_start(&self, op: usize, there: bool) -> Option<Explanation> {
-        let at_start = self.scene.starts_with(self.element) > 0;
+        let at_start = self.scene.initial_copies(self.element) > 0;
         if at_start == there || self.changed(None, op, there) {
             return None;
         }
@@ -262,7 +262,7 @@ impl<'a> ElementFacts<'a> {
             "the set started with it and no process can have removed it by then"
         };
         let headline = format!("{}, but {because}", self.about(op, there));
-        Some(self.scene.tell(headline, &[op]))
+        Some(self.scene.explanation(headline, &[op]))
     }
 
     /// Explains an answer that contradicts an earlier operation, with no possible update between
@@ -284,7 +284,7 @@ impl<'a> ElementFacts<'a> {
             scene.words.ended(earlier),
             update_verb(there)
         );
-        Some(scene.tell(headline, &[earlier, op]))
+        Some(scene.explanation(headline, &[earlier, op]))
     }
 
     /// Describes the change that the element needs between two reads, if no operation can have made
@@ -298,7 +298,7 @@ impl<'a> ElementFacts<'a> {
 
     /// Describes the operation and its observation of the element.
     fn about(&self, op: usize, there: bool) -> String {
-        let deed = self.scene.deed_at(op);
+        let deed = self.scene.describe_with_time(op);
         let listed = self.scene.operations[op].input.f == Function::Read;
         if listed {
             format!("{deed} {}", self.seen(there))

@@ -19,12 +19,14 @@ pub(super) fn reader(
 }
 
 /// The elements that a set may have, sorted, with the needs of finding each absent and present.
-struct PossibleMembers(Vec<PossibleMember>);
+struct PossibleMembers {
+    members: Vec<PossibleMember>,
+}
 
 struct PossibleMember {
     element: Value,
-    /// The needs of finding the element absent, and of finding it present.
-    needs: [Rc<Need>; 2],
+    need_if_absent: Rc<Need>,
+    need_if_present: Rc<Need>,
 }
 
 impl PossibleMembers {
@@ -33,7 +35,7 @@ impl PossibleMembers {
         let elements = by_element(all, updates)?;
         let member = |element: Value| {
             let among: Rc<[u32]> = elements.get(&element).cloned().unwrap_or_default().into();
-            let needs = [false, true].map(|present| {
+            let [need_if_absent, need_if_present] = [false, true].map(|present| {
                 let leaves = |&op: &u32| (all[op as usize].input.f == Function::Add) == present;
                 Rc::new(Need::Ending(Ending {
                     bases: among.iter().copied().filter(leaves).collect(),
@@ -42,20 +44,26 @@ impl PossibleMembers {
                     tail: Vec::new(),
                 }))
             });
-            PossibleMember { element, needs }
+            PossibleMember {
+                element,
+                need_if_absent,
+                need_if_present,
+            }
         };
         let possible = sorted_once(elements.keys().chain(set.initial()).cloned());
-        Ok(PossibleMembers(possible.into_iter().map(member).collect()))
+        Ok(PossibleMembers {
+            members: possible.into_iter().map(member).collect(),
+        })
     }
 }
 
 impl Reader for PossibleMembers {
-    /// For each element that the answer of `op` speaks of, the updates that it must have seen. A
-    /// member's `needs[0]` is for finding it absent, and `needs[1]` for finding it present.
+    /// Lists the updates that `op` must have seen for its answer to be right: one requirement for
+    /// each element that the answer shows to be present or absent.
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String> {
         let impossible = || vec![Rc::new(Need::impossible())];
-        let place_of = |element: &Value| {
-            self.0
+        let index_of = |element: &Value| {
+            self.members
                 .binary_search_by(|member| member.element.cmp(element))
                 .ok()
         };
@@ -64,27 +72,31 @@ impl Reader for PossibleMembers {
             (_, Some(SetOutput::Elements(seen))) => {
                 // A whole read found every possible element absent, except those that it lists.
                 let mut needs: Vec<_> = self
-                    .0
+                    .members
                     .iter()
-                    .map(|member| member.needs[0].clone())
+                    .map(|member| member.need_if_absent.clone())
                     .collect();
                 for (at, element) in seen.iter().enumerate() {
                     // No set has an element twice.
                     if seen.get(at + 1) == Some(element) {
                         return Ok(impossible());
                     }
-                    let Some(place) = place_of(element) else {
+                    let Some(index) = index_of(element) else {
                         return Ok(impossible());
                     };
-                    needs[place] = self.0[place].needs[1].clone();
+                    needs[index] = self.members[index].need_if_present.clone();
                 }
                 needs
             }
-            (input, Some(SetOutput::Was(was))) => {
+            (input, Some(SetOutput::Was(result))) => {
                 // An add answers true if the element was absent, other calls if it was present.
-                let present = was != matches!(input, SetInput::Add(_));
-                match input.element().and_then(place_of) {
-                    Some(place) => vec![self.0[place].needs[usize::from(present)].clone()],
+                let present = match input {
+                    SetInput::Add(_) => !result,
+                    _ => result,
+                };
+                match input.element().and_then(index_of) {
+                    Some(index) if present => vec![self.members[index].need_if_present.clone()],
+                    Some(index) => vec![self.members[index].need_if_absent.clone()],
                     None if present => impossible(),
                     None => Vec::new(),
                 }

@@ -19,11 +19,12 @@ const MISSING: u64 = 0;
 const PRESENT: u64 = 1;
 
 impl OnRows for Set {
-    /// Decides a set directly on its rows, one element at a time. `None` if a row is not covered or
-    /// a search gives up, which leaves the set to the slower algorithms.
+    /// Decides a set by searching each element separately, as a register of one bit, and merging
+    /// the orders. `None` if there are operations other than add, remove and contains, or a search
+    /// gives up, which leaves the set to the slower algorithms.
     fn search(&self, key: KeyRows<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)> {
-        let truths = Truths::among(key.history.values());
-        if !key.is_well_formed() || !key.rows().all(|row| truths.covers(row)) {
+        let boolean_ids = BooleanIds::among(key.history.values());
+        if !key.is_well_formed() || !key.rows().all(|row| boolean_ids.covers(row)) {
             return None;
         }
 
@@ -34,41 +35,37 @@ impl OnRows for Set {
         let element_of = |op: u32| elements[op as usize].place as usize;
         let ops_by_element = Point::in_order(&elements, starts_present.len());
 
-        // Search each element as a register of one bit. All of them share the steps.
+        // All elements share the steps. The answer stays "no order" until each has an order.
         let formulas = formulas();
         let mut combined = Found::impossible();
         let mut rows = Vec::new();
-        let mut points = Vec::with_capacity(ops_by_element.len());
+        let mut linearization_points = Vec::with_capacity(ops_by_element.len());
         for ops in ops_by_element.chunk_by(|&op, &next| element_of(op) == element_of(next)) {
             rows.clear();
-            for &op in ops {
-                let row = key.row(op);
-                let label = formulas[action_number(row)][truths.number(row)];
-                rows.push(Row {
-                    called: row.called,
-                    returned: row.returned,
-                    label,
-                });
-            }
+            rows.extend(
+                ops.iter()
+                    .map(|&op| as_register_row(key.row(op), boolean_ids, &formulas)),
+            );
 
             let initial = starts_present[element_of(ops[0])].into();
-            let bit = Arithmetic {
+            let register = Arithmetic {
                 initial,
                 states: States::Names,
             };
             let steps = limits.steps.saturating_sub(combined.work.steps);
-            let (found, _) = search_rows(bit, &rows, Limits { steps, ..limits })?;
+            let (found, _) = search_rows(register, &rows, Limits { steps, ..limits })?;
             combined.work += found.work;
             match found.answer {
-                SearchAnswer::Order(order) => add_points(&order, ops, &mut points),
+                SearchAnswer::Order(order) => add_points(&order, ops, &mut linearization_points),
                 SearchAnswer::NoOrder => return Some((combined, Algorithm::SetGreedy)),
                 SearchAnswer::GaveUp(_) => return None,
             }
         }
 
         // Linearizability is local, so the orders of the elements merge into one.
-        combined.answer = SearchAnswer::Order(Point::in_order(&points, ops_by_element.len()));
-        let found = replayed(combined, |order| replay(self, key, truths, order));
+        combined.answer =
+            SearchAnswer::Order(Point::in_order(&linearization_points, ops_by_element.len()));
+        let found = replayed(combined, |order| replay(self, key, boolean_ids, order));
         Some((found, Algorithm::SetGreedy))
     }
 }
@@ -120,14 +117,14 @@ fn starts_with(set: &Set, key: KeyRows<'_>, row: &compact::Row) -> bool {
 
 /// The value ids of `true` and `false` in a history.
 #[derive(Clone, Copy)]
-struct Truths {
+struct BooleanIds {
     yes: Option<ValueId>,
     no: Option<ValueId>,
 }
 
-impl Truths {
+impl BooleanIds {
     fn among(values: &Values) -> Self {
-        Truths {
+        BooleanIds {
             yes: values.find(&Value::Bool(true)),
             no: values.find(&Value::Bool(false)),
         }
@@ -171,7 +168,12 @@ fn formulas() -> [[Formula; 3]; 3] {
     ]
 }
 
-fn replay(set: &Set, key: KeyRows<'_>, truths: Truths, order: &[u32]) -> Result<(), String> {
+fn replay(
+    set: &Set,
+    key: KeyRows<'_>,
+    boolean_ids: BooleanIds,
+    order: &[u32],
+) -> Result<(), String> {
     let mut members = FxHashMap::default();
     key.replay(order, |_, row| {
         let is_present = members
@@ -181,6 +183,19 @@ fn replay(set: &Set, key: KeyRows<'_>, truths: Truths, order: &[u32]) -> Result<
         let result = *is_present != adds;
         *is_present = adds | (*is_present & (row.action == Action::Contains));
         // The answer may be missing, but must not be the opposite of the result.
-        Some(row.answer) != [truths.yes, truths.no][usize::from(result)]
+        Some(row.answer) != [boolean_ids.yes, boolean_ids.no][usize::from(result)]
     })
+}
+
+/// Restates an operation on a set as one on its element's bit.
+fn as_register_row(
+    row: &compact::Row,
+    boolean_ids: BooleanIds,
+    formulas: &[[Formula; 3]; 3],
+) -> Row<Formula> {
+    Row {
+        called: row.called,
+        returned: row.returned,
+        label: formulas[action_number(row)][boolean_ids.number(row)],
+    }
 }

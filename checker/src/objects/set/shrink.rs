@@ -31,7 +31,7 @@ impl Reductions for Set {
     }
 
     /// For an add or a remove, its outcome without a result, which is legal in every state.
-    fn anywhere(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
+    fn always_legal_outcome(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
         let updates = matches!(operation.input.f, Function::Add | Function::Remove);
         updates.then(|| unanswered(&operation.outcome))
     }

@@ -13,10 +13,10 @@
 //!   happens between two such sights is about one part, and can be moved in front of it. So the
 //!   search does not have to try every selection of the changes that are open.
 
-use super::{Bounds, Frontier, FrontierClass, Slot, TooMany, absorb, may_happen};
+use super::{Bounds, Frontier, FrontierClass, Slot, TooMany, apply_legal_reads, may_happen};
 use crate::online::machine::{MachineLabel, MachineState, Steps};
 use crate::online::rows;
-use crate::online::rows::{NONE, Rows};
+use crate::online::rows::{NONE, Rows, STATE, STATE_BEFORE_OPTIONAL};
 
 /// The configurations reachable before one return.
 pub(super) struct Closure<'f> {
@@ -62,7 +62,7 @@ impl<'f> Closure<'f> {
             steps: 0,
         };
         for row in frontier.rows.iter() {
-            closure.reach(row);
+            closure.record(row);
         }
         closure
     }
@@ -89,7 +89,7 @@ impl<'f> Closure<'f> {
 
     /// Files a configuration: in the next frontier if the returning operation has happened, and
     /// else for expansion.
-    fn reach(&mut self, row: &[u32]) {
+    fn record(&mut self, row: &[u32]) {
         if rows::has(row, self.returning) {
             self.next.insert(row, true);
         } else {
@@ -108,12 +108,12 @@ impl<'f> Closure<'f> {
             }
             if slot.pure {
                 self.prepare(row, slot);
-            } else if self.goes_first(row, slot) {
+            } else if self.returns_first_among_equals(row, slot) {
                 self.apply(row, number, slot);
             }
         }
         for (number, class) in classes.iter().enumerate() {
-            if self.is_left(row, number, class) {
+            if self.has_unused_member(row, number, class) {
                 self.apply_optional(row, number, class);
             }
         }
@@ -129,22 +129,22 @@ impl<'f> Closure<'f> {
     }
 
     /// Whether an optional operation of a class may happen.
-    fn is_left(&self, row: &[u32], number: usize, class: &FrontierClass) -> bool {
+    fn has_unused_member(&self, row: &[u32], number: usize, class: &FrontierClass) -> bool {
         self.used(row, number) < class.available
             && class.after.is_none_or(|after| rows::has(row, after))
     }
 
     fn used(&self, row: &[u32], class: usize) -> u32 {
-        row[self.place_of(class)]
+        row[self.use_count_index(class)]
     }
 
     /// The index in a configuration's row that counts the used optional operations of `class`.
-    fn place_of(&self, class: usize) -> usize {
+    fn use_count_index(&self, class: usize) -> usize {
         self.seen.width() - self.classes.len() + class
     }
 
     /// Whether no other open operation that behaves alike returns earlier.
-    fn goes_first(&self, row: &[u32], slot: &Slot) -> bool {
+    fn returns_first_among_equals(&self, row: &[u32], slot: &Slot) -> bool {
         let earlier = |(number, other): (usize, &Option<Slot>)| {
             other.as_ref().is_some_and(|other| {
                 other.label == slot.label
@@ -163,7 +163,7 @@ impl<'f> Closure<'f> {
         self.steps += 1;
         let state = rows::state(row);
         let label = self.label(number, slot);
-        let before = Some(row[0]).filter(|&before| before != NONE);
+        let before = Some(row[STATE_BEFORE_OPTIONAL]).filter(|&before| before != NONE);
         let Some(next) = self.machine.step(state, label) else {
             return;
         };
@@ -173,13 +173,13 @@ impl<'f> Closure<'f> {
             return;
         }
         let mut after = row.to_vec();
-        after[0] = NONE;
-        after[1] = next;
+        after[STATE_BEFORE_OPTIONAL] = NONE;
+        after[STATE] = next;
         rows::set(&mut after, number);
         if next != state || slot.linked {
-            absorb(self.slots, self.machine, &mut after);
+            apply_legal_reads(self.slots, self.machine, &mut after);
         }
-        self.reach(&after);
+        self.record(&after);
     }
 
     /// Extends the configuration `row` by an optional operation of `class`, if that changes the
@@ -190,7 +190,7 @@ impl<'f> Closure<'f> {
         let Some(next) = self.machine.step(state, class.label) else {
             return;
         };
-        let before = Some(row[0]).filter(|&before| before != NONE);
+        let before = Some(row[STATE_BEFORE_OPTIONAL]).filter(|&before| before != NONE);
         if next == state
             || before.is_some_and(|before| !self.differs(class.label, before, next))
             || !self.has_reason(row, self.slots.len() + number, class.label)
@@ -199,47 +199,48 @@ impl<'f> Closure<'f> {
             return;
         }
         let mut after = row.to_vec();
-        after[1] = next;
-        after[self.place_of(number)] += 1;
-        let followed = absorb(self.slots, self.machine, &mut after);
-        after[0] = if followed { NONE } else { state };
-        self.reach(&after);
+        after[STATE] = next;
+        after[self.use_count_index(number)] += 1;
+        let followed = apply_legal_reads(self.slots, self.machine, &mut after);
+        after[STATE_BEFORE_OPTIONAL] = if followed { NONE } else { state };
+        self.record(&after);
     }
 
     /// Applies the updates that the open read in `slot` needs for its answer, and then the read.
     fn prepare(&mut self, row: &[u32], slot: &Slot) {
         if let Some(needs) = self.machine.needs(rows::state(row), slot.label) {
             self.steps += 1;
-            self.meet(row, &needs);
+            self.meet_needs(row, &needs);
         }
     }
 
-    /// Lets the updates happen that an open read `needs` for its answer, such as an add for each
-    /// new element that it found in a set. Several operations may have a needed input, so each
-    /// choice is tried from the configuration `row`, and each result is recorded.
-    fn meet(&mut self, row: &[u32], needs: &[MachineLabel]) {
+    /// Applies the updates that an open read `needs` for its answer, such as an add for each new
+    /// element that it found in a set. Several operations may meet a need, so the function tries
+    /// each, recurses on the other needs, and records every result.
+    ///
+    /// `row` is a configuration of the search: a state, and which open operations have happened.
+    fn meet_needs(&mut self, row: &[u32], needs: &[MachineLabel]) {
         let Some((&need, other_needs)) = needs.split_first() else {
             // Every need is met, so the reads that have become legal can happen.
             let mut row = row.to_vec();
-            // No optional operation still waits to be followed by one that it matters to.
-            row[0] = NONE;
-            absorb(self.slots, self.machine, &mut row);
-            self.reach(&row);
+            row[STATE_BEFORE_OPTIONAL] = NONE;
+            apply_legal_reads(self.slots, self.machine, &mut row);
+            self.record(&row);
             return;
         };
 
         // Try each open update that meets the first need.
         let slots = self.slots;
         for (number, slot) in slots.iter().enumerate() {
-            if let Some(slot) = slot
-                && !slot.pure
-                && self.machine.asks(slot.label, need)
+            let Some(slot) = slot else { continue };
+            if !slot.pure
+                && self.machine.has_input_of(slot.label, need)
                 && may_happen(row, number, slot.after)
-                && self.goes_first(row, slot)
-                && let Some(mut next_row) = self.after(row, slot.label)
+                && self.returns_first_among_equals(row, slot)
+                && let Some(mut next_row) = self.row_after(row, slot.label)
             {
                 rows::set(&mut next_row, number);
-                self.meet(&next_row, other_needs);
+                self.meet_needs(&next_row, other_needs);
             }
         }
 
@@ -247,23 +248,23 @@ impl<'f> Closure<'f> {
         // alike form a class, and a row only counts how many of them it has used.
         let classes = self.classes;
         for (number, class) in classes.iter().enumerate() {
-            if self.machine.asks(class.label, need)
-                && self.is_left(row, number, class)
-                && let Some(mut next_row) = self.after(row, class.label)
+            if self.machine.has_input_of(class.label, need)
+                && self.has_unused_member(row, number, class)
+                && let Some(mut next_row) = self.row_after(row, class.label)
             {
-                next_row[self.place_of(number)] += 1;
-                self.meet(&next_row, other_needs);
+                next_row[self.use_count_index(number)] += 1;
+                self.meet_needs(&next_row, other_needs);
             }
         }
     }
 
     /// A copy of `row` with the state after an operation; `None` if that is illegal or the steps
     /// are used up.
-    fn after(&mut self, row: &[u32], label: MachineLabel) -> Option<Vec<u32>> {
+    fn row_after(&mut self, row: &[u32], label: MachineLabel) -> Option<Vec<u32>> {
         self.steps += 1;
         let next = self.machine.step(rows::state(row), label)?;
         let mut after = row.to_vec();
-        after[1] = next;
+        after[STATE] = next;
         (self.steps <= self.bounds.steps).then_some(after)
     }
 

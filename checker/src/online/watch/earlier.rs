@@ -2,7 +2,7 @@
 
 use testimony_core::Origin;
 
-use super::{HELD, HeldEvent, Tracked, Watch};
+use super::{HeldEvent, MIN_EVENTS_PER_CHECK, Tracked, Watch};
 use crate::online::EventId;
 use crate::online::follow::{Earlier, Fate, Follow};
 use crate::sorting::Sorting;
@@ -10,10 +10,10 @@ use crate::sorting::Sorting;
 impl<M: Follow> Watch<M> {
     /// Starts the search of a key from the `earlier` operations that its fast path hands over, in
     /// the order of their calls. They are numbered from 0, and are known to make a legal history up
-    /// to the event `legal`.
-    pub(crate) fn resume(earlier: Vec<Earlier<M>>, legal: EventId) -> Self {
+    /// to the event `legal_until`.
+    pub(crate) fn resume(earlier: Vec<Earlier<M>>, legal_until: EventId) -> Self {
         let mut watch = Watch::new();
-        watch.legal = legal;
+        watch.legal_until = legal_until;
 
         let mut events = Vec::new();
         for (op, earlier) in (0..).zip(earlier) {
@@ -21,7 +21,7 @@ impl<M: Follow> Watch<M> {
             if let Some(returned) = earlier.returned {
                 let end = HeldEvent::End {
                     op,
-                    at: legal,
+                    at: legal_until,
                     origin: Origin::default(),
                     completed: matches!(earlier.fate, Fate::Completed(_)),
                 };
@@ -31,7 +31,7 @@ impl<M: Follow> Watch<M> {
                 input: earlier.input,
                 fate: earlier.fate,
                 since: 0,
-                ended: legal,
+                ended: legal_until,
                 after: None,
                 before_another: false,
             });
@@ -43,7 +43,7 @@ impl<M: Follow> Watch<M> {
             .events
             .extend(events.into_iter().map(|(_, event)| event));
 
-        watch.due = HELD.max(watch.events.len() * 2);
+        watch.next_check_at = MIN_EVENTS_PER_CHECK.max(watch.events.len() * 2);
         watch
     }
 }

@@ -90,23 +90,7 @@ pub(crate) fn search_bridged(
 /// Runs the search once. It uses updates of unknown outcome only after `patience` steps without
 /// progress, or freely if that is 0. It finds an order or gives up.
 fn attempt(walker: Walker<'_, Arithmetic>, patience: u64, limits: Limits<'_>) -> Found {
-    let rows = walker.rows;
-    let mut search = BridgedSearch {
-        walker,
-        spares: Spares::among(rows),
-        thrift: Thrift::new(patience, rows.len()),
-        called_at_write: 0,
-        frames: Vec::new(),
-        dead: Dead::default(),
-        blames: Vec::new(),
-        blame_bytes: 0,
-        is_obstacle: vec![false; rows.len()],
-        obstacles: 0,
-        claims: Vec::new(),
-        furthest: 0,
-        turns: 0,
-        looks: 0,
-    };
+    let mut search = BridgedSearch::new(walker, patience);
     let end = search.run(limits);
 
     Found {
@@ -136,8 +120,8 @@ struct BridgedSearch<'a> {
     blames: Vec<Blame>,
     blame_bytes: usize,
     /// For each operation, whether the search has hit a dead end at its return.
-    is_obstacle: Vec<bool>,
-    /// How many entries of `is_obstacle` are true.
+    has_failed_at: Vec<bool>,
+    /// How many entries of `has_failed_at` are true.
     obstacles: usize,
     /// The unknown updates that were needed but unavailable where the search has stalled.
     claims: Vec<Claim>,
@@ -171,7 +155,27 @@ struct Alternatives {
     blame: Blame,
 }
 
-impl BridgedSearch<'_> {
+impl<'a> BridgedSearch<'a> {
+    fn new(walker: Walker<'a, Arithmetic>, patience: u64) -> Self {
+        let rows = walker.rows;
+        BridgedSearch {
+            walker,
+            spares: Spares::among(rows),
+            thrift: Thrift::new(patience, rows.len()),
+            called_at_write: 0,
+            frames: Vec::new(),
+            dead: Dead::default(),
+            blames: Vec::new(),
+            blame_bytes: 0,
+            has_failed_at: vec![false; rows.len()],
+            obstacles: 0,
+            claims: Vec::new(),
+            furthest: 0,
+            turns: 0,
+            looks: 0,
+        }
+    }
+
     fn run(&mut self, limits: Limits<'_>) -> Result<(), Reason> {
         while let Some(slot) = self.walker.advance(self.walker.returns()) {
             self.furthest = self.furthest.max(self.walker.here.position);
@@ -328,22 +332,29 @@ impl BridgedSearch<'_> {
 
         // If the returning operation was open at the last write, it may go just before that write.
         let may_bridge = |slot| self.thrift.may_bridge(self.walker.op(slot));
-        if has(here.past & !here.writes, returning) && may_bridge(returning) {
+        if has(here.open_at_last_write, returning)
+            && !has(here.writes, returning)
+            && may_bridge(returning)
+        {
             finder.add(Goal {
                 slot: returning,
-                is_hidden: true,
+                is_before_last_write: true,
                 called: self.called_at_write,
             });
         }
 
         // A chain may also happen now, for an open operation that is not legal yet.
-        for slot in slots_of((here.pure | here.updates) & !here.done) {
-            let has_failed_before = self.is_obstacle[self.walker.op(slot) as usize];
-            let is_due = slot == returning || has_failed_before || has(here.updates, slot);
-            if is_due && may_bridge(slot) && !self.walker.at(slot).label.is_legal_at(here.state) {
+        let pending_non_writes = (here.pure | here.updates) & !here.done;
+        for slot in slots_of(pending_non_writes) {
+            let has_failed_before = self.has_failed_at[self.walker.op(slot) as usize];
+            let is_worth_trying = slot == returning || has_failed_before || has(here.updates, slot);
+            if is_worth_trying
+                && may_bridge(slot)
+                && !self.walker.at(slot).label.is_legal_at(here.state)
+            {
                 finder.add(Goal {
                     slot,
-                    is_hidden: false,
+                    is_before_last_write: false,
                     called: here.called,
                 });
             }
@@ -351,9 +362,13 @@ impl BridgedSearch<'_> {
         self.looks += finder.looks;
         alternatives.bridges = finder.bridges;
 
-        // Prefer chains that help the returning operation, then those that use no unknown write,
-        // then short ones. A write is legal in every state, so it is worth saving for later.
-        alternatives.bridges.sort_by_key(|bridge| {
+        self.sort_best_last(&mut alternatives.bridges, returning);
+    }
+
+    /// Prefers chains that help the returning operation, then those that use no unknown write, then
+    /// short ones. A write is legal in every state, so it is worth saving for later.
+    fn sort_best_last(&self, bridges: &mut [Bridge], returning: u8) {
+        bridges.sort_by_key(|bridge| {
             let spends_write = self.spares.classes[bridge.classes[0]].from.is_none();
             (
                 bridge.goal.slot != returning,
@@ -361,7 +376,7 @@ impl BridgedSearch<'_> {
                 bridge.classes.len(),
             )
         });
-        alternatives.bridges.reverse();
+        bridges.reverse();
     }
 
     fn make(&mut self, next: Move, returning: u8) {
@@ -395,9 +410,10 @@ impl BridgedSearch<'_> {
     /// Linearizes one update of a chain that makes `goal` legal: now, or just before the last write
     /// if the goal goes there. The value that it writes does not depend on the state.
     fn update(&mut self, slot: u8, goal: Goal) {
-        if goal.is_hidden {
-            let Here { state, past, .. } = self.walker.here;
-            self.walker.apply(state, slot, HIDDEN, past);
+        if goal.is_before_last_write {
+            let here = self.walker.here;
+            self.walker
+                .apply(here.state, slot, HIDDEN, here.open_at_last_write);
         } else {
             self.make(Move::Now(slot), goal.slot);
         }
@@ -415,12 +431,12 @@ impl BridgedSearch<'_> {
         self.blames.push(blame.clone());
         self.blame_bytes += blame.bytes();
         let op = self.walker.op(returning) as usize;
-        self.obstacles += usize::from(!self.is_obstacle[op]);
-        self.is_obstacle[op] = true;
+        self.obstacles += usize::from(!self.has_failed_at[op]);
+        self.has_failed_at[op] = true;
     }
 
     fn steps(&self) -> u64 {
-        self.turns + self.walker.alone + self.looks / LOOKS_PER_STEP
+        self.turns + self.walker.sequential_updates + self.looks / LOOKS_PER_STEP
     }
 
     /// Memory in use, counting what growing would add.

@@ -31,9 +31,9 @@ struct DeadKey {
 
 struct DeadEntry {
     done: u64,
-    past: u64,
+    open_at_last_write: u64,
     used: u64,
-    unknown_past: u8,
+    unknown_at_last_write: u8,
     earlier: Option<usize>,
 }
 
@@ -48,11 +48,13 @@ fn key(here: &Here) -> DeadKey {
 impl DeadEntry {
     /// Whether this dead configuration can do all that `other` can, so that `other` is dead too.
     fn dominates(&self, other: &Here) -> bool {
-        let lacks = other.done & !self.done & (other.pure | !self.past);
+        let lacks = other.done & !self.done & (other.pure | !self.open_at_last_write);
         let has_spent = self.done & !other.done & other.writes;
-        let cannot_hide = other.past & !self.past & !(self.done | other.done | other.updates);
+        let cannot_hide = other.open_at_last_write
+            & !self.open_at_last_write
+            & !(self.done | other.done | other.updates);
         lacks | has_spent | cannot_hide | (self.used & !other.used) == 0
-            && self.unknown_past >= other.unknown_past
+            && self.unknown_at_last_write >= other.unknown_at_last_write
     }
 }
 
@@ -85,9 +87,9 @@ impl Dead {
         let earlier = self.latest.insert(key(here), self.entries.len());
         self.entries.push(DeadEntry {
             done: here.done,
-            past: here.past,
+            open_at_last_write: here.open_at_last_write,
             used: here.used,
-            unknown_past: here.unknown_past,
+            unknown_at_last_write: here.unknown_at_last_write,
             earlier,
         });
     }

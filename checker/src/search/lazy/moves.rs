@@ -14,7 +14,7 @@ const AHEAD: usize = 6;
 pub(super) enum Move {
     Now(u8),
     /// The write is linearized just before the last write, together with the returning operation.
-    Hidden(u8),
+    BeforeLastWrite(u8),
 }
 
 pub(super) fn has(set: u64, slot: u8) -> bool {
@@ -53,8 +53,8 @@ impl<R: Rules> Walker<'_, R> {
             Move::Now(slot) => {
                 let is_write = self.rules.overwrites(&self.at(slot).label);
                 if is_write {
-                    self.here.past = self.here.open();
-                    self.here.unknown_past = self.here.unknown;
+                    self.here.open_at_last_write = self.here.open();
+                    self.here.unknown_at_last_write = self.here.unknown;
                 }
                 self.here.needs_update = is_write;
                 self.here.state = self.apply(
@@ -64,12 +64,12 @@ impl<R: Rules> Walker<'_, R> {
                     u64::MAX,
                 );
             }
-            Move::Hidden(slot) => {
-                let state = self.apply(self.here.state, slot, HIDDEN, self.here.past);
+            Move::BeforeLastWrite(slot) => {
+                let state = self.apply(self.here.state, slot, HIDDEN, self.here.open_at_last_write);
                 // If the returning operation is an update, linearize it before the last write too.
                 // `Move::Now` would find that order as well, but only after backtracking.
                 if !has(self.here.done, returning) {
-                    self.apply(state, returning, HIDDEN, self.here.past);
+                    self.apply(state, returning, HIDDEN, self.here.open_at_last_write);
                 }
             }
         }
@@ -99,18 +99,18 @@ impl<R: Rules> Walker<'_, R> {
         let here = &self.here;
         let others = !here.done & !(1 << returning);
         if has(here.writes, returning) {
-            has(here.past, returning)
+            has(here.open_at_last_write, returning)
                 || here.updates & others | self.here.spare() & self.unknown_updates != 0
         } else {
             (here.writes | here.updates) & others | self.here.spare() != 0
         }
     }
 
-    /// The most promising move that uses no unknown operation, if one look finds it.
+    /// Guesses the next move towards linearizing the operation in the slot `returning`, which is
+    /// about to return. `None` if no quick rule applies. It uses no operation of unknown outcome.
     ///
-    /// The operation in the slot `returning` has to happen. A write sets the state whatever it was,
-    /// and an update, such as a compare-and-set, depends on it. `Move::Hidden` puts a write just
-    /// before the last one, which is possible if it was open then (`past`).
+    /// A write sets the state whatever it was, while an update, such as a compare-and-set, depends
+    /// on it. Sets of open operations are bit masks, by slot.
     #[inline(always)]
     pub(super) fn guess(&mut self, returning: u8) -> Option<Move> {
         let state = self.here.state;
@@ -118,55 +118,70 @@ impl<R: Rules> Walker<'_, R> {
         if !is_write && self.step(state, returning).is_some() {
             return Some(Move::Now(returning));
         }
-        // The last move was a write that only an update may follow, which is left to `list`.
+        // The last move was a write that only an update may follow, and no rule guesses that.
         if self.here.needs_update {
             return None;
         }
 
         // A returning write is always legal. Any other operation needs an update or a write first.
         let pending_updates = self.here.updates & !self.here.done & !(1 << returning);
-        let guess = if is_write {
-            // A write whose value seems unneeded goes before the last write, which keeps the state.
-            if has(self.here.past, returning) && !self.is_wanted(returning) {
-                Move::Hidden(returning)
-            } else {
-                Move::Now(returning)
-            }
-        } else if let Some(update) = self.first(pending_updates, |walker, update| {
-            walker.enables(update, returning)
-        }) {
-            return Some(Move::Now(update));
-        } else if let Some(write) = self.write_for(returning) {
-            write
+        let write_move = if is_write {
+            self.place_returning_write(returning)
         } else {
-            // A read of a counter may need several adds.
-            return self
-                .first(pending_updates, |walker, update| {
-                    walker.step(state, update).is_some()
-                })
-                .map(Move::Now);
+            if let Some(update) = self.first_enabling(pending_updates, returning) {
+                return Some(Move::Now(update));
+            }
+            let Some(write) = self.enabling_write(returning) else {
+                // No single operation is enough. A read of a counter may need several adds.
+                return self.first_legal(pending_updates).map(Move::Now);
+            };
+            write
         };
 
         // A compare-and-set had better happen before its value is overwritten.
-        if let Move::Now(_) = guess
+        if let Move::Now(_) = write_move
             && let Some(update) =
                 slots_of(pending_updates).find(|&update| self.step(state, update).is_some())
         {
             return Some(Move::Now(update));
         }
-        Some(guess)
+        Some(write_move)
+    }
+
+    /// Places a write that returns. If its value seems unneeded, it goes before the last write,
+    /// which keeps the state.
+    #[inline(always)]
+    fn place_returning_write(&mut self, write: u8) -> Move {
+        if has(self.here.open_at_last_write, write) && !self.is_wanted(write) {
+            Move::BeforeLastWrite(write)
+        } else {
+            Move::Now(write)
+        }
+    }
+
+    /// The operation of a set that returns first among those that make `goal` legal.
+    #[inline(always)]
+    fn first_enabling(&mut self, set: u64, goal: u8) -> Option<u8> {
+        self.first(set, |walker, slot| walker.enables(slot, goal))
+    }
+
+    /// The operation of a set that returns first among those that are legal now.
+    #[inline(always)]
+    fn first_legal(&mut self, set: u64) -> Option<u8> {
+        let state = self.here.state;
+        self.first(set, |walker, slot| walker.step(state, slot).is_some())
     }
 
     /// The write that returns first among those that make an operation legal.
-    fn write_for(&mut self, returning: u8) -> Option<Move> {
+    fn enabling_write(&mut self, returning: u8) -> Option<Move> {
         let writes = self.here.writes & !self.here.done;
         let helps = |walker: &mut Self, write| walker.enables(write, returning);
         let now = self.first(writes, helps)?;
-        if has(self.here.past, returning)
-            && let Some(hidden) = self.first(writes & self.here.past, helps)
+        if has(self.here.open_at_last_write, returning)
+            && let Some(hidden) = self.first(writes & self.here.open_at_last_write, helps)
             && !self.is_read_next(now)
         {
-            return Some(Move::Hidden(hidden));
+            return Some(Move::BeforeLastWrite(hidden));
         }
         Some(Move::Now(now))
     }
@@ -183,7 +198,7 @@ impl<R: Rules> Walker<'_, R> {
         {
             return false;
         }
-        let waiting = (self.here.pure & !self.here.past | self.here.updates) & left;
+        let waiting = (self.here.pure & !self.here.open_at_last_write | self.here.updates) & left;
         slots_of(waiting).any(|other| self.enables(write, other)) || self.is_read_next(write)
     }
 
@@ -199,43 +214,22 @@ impl<R: Rules> Walker<'_, R> {
         is_legal_after & !is_legal_now
     }
 
-    /// Appends all moves but the one that was tried, the most promising last.
+    /// Appends every move towards linearizing the operation in the slot `returning`, except the one
+    /// that was `tried`. The most promising move comes last.
     ///
-    /// The operation in the slot `returning` has to happen. A move lets one operation happen now,
-    /// or hides a write just before the last one. That is possible only if both it and the
-    /// returning operation were open then (`past`).
+    /// A move applies one open operation now, or inserts a write just before the last write, where
+    /// it leaves the current state as it is. A write ignores the state, and an update depends on
+    /// it.
     pub(super) fn list(&mut self, returning: u8, tried: Option<Move>, moves: &mut Vec<Move>) {
         let here = self.here;
         let write_returns = has(here.writes, returning);
-        let may_hide = has(here.past, returning) && !here.needs_update;
+        let may_precede_last_write = has(here.open_at_last_write, returning) && !here.needs_update;
 
-        // The candidates are the writes and updates that have not happened, by their returns. Those
-        // of unknown outcome have the slots from `SLOTS` on.
-        let mut slots = [0; 2 * SLOTS as usize];
-        let mut count = 0;
-        let unknown = slots_of(self.here.spare()).map(|number| SLOTS + number);
-        for slot in slots_of((here.writes | here.updates) & !here.done).chain(unknown) {
-            slots[count] = slot;
-            count += 1;
-        }
-        let slots = &mut slots[..count];
-        slots.sort_unstable_by_key(|&slot| (self.at(slot).returned, self.op(slot)));
-        let was_open_at_last_write = |slot: u8| match slot.checked_sub(SLOTS) {
-            Some(number) => number < here.unknown_past,
-            None => has(here.past, slot),
-        };
+        let mut buffer = [0; 2 * SLOTS as usize];
+        let slots = self.pending_changes_by_return(&mut buffer);
+        let mut listing = MoveListing::new(moves, tried);
 
-        // Moves that get past the return go on top, unless they spend an unknown operation.
-        let start = moves.len();
-        let mut promising_start = start;
-        let mut offer = |next: Move, is_promising: bool| {
-            if Some(next) != tried {
-                moves.insert(if is_promising { promising_start } else { start }, next);
-                promising_start += usize::from(!is_promising);
-            }
-        };
-
-        for (at, &slot) in slots.iter().enumerate() {
+        for (index, &slot) in slots.iter().enumerate() {
             let label = self.at(slot).label;
             let Some(next_state) = self.step(here.state, slot) else {
                 continue;
@@ -244,34 +238,51 @@ impl<R: Rules> Walker<'_, R> {
             // A write is useful if it gets past the return or allows an update. An unknown update
             // is useful only if it changes the state.
             let passes_return =
-                slot == returning || !write_returns && self.step(next_state, returning).is_some();
-            let overwrites = self.rules.overwrites(&label);
+                slot == returning || (!write_returns && self.step(next_state, returning).is_some());
+            let is_write = self.rules.overwrites(&label);
             let is_completed = slot < SLOTS;
             let is_promising = passes_return && is_completed;
-            let is_useful = if overwrites {
+            let is_useful = if is_write {
                 !here.needs_update && (passes_return || self.allows_an_update(next_state))
             } else {
                 is_completed || next_state != here.state
             };
 
-            // Of the operations with one label, only the one that returns first is offered.
-            let earlier_alike = || {
-                slots[..at]
+            // Of equal operations, only the one that returns first is offered.
+            let earlier_equals = || {
+                slots[..index]
                     .iter()
                     .filter(|&&other| self.at(other).label == label)
             };
-            if may_hide
-                && overwrites
+            if may_precede_last_write
+                && is_write
                 && passes_return
-                && was_open_at_last_write(slot)
-                && !earlier_alike().any(|&other| was_open_at_last_write(other))
+                && here.was_open_at_last_write(slot)
+                && !earlier_equals().any(|&other| here.was_open_at_last_write(other))
             {
-                offer(Move::Hidden(slot), is_promising);
+                listing.insert(Move::BeforeLastWrite(slot), is_promising);
             }
-            if is_useful && earlier_alike().next().is_none() {
-                offer(Move::Now(slot), is_promising);
+            if is_useful && earlier_equals().next().is_none() {
+                listing.insert(Move::Now(slot), is_promising);
             }
         }
+    }
+
+    /// Fills `buffer` with the slots of the writes and updates that have not happened, sorted by
+    /// return. Those of unknown outcome have the slots from `SLOTS` on.
+    fn pending_changes_by_return<'b>(&self, buffer: &'b mut [u8]) -> &'b [u8] {
+        let here = &self.here;
+        let completed = slots_of((here.writes | here.updates) & !here.done);
+        let unknown = slots_of(here.spare()).map(|number| SLOTS + number);
+        let mut count = 0;
+        for slot in completed.chain(unknown) {
+            buffer[count] = slot;
+            count += 1;
+        }
+
+        let slots = &mut buffer[..count];
+        slots.sort_unstable_by_key(|&slot| (self.at(slot).returned, self.op(slot)));
+        slots
     }
 
     /// Whether some update that is no write can happen in a state.
@@ -282,5 +293,39 @@ impl<R: Rules> Walker<'_, R> {
                 self.step(state, SLOTS + number)
                     .is_some_and(|next| next != state)
             })
+    }
+}
+
+/// Puts the moves of one configuration on a stack, with the promising ones on top. Within each
+/// kind, the move that is inserted first is popped first.
+struct MoveListing<'a> {
+    stack: &'a mut Vec<Move>,
+    /// The move to leave out.
+    tried: Option<Move>,
+    start: usize,
+    promising_start: usize,
+}
+
+impl<'a> MoveListing<'a> {
+    fn new(stack: &'a mut Vec<Move>, tried: Option<Move>) -> Self {
+        let start = stack.len();
+        MoveListing {
+            stack,
+            tried,
+            start,
+            promising_start: start,
+        }
+    }
+
+    fn insert(&mut self, next: Move, is_promising: bool) {
+        if Some(next) == self.tried {
+            return;
+        }
+        if is_promising {
+            self.stack.insert(self.promising_start, next);
+        } else {
+            self.stack.insert(self.start, next);
+            self.promising_start += 1;
+        }
     }
 }

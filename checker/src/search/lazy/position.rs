@@ -19,7 +19,7 @@ pub(super) struct Here {
     pub(super) updates: u64,
     pub(super) done: u64,
     /// The operations that were open when the last write took effect.
-    pub(super) past: u64,
+    pub(super) open_at_last_write: u64,
     /// The unknown operations that have happened.
     pub(super) used: u64,
     /// The number of returns that the search has passed.
@@ -29,7 +29,7 @@ pub(super) struct Here {
     pub(super) state: u64,
     /// How many unknown operations have been called, and had been at the last write.
     pub(super) unknown: u8,
-    pub(super) unknown_past: u8,
+    pub(super) unknown_at_last_write: u8,
     /// Whether the last move was a write that is useful only if an update, such as a
     /// compare-and-set, follows at once.
     pub(super) needs_update: bool,
@@ -39,6 +39,14 @@ impl Here {
     /// The unknown operations that have been called and not used.
     pub(super) fn spare(&self) -> u64 {
         !u64::MAX.unbounded_shl(self.unknown.into()) & !self.used
+    }
+
+    /// Whether the operation in a slot, completed or not, was open when the last write took effect.
+    pub(super) fn was_open_at_last_write(&self, slot: u8) -> bool {
+        match slot.checked_sub(SLOTS) {
+            Some(unknown) => unknown < self.unknown_at_last_write,
+            None => self.open_at_last_write >> slot & 1 == 1,
+        }
     }
 
     pub(super) fn open(&self) -> u64 {
@@ -55,14 +63,14 @@ pub(super) struct Walker<'a, R: Rules> {
     /// The operation in each slot.
     pub(super) open: [u32; 2 * SLOTS as usize],
     /// Whether unknown updates get slots.
-    has_unknown: bool,
+    tracks_unknown: bool,
     /// The unknown operations that are no writes.
     pub(super) unknown_updates: u64,
     /// A mask of the unknown operations that stay used after a return. It has all of them, except
     /// while a window is being refuted, where they may be reused.
-    pub(super) counted: u64,
+    pub(super) stays_used_mask: u64,
     /// How many updates happened while no other operation was open.
-    pub(super) alone: u64,
+    pub(super) sequential_updates: u64,
     pub(super) here: Here,
     pub(super) trail: Trail,
 }
@@ -79,10 +87,10 @@ impl<'a, R: Rules> Walker<'a, R> {
         Walker::start(rules, rows, false)
     }
 
-    /// A walker before the first call. Each open operation gets a slot, its bit in the search's
-    /// sets; updates of unknown outcome get one only if `has_unknown`. `None` if the slots do not
-    /// suffice, or an operation returns before its call.
-    fn start(rules: R, rows: &'a [Row<R::Label>], has_unknown: bool) -> Option<Self> {
+    /// Creates a walker that stands before the first call. Each open operation gets a slot, its bit
+    /// in the search's sets; updates of unknown outcome get one only if `tracks_unknown`. `None` if
+    /// the slots do not suffice, or an operation returns before its call.
+    fn start(rules: R, rows: &'a [Row<R::Label>], tracks_unknown: bool) -> Option<Self> {
         let mut open = [0; 2 * SLOTS as usize];
         let mut unknown_updates = 0;
         let mut unknown_count = 0;
@@ -90,10 +98,16 @@ impl<'a, R: Rules> Walker<'a, R> {
         for (op, row) in (0..).zip(rows) {
             if row.returned != NEVER {
                 returns.insert(op, row.called, row.returned)?;
-            } else if has_unknown && !rules.is_pure(&row.label) {
+            } else if tracks_unknown && !rules.is_pure(&row.label) {
                 // An unknown update never returns, so it keeps one of the upper slots for good.
-                *open.get_mut(usize::from(SLOTS) + unknown_count)? = op;
-                unknown_updates |= u64::from(!rules.overwrites(&row.label)) << unknown_count;
+                let slot = usize::from(SLOTS) + unknown_count;
+                if slot >= open.len() {
+                    return None;
+                }
+                open[slot] = op;
+                if !rules.overwrites(&row.label) {
+                    unknown_updates |= 1 << unknown_count;
+                }
                 unknown_count += 1;
             }
         }
@@ -108,10 +122,10 @@ impl<'a, R: Rules> Walker<'a, R> {
             returns: returns.in_order(),
             slots: vec![0; rows.len()],
             open,
-            has_unknown,
+            tracks_unknown,
             unknown_updates,
-            counted: u64::MAX,
-            alone: 0,
+            stays_used_mask: u64::MAX,
+            sequential_updates: 0,
             trail: Trail::with_capacity(rows.len()),
         })
     }
@@ -158,8 +172,8 @@ impl<'a, R: Rules> Walker<'a, R> {
             here.writes &= others;
             here.updates &= others;
             here.done &= others;
-            here.past &= others;
-            here.used &= self.counted;
+            here.open_at_last_write &= others;
+            here.used &= self.stays_used_mask;
             here.position += 1;
             here.needs_update = false;
         }
@@ -185,8 +199,8 @@ impl<'a, R: Rules> Walker<'a, R> {
             let (is_legal, next) = self.rules.step(state, &row.label);
             let is_pure = self.rules.is_pure(&row.label);
             // An unknown operation might have to come before one that is neither pure nor a write.
-            // None is both, so `==` tests for that.
-            let has_choice = self.here.unknown > 0 && is_pure == self.rules.overwrites(&row.label);
+            let has_choice =
+                self.here.unknown > 0 && (!is_pure & !self.rules.overwrites(&row.label));
             if !is_legal || has_choice || overlaps_next {
                 break;
             }
@@ -199,14 +213,15 @@ impl<'a, R: Rules> Walker<'a, R> {
         // These writes need no flag in the trail: no later operation overlaps them, so none can be
         // linearized before them.
         self.trail.extend(first..op);
-        self.alone += updates;
+        self.sequential_updates += updates;
         self.here.position += op - first;
         self.here.called = op;
         self.here.state = state;
         op > first
     }
 
-    /// Opens the next operation in a free slot. A pure operation that is legal happens at once.
+    /// Handles the call of the next operation: gives it a free slot, its bit in the sets of open
+    /// operations. A pure operation, such as a read, happens at once if it is legal.
     #[inline(always)]
     fn call(&mut self, row: &Row<R::Label>) {
         let label = &row.label;
@@ -217,7 +232,7 @@ impl<'a, R: Rules> Walker<'a, R> {
 
         // An unknown update got its slot at the start, if any, and is only counted here.
         if row.returned == NEVER {
-            here.unknown += u8::from(self.has_unknown && !is_pure);
+            here.unknown += u8::from(self.tracks_unknown && !is_pure);
             return;
         }
 
@@ -234,10 +249,10 @@ impl<'a, R: Rules> Walker<'a, R> {
             false
         };
 
-        here.pure |= u64::from(is_pure) << slot;
-        here.writes |= u64::from(is_write) << slot;
-        here.updates |= u64::from(!is_pure & !is_write) << slot;
-        here.done |= u64::from(happens) << slot;
+        here.pure |= bit_if(is_pure, slot);
+        here.writes |= bit_if(is_write, slot);
+        here.updates |= bit_if(!is_pure & !is_write, slot);
+        here.done |= bit_if(happens, slot);
         self.trail.push_if(happens, op);
     }
 
@@ -291,4 +306,10 @@ pub(super) fn slots_of(mut set: u64) -> impl Iterator<Item = u8> {
         set &= set - 1;
         Some(slot)
     })
+}
+
+/// The set of only `slot` if `condition` holds, and else the empty set. It takes no branch.
+#[inline(always)]
+fn bit_if(condition: bool, slot: u8) -> u64 {
+    u64::from(condition) << slot
 }

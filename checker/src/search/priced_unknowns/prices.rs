@@ -83,40 +83,55 @@ impl<'w> Prices<'w> {
             .map(|(price, count)| i128::from(price * count))
             .sum();
 
-        // Find the highest ratio of uses to calls, over all prefixes of all classes. From here on,
-        // `uses` has the sums of those prefixes.
-        let mut scarcest_uses = 1;
-        let mut scarcest_calls = 1;
+        self.accumulate_within_classes(&mut uses);
+        let Some(worst) = self.worst_overuse(&uses) else {
+            return false;
+        };
+
+        self.record_progress(paid);
+        self.raise_weights(&uses, worst);
+        self.sum_up();
+        self.futile_changes < MOST_FUTILE_CHANGES
+    }
+
+    /// Turns the uses of each class into running totals.
+    fn accumulate_within_classes(&self, uses: &mut [i64]) {
         for class in self.classes {
-            let mut uses_by_then = 0;
-            for (&op, calls_by_then) in class.ops.iter().zip(1..) {
-                uses_by_then += uses[op as usize];
-                uses[op as usize] = uses_by_then;
-                if uses_by_then * scarcest_calls > scarcest_uses * calls_by_then {
-                    scarcest_uses = uses_by_then;
-                    scarcest_calls = calls_by_then;
+            let mut total = 0;
+            for &op in &class.ops {
+                total += uses[op as usize];
+                uses[op as usize] = total;
+            }
+        }
+    }
+
+    /// Finds the highest ratio of uses to calls, over all prefixes of all classes. `None` if none
+    /// exceeds 1.
+    fn worst_overuse(&self, total_uses: &[i64]) -> Option<Overuse> {
+        let mut worst = Overuse { uses: 1, calls: 1 };
+        for class in self.classes {
+            for (&op, calls) in class.ops.iter().zip(1..) {
+                let uses = total_uses[op as usize];
+                if uses * worst.calls > worst.uses * calls {
+                    worst = Overuse { uses, calls };
                 }
             }
         }
-        if scarcest_uses == scarcest_calls {
-            return false;
-        }
-        self.record_progress(paid);
+        (worst.uses > worst.calls).then_some(worst)
+    }
 
-        // Each weight grows by its own ratio relative to the highest, and so at most doubles. That
-        // share is in units of `1 / STEPS`, and the growth is rounded up.
+    /// Raises each weight by its own ratio of uses to calls, relative to the worst, so that it at
+    /// most doubles.
+    fn raise_weights(&mut self, total_uses: &[i64], worst: Overuse) {
         let slowness = STEPS * (1 + self.futile_changes / PATIENCE);
         for class in self.classes {
-            for (&op, calls_by_then) in class.ops.iter().zip(1..) {
-                let relative_use =
-                    uses[op as usize] * scarcest_calls * STEPS / (calls_by_then * scarcest_uses);
+            for (&op, calls) in class.ops.iter().zip(1..) {
+                // The share is in units of `1 / STEPS`, and the growth is rounded up.
+                let share = total_uses[op as usize] * worst.calls * STEPS / (calls * worst.uses);
                 let weight = &mut self.weights[op as usize];
-                *weight += (*weight * relative_use + slowness - 1) / slowness;
+                *weight += (*weight * share + slowness - 1) / slowness;
             }
         }
-        self.sum_up();
-
-        self.futile_changes < MOST_FUTILE_CHANGES
     }
 
     /// Notes whether the cheapest way has become dearer.
@@ -155,4 +170,11 @@ impl<'w> Prices<'w> {
 
 fn count(class: &Class) -> i64 {
     i64::from(narrow(class.ops.len()))
+}
+
+/// How often a path had used a class by some moment, and how often the class had been called.
+#[derive(Clone, Copy)]
+struct Overuse {
+    uses: i64,
+    calls: i64,
 }

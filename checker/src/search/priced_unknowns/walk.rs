@@ -171,7 +171,7 @@ impl<'a, 'm> Walk<'a, 'm> {
 
     /// Opens what was called since the last return.
     fn arrive(&mut self) {
-        while self.arrived < self.window.arrived[self.position] {
+        while self.arrived < self.window.calls_by_return[self.position] {
             match self.window.class[self.arrived as usize] {
                 NONE => self.open(self.arrived),
                 class => self.offer(self.arrived, class),
@@ -231,7 +231,7 @@ impl<'a, 'm> Walk<'a, 'm> {
         // Use a new map, because clearing one that was once large is slow every time.
         self.here = FxHashMap::default();
         let mut next = std::mem::take(&mut self.next);
-        if self.trails.are_many() {
+        if self.trails.needs_collection() {
             let ends = next.values_mut().map(|way| &mut way.uses);
             self.trails.collect(ends.collect());
         }
@@ -268,16 +268,16 @@ impl<'a, 'm> Walk<'a, 'm> {
         }
     }
 
-    /// Arrives at a configuration, a state with the open operations that have happened, by the path
-    /// `way`. Applies the legal pure operations, and records the path if it is the cheapest to the
-    /// result.
-    fn reach(&mut self, place: WalkPlace, way: Way) {
-        let WalkPlace { state, mut done } = place;
+    /// Visits a configuration, a state with the bit set of open operations that have happened, as
+    /// in Dijkstra's algorithm. Applies the legal pure operations, and records `path` if it is the
+    /// cheapest so far to the result.
+    fn reach(&mut self, configuration: WalkPlace, path: Way) {
+        let WalkPlace { state, mut done } = configuration;
         self.steps += 1;
 
         // A pure operation changes no state, so nothing is lost by applying it at once.
-        for at in 0..self.open.len() {
-            let open = self.open[at];
+        for index in 0..self.open.len() {
+            let open = self.open[index];
             if open.is_eager
                 && open.may_happen(done)
                 && self.automaton.step(state, open.label).is_some()
@@ -290,25 +290,25 @@ impl<'a, 'm> Walk<'a, 'm> {
         // position, where that operation's slot is free.
         let returning_bit = 1 << self.window.slot[self.window.returns[self.position] as usize];
         let has_returned = done & returning_bit != 0;
-        let place = WalkPlace {
+        let configuration = WalkPlace {
             state,
             done: done & !returning_bit,
         };
-        let cheapest_ways = if has_returned {
+        let cheapest_paths = if has_returned {
             &mut self.next
         } else {
             &mut self.here
         };
 
-        let best = cheapest_ways.entry(place).or_insert(Way {
+        let best = cheapest_paths.entry(configuration).or_insert(Way {
             cost: i64::MAX,
             uses: NONE,
         });
-        if way.cost < best.cost {
-            *best = way;
+        if path.cost < best.cost {
+            *best = path;
             self.stored += 1;
             if !has_returned {
-                self.queue.push(Reverse((way, place)));
+                self.queue.push(Reverse((path, configuration)));
             }
         }
     }

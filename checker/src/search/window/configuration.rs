@@ -107,15 +107,15 @@ impl<'w> Configuration<'w> {
     pub(crate) fn next_of_class(&self, class: usize, skip: usize) -> Option<u32> {
         let count = self.used_count[class] as usize + skip;
         let op = *self.window.classes[class].ops.get(count)?;
-        let arrived = op < self.window.arrived[self.position as usize];
-        (arrived && self.precursor_done(op)).then_some(op)
+        let is_called = op < self.window.calls_by_return[self.position as usize];
+        (is_called && self.precursor_done(op)).then_some(op)
     }
 
     /// Whether an operation of a class has been called and not been used.
     pub(crate) fn may_use(&self, class: &Class) -> bool {
         let used = ones(&self.used, class.first_bit, class.ops.len());
         let next = class.ops.get(used as usize);
-        next.is_some_and(|&op| op < self.window.arrived[self.position as usize])
+        next.is_some_and(|&op| op < self.window.calls_by_return[self.position as usize])
     }
 
     /// Marks an operation as having happened. The caller updates the state.
@@ -171,7 +171,7 @@ impl<'w> Configuration<'w> {
     }
 
     /// Gets past the next return, whose operation has happened.
-    pub(crate) fn pass(&mut self) {
+    pub(crate) fn pass_return(&mut self) {
         let slot = self.window.slot[self.returning() as usize] as usize;
         clear(&mut self.done, slot);
         clear(&mut self.open, slot);
@@ -221,9 +221,14 @@ impl<'w> Configuration<'w> {
         let from = if position == 0 {
             0
         } else {
-            self.window.arrived[position - 1]
+            self.window.calls_by_return[position - 1]
         };
-        from..self.window.arrived.get(position).copied().unwrap_or(from)
+        from..self
+            .window
+            .calls_by_return
+            .get(position)
+            .copied()
+            .unwrap_or(from)
     }
 }
 

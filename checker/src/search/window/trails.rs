@@ -40,42 +40,44 @@ impl Trails {
     }
 
     /// Whether it is time to [`collect`](Trails::collect).
-    pub(crate) fn are_many(&self) -> bool {
+    pub(crate) fn needs_collection(&self) -> bool {
         self.links.len() >= self.room.max(Self::ROOM)
     }
 
     /// Collects garbage. A trail is an order of operations, linked backwards from its end. This
     /// drops the links that no trail in `ends` uses, and updates `ends` to the new indices.
     pub(crate) fn collect(&mut self, ends: Vec<&mut u32>) {
-        // Mark the links behind each end. For now, any place but `NONE` is the mark.
-        let mut new_place = vec![NONE; self.links.len()];
+        const MARKED: u32 = 0;
+
+        // Mark the links behind each end.
+        let mut new_index = vec![NONE; self.links.len()];
         for &&mut end in &ends {
-            let mut at = end;
-            while at != NONE && new_place[at as usize] == NONE {
-                new_place[at as usize] = 0;
-                at = self.links[at as usize].before;
+            let mut link = end;
+            while link != NONE && new_index[link as usize] == NONE {
+                new_index[link as usize] = MARKED;
+                link = self.links[link as usize].before;
             }
         }
 
-        // Move the marked links to the front, and note their new places.
+        // Move the marked links to the front, and note their new indices.
         let mut kept = 0;
-        for at in 0..self.links.len() {
-            if new_place[at] != NONE {
-                let TrailLink { before, op } = self.links[at];
+        for link in 0..self.links.len() {
+            if new_index[link] != NONE {
+                let TrailLink { before, op } = self.links[link];
                 // Links point backwards, so the predecessor already has its new index.
                 let before = if before == NONE {
                     NONE
                 } else {
-                    new_place[before as usize]
+                    new_index[before as usize]
                 };
                 self.links[kept] = TrailLink { before, op };
-                new_place[at] = narrow(kept);
+                new_index[link] = narrow(kept);
                 kept += 1;
             }
         }
         self.links.truncate(kept);
         for end in ends.into_iter().filter(|end| **end != NONE) {
-            *end = new_place[*end as usize];
+            *end = new_index[*end as usize];
         }
 
         // Waiting until the links have doubled keeps the cost for each link constant.

@@ -66,7 +66,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     }
 
     /// Leaves out elements: all but one, if one will do, or else in ever smaller groups.
-    pub(super) fn erase(&mut self) {
+    pub(super) fn erase_elements(&mut self) {
         self.pass = Pass::ELEMENTS;
         if self.is_out_of_budget() {
             return;
@@ -145,19 +145,19 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     }
 
     /// Narrows the history to the elements that most likely contradict each other.
-    pub(super) fn take_suspects(&mut self) {
+    pub(super) fn narrow_to_suspects(&mut self) {
         let lead = self.reductions.lead(&self.current);
         self.follow(lead.filter(|lead| matches!(lead, Lead::Elements(_))));
     }
 
     fn take_excerpt(&mut self, places: Range<usize>) -> bool {
-        self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
+        self.phase_steps += self.current.len() as u64 * STEPS_PER_OPERATION;
         let left = self.reductions.excerpt(&self.current, &places);
         left.is_some_and(|left| self.accept_changed(self.without_unnoticed(&left), ELIDED))
     }
 
     fn erase_these(&mut self, gone: &FxHashSet<Value>) -> bool {
-        self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
+        self.phase_steps += self.current.len() as u64 * STEPS_PER_OPERATION;
         let Some(left) = self.reductions.without(&self.current, gone) else {
             return false;
         };

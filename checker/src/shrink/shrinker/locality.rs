@@ -88,7 +88,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         let changes = |op: &Operation<I, O>| !self.judge.is_pure(op);
         let keep: Vec<bool> = self.current.iter().map(changes).collect();
         if keep.contains(&false) {
-            self.accept(select(&self.current, &keep));
+            self.adopt_if_illegal(select(&self.current, &keep));
         }
     }
 
@@ -135,7 +135,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
                 return;
             };
             let since = self.without_unnoticed(&since);
-            if since.len() < self.current.len() && self.accept(since) {
+            if since.len() < self.current.len() && self.adopt_if_illegal(since) {
                 return self.note_latest(moment);
             }
             last *= FARTHER;
@@ -150,7 +150,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         for (operation, ending) in self.reductions.endings(&self.current, self.budget) {
             self.pass = Pass::LATE_START;
             self.set_limits(0);
-            if self.accept(ending) {
+            if self.adopt_if_illegal(ending) {
                 self.notes.push(Note {
                     operation,
                     text: SUMMED_UP.to_owned(),
@@ -218,10 +218,10 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         self.lift_limits();
         let is_cut = self
             .until
-            .is_some_and(|until| self.accept(self.prefix(until)));
-        self.set_limits(self.spent);
+            .is_some_and(|until| self.adopt_if_illegal(self.prefix(until)));
+        self.set_limits(self.phase_steps);
         if !is_cut {
-            self.cut();
+            self.cut_to_prefix();
         }
         self.anchor_near_the_end(0);
     }

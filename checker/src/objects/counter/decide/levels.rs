@@ -161,7 +161,7 @@ impl LevelSearch<'_> {
 
     /// Builds the order from the chosen adds, with each operation at its earliest point.
     fn order(&self, last: &LevelState, timeline: &Timeline) -> Vec<u32> {
-        let mut points = self.stages.indifferent.clone();
+        let mut points = self.stages.unconstrained.clone();
         for (stage, frame) in self.stages.all.iter().zip(&self.frames) {
             let chosen = frame
                 .taken
@@ -176,7 +176,7 @@ impl LevelSearch<'_> {
             let mut adds: Vec<BlindAdd> = chosen.chain(spares).collect();
             adds.order_by(|add| add.call);
             let mut from = frame.state.from;
-            let standing = stage.made_by.iter().chain(&stage.readers).copied();
+            let standing = stage.returned_by_add.iter().chain(&stage.readers).copied();
             let standing = standing.map(|op| (timeline.calls[op as usize], op));
             for (call, op) in adds.iter().map(|add| (add.call, add.op)).chain(standing) {
                 from = from.max(call);

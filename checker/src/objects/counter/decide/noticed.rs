@@ -20,8 +20,8 @@ struct SumObservation {
 
 #[derive(Clone, Copy, Default)]
 struct Slack {
-    more: Height,
-    less: Height,
+    above_lowest: Height,
+    below_highest: Height,
 }
 
 /// For each operation, whether it completed or can affect an observed sum. O(n log n).
@@ -36,68 +36,83 @@ pub(super) fn noticed(initial: i128, ops: &[CounterOp]) -> Vec<bool> {
     let mut keep = Vec::with_capacity(ops.len());
     for (op, &call) in ops.iter().zip(&timeline.calls) {
         let later = observations.partition_point(|observation| observation.until < call);
-        let Slack { more, less } = room[later];
+        let Slack {
+            above_lowest,
+            below_highest,
+        } = room[later];
         keep.push(match op.input {
             _ if op.returned.is_some() => true,
             CounterInput::Read => false,
-            CounterInput::Add(amount) if amount > 0 => amount <= more,
-            CounterInput::Add(amount) => amount < 0 && -amount <= less,
+            CounterInput::Add(amount) if amount > 0 => amount <= above_lowest,
+            CounterInput::Add(amount) => amount < 0 && -amount <= below_highest,
         });
     }
     keep
 }
 
-/// Every sum that was seen, in the order of the returns.
+/// Computes for each observed sum how far it lies above the lowest sum that was possible then, and
+/// below the highest. The result is in the order of the returns.
 fn observations(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<SumObservation> {
-    // The totals added and subtracted by the calls so far, and by the returns so far.
-    let mut called_up = initial;
-    let mut called_down = initial;
-    let mut certain_up = 0;
-    let mut certain_down = 0;
-    let mut certain_at_call: Vec<(Height, Height)> = vec![(0, 0); ops.len()];
+    let mut called = AddTotals::default();
+    let mut returned = AddTotals::default();
+    let mut returned_at_call = vec![AddTotals::default(); ops.len()];
 
     let mut observations = Vec::new();
     for (place, event) in (0..).zip(&timeline.events) {
         match *event {
             Event::Call(op) => {
-                certain_at_call[op as usize] = (certain_up, certain_down);
-                if let CounterInput::Add(amount) = ops[op as usize].input {
-                    called_up += amount.max(0);
-                    called_down += amount.min(0);
-                }
+                returned_at_call[op as usize] = returned;
+                called.include(ops[op as usize].input);
             }
             Event::Return(op) => {
-                // The sum includes the adds that had returned by this operation's call, and may
-                // include all that were called by now.
-                let (up, down) = certain_at_call[op as usize];
                 if let Some(CounterOutput::Value(seen)) = ops[op as usize].seen {
+                    // The sum includes the adds that had returned by this operation's call, and may
+                    // include all that were called by now.
+                    let certain = returned_at_call[op as usize];
+                    let lowest = initial + called.negative + certain.positive;
+                    let highest = initial + called.positive + certain.negative;
                     observations.push(SumObservation {
                         until: place,
                         slack: Slack {
-                            more: seen - (called_down + up),
-                            less: (called_up + down) - seen,
+                            above_lowest: seen - lowest,
+                            below_highest: highest - seen,
                         },
                     });
                 }
-
-                if let CounterInput::Add(amount) = ops[op as usize].input {
-                    certain_up += amount.max(0);
-                    certain_down += amount.min(0);
-                }
+                returned.include(ops[op as usize].input);
             }
         }
     }
     observations
 }
 
+/// The sums of the positive and of the negative amounts among some adds.
+#[derive(Clone, Copy, Default)]
+struct AddTotals {
+    positive: Height,
+    negative: Height,
+}
+
+impl AddTotals {
+    fn include(&mut self, input: CounterInput) {
+        if let CounterInput::Add(amount) = input {
+            self.positive += amount.max(0);
+            self.negative += amount.min(0);
+        }
+    }
+}
+
 /// For each suffix of the observations, the largest slack of any. It is zero for the empty suffix.
 fn largest_slacks(observations: &[SumObservation]) -> Vec<Slack> {
     let mut room = vec![Slack::default(); observations.len() + 1];
     for (at, observation) in observations.iter().enumerate().rev() {
-        let Slack { more, less } = room[at + 1];
+        let Slack {
+            above_lowest,
+            below_highest,
+        } = room[at + 1];
         room[at] = Slack {
-            more: more.max(observation.slack.more),
-            less: less.max(observation.slack.less),
+            above_lowest: above_lowest.max(observation.slack.above_lowest),
+            below_highest: below_highest.max(observation.slack.below_highest),
         };
     }
     room

@@ -20,7 +20,7 @@ use crate::spec::partition::narrow;
 #[derive(Clone, Copy, Debug, Default)]
 struct Silent {
     appends: u32,
-    places: u32,
+    known_offsets: u32,
     /// The number of the element's last append that returned no offset.
     append: u32,
     /// The class of the appends, if there are several.
@@ -29,7 +29,7 @@ struct Silent {
 
 /// The appends that returned no offset, grouped by element.
 struct SilentAppends<'a> {
-    of: FxHashMap<&'a Value, Silent>,
+    by_element: FxHashMap<&'a Value, Silent>,
     classes: u32,
 }
 
@@ -41,7 +41,7 @@ pub(super) enum Growth {
         certain: bool,
     },
     /// Some element is there that no operation can have appended.
-    FromNowhere,
+    NeverAppended,
 }
 
 /// Whether the log may contain `null`, which a read past its end also returns.
@@ -62,20 +62,18 @@ pub(super) fn growth(contents: &LogContents<'_>, initial_length: usize, ops: &[L
     // An element cannot be at more offsets than it has appends.
     let silent_appends = SilentAppends::new(contents, initial_length, ops);
     if silent_appends
-        .of
+        .by_element
         .values()
-        .any(|silent| silent.appends < silent.places)
+        .any(|silent| silent.appends < silent.known_offsets)
     {
-        return Growth::FromNowhere;
+        return Growth::NeverAppended;
     }
 
     // If the greedy algorithm finds no order, there certainly is none, unless it had a choice:
     // which spare append fills a gap between known offsets.
     let spare = silent_appends.spare();
-    let certain = spare.iter().all(|&spare| spare == 0)
-        || contents.elements[initial_length..]
-            .iter()
-            .all(Option::is_some);
+    let has_spare_appends = spare.iter().any(|&count| count > 0);
+    let certain = !has_spare_appends || !contents.elements[initial_length..].contains(&None);
 
     // Each offset with known contents is a step. The remaining appends fill the others.
     let mut steps = Vec::new();
@@ -83,7 +81,7 @@ pub(super) fn growth(contents: &LogContents<'_>, initial_length: usize, ops: &[L
         let by = if let Some(&op) = contents.append_at.get(&(offset as u64)) {
             By::Op(op)
         } else if let Some(element) = contents.elements[offset] {
-            silent_appends.of[element].by()
+            silent_appends.by_element[element].by()
         } else {
             continue;
         };
@@ -101,7 +99,7 @@ pub(super) fn growth(contents: &LogContents<'_>, initial_length: usize, ops: &[L
         stride: 1,
         spare,
         // The caller sets this for a second attempt, which saves silent appends for known offsets.
-        saves: false,
+        prefers_free_operations: false,
     };
     Growth::MonotoneObject { object, certain }
 }
@@ -115,14 +113,18 @@ impl Silent {
 impl<'a> SilentAppends<'a> {
     fn new(contents: &LogContents<'a>, start: usize, ops: &'a [LogOp]) -> Self {
         let mut silent_appends = SilentAppends {
-            of: FxHashMap::default(),
+            by_element: FxHashMap::default(),
             classes: 0,
         };
         for (offset, element) in contents.elements.iter().enumerate().skip(start) {
             if let Some(element) = element
                 && !contents.append_at.contains_key(&(offset as u64))
             {
-                silent_appends.of.entry(element).or_default().places += 1;
+                silent_appends
+                    .by_element
+                    .entry(element)
+                    .or_default()
+                    .known_offsets += 1;
             }
         }
         for (number, op) in ops.iter().enumerate() {
@@ -138,9 +140,9 @@ impl<'a> SilentAppends<'a> {
     /// hold the element.
     fn spare(&self) -> Vec<u32> {
         let mut spare = vec![0; self.classes as usize];
-        for silent in self.of.values() {
+        for silent in self.by_element.values() {
             if let Some(class) = silent.class {
-                spare[class as usize] = silent.appends - silent.places;
+                spare[class as usize] = silent.appends - silent.known_offsets;
             }
         }
         spare
@@ -149,10 +151,10 @@ impl<'a> SilentAppends<'a> {
     /// Counts an append of `element` that returned no offset. If the element must fill a known
     /// offset, its second append creates a class of interchangeable ones.
     fn append(&mut self, element: &'a Value, op: u32) {
-        let silent = self.of.entry(element).or_default();
+        let silent = self.by_element.entry(element).or_default();
         silent.append = op;
         silent.appends += 1;
-        if silent.appends == 2 && silent.places > 0 {
+        if silent.appends == 2 && silent.known_offsets > 0 {
             silent.class = Some(self.classes);
             self.classes += 1;
         }
@@ -163,15 +165,15 @@ impl<'a> SilentAppends<'a> {
 /// length.
 fn role(op: &LogOp, silent_appends: &SilentAppends<'_>) -> Role {
     match (&op.input, &op.seen) {
-        (LogInput::Append(_), Some(LogOutput::Offset(_))) => Role::Told,
+        (LogInput::Append(_), Some(LogOutput::Offset(_))) => Role::KnownStep,
         (LogInput::Append(element), None | Some(LogOutput::Done)) => {
             let silent = silent_appends
-                .of
+                .by_element
                 .get(element)
-                .filter(|silent| silent.places > 0);
+                .filter(|silent| silent.known_offsets > 0);
             match silent.map(|silent| silent.by()) {
                 Some(By::Class(class)) => Role::Alike { class },
-                Some(By::Op(_)) => Role::Told,
+                Some(By::Op(_)) => Role::KnownStep,
                 None => Role::Free,
             }
         }

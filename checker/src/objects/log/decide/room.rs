@@ -27,7 +27,7 @@ impl<'a> Room<'a> {
     /// read, and those below the highest mentioned one of which no answer speaks. O(n), plus the
     /// length of all reads.
     pub(super) fn new(initial: &[Value], ops: &'a [LogOp]) -> Self {
-        let reads = || ops.iter().filter_map(whole);
+        let reads = || ops.iter().filter_map(whole_read);
         let longest_read = reads().max_by_key(|read| read.len()).unwrap_or_default();
         let mentioned: FxHashSet<(usize, Option<&Value>)> =
             ops.iter().filter_map(mentioned_offset).collect();
@@ -90,7 +90,7 @@ impl<'a> Room<'a> {
 }
 
 /// The elements that a read of the whole log returned.
-fn whole(op: &LogOp) -> Option<&[Value]> {
+fn whole_read(op: &LogOp) -> Option<&[Value]> {
     match &op.seen {
         Some(LogOutput::Elements(elements)) => Some(elements),
         _ => None,

@@ -56,14 +56,22 @@ impl<'a> Appends<'a> {
     }
 
     /// How many appends of an element, or of any, had begun when an operation ended.
-    pub(super) fn begun(&self, element: Option<&Value>, by: &Operation<Call, Answer>) -> usize {
+    pub(super) fn count_called_by_end(
+        &self,
+        element: Option<&Value>,
+        by: &Operation<Call, Answer>,
+    ) -> usize {
         let times = self.times(element);
         let end = by.returned.unwrap_or(Position::MAX);
         times.map_or(0, |times| times.calls.partition_point(|&call| call <= end))
     }
 
     /// How many appends of an element, or of any, had ended when an operation began.
-    pub(super) fn ended(&self, element: Option<&Value>, by: &Operation<Call, Answer>) -> usize {
+    pub(super) fn count_returned_before(
+        &self,
+        element: Option<&Value>,
+        by: &Operation<Call, Answer>,
+    ) -> usize {
         let times = self.times(element);
         times.map_or(0, |times| {
             times.returns.partition_point(|&end| end < by.called)
@@ -71,14 +79,14 @@ impl<'a> Appends<'a> {
     }
 
     /// Whether one append at most made an element.
-    pub(super) fn once(&self, element: &Value) -> bool {
+    pub(super) fn is_appended_at_most_once(&self, element: &Value) -> bool {
         let times = self.times(Some(element));
         times.is_none_or(|times| times.calls.len() <= 1)
     }
 
     /// The only append of an element, and the offset that it returned.
     pub(super) fn placed(&self, element: &Value) -> Option<(&'a Operation<Call, Answer>, u64)> {
-        if !self.once(element) {
+        if !self.is_appended_at_most_once(element) {
             return None;
         }
         let append = self.of.get(element)?.first?;

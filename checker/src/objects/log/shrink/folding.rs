@@ -23,43 +23,50 @@ use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer, result};
 use crate::spec::values::canonical;
 
-/// Drops a prefix on which all reads agree from the history of a log with `start` initial elements.
-/// O(n log n).
-pub(super) fn folded(start: usize, operations: &[Recorded]) -> Option<Folded<Call, Answer>> {
-    FoldedLog { start, operations }.without_beginning()
+/// Drops a prefix on which all reads agree from the history of a log with `initial_length` initial
+/// elements. O(n log n).
+pub(super) fn folded(
+    initial_length: usize,
+    operations: &[Recorded],
+) -> Option<Folded<Call, Answer>> {
+    FoldedLog {
+        initial_length,
+        operations,
+    }
+    .without_prefix()
 }
 
 struct FoldedLog<'a> {
     /// How many elements there are from the start.
-    start: usize,
+    initial_length: usize,
     operations: &'a [Recorded],
 }
 
 /// The part of a log, right after its initial elements, that may be left out.
-struct Beginning<'a> {
+struct DroppablePrefix<'a> {
     /// The elements of the prefix to drop, if a read returned them.
     seen: Option<&'a [Value]>,
     length: usize,
     /// The position in the history by which the whole prefix had been appended.
-    by: Position,
+    appended_by: Position,
 }
 
 impl<'a> FoldedLog<'a> {
     /// Shrinks a counterexample by dropping the appends of a prefix on which all reads agree, and
     /// rewrites the other operations for the shorter log. `None` if no append can be dropped.
-    fn without_beginning(&self) -> Option<Folded<Call, Answer>> {
-        let beginning = self.beginning()?;
+    fn without_prefix(&self) -> Option<Folded<Call, Answer>> {
+        let prefix = self.droppable_prefix()?;
 
         // Drop an append for each element of the beginning, until one has no append left.
-        let mut droppable_appends = self.droppable_appends(&beginning);
+        let mut droppable_appends = self.droppable_appends(&prefix);
         let mut keep = vec![true; self.operations.len()];
         let mut dropped = 0;
-        while dropped < beginning.length {
-            let element = beginning.seen.map(|seen| canonical(&seen[dropped]));
-            let Some(place) = droppable_appends.get_mut(&element).and_then(Vec::pop) else {
+        while dropped < prefix.length {
+            let element = prefix.seen.map(|seen| canonical(&seen[dropped]));
+            let Some(append) = droppable_appends.get_mut(&element).and_then(Vec::pop) else {
                 break;
             };
-            keep[place] = false;
+            keep[append] = false;
             dropped += 1;
         }
         if dropped == 0 {
@@ -68,7 +75,10 @@ impl<'a> FoldedLog<'a> {
 
         let mut operations = self.operations.to_vec();
         for (operation, keep) in operations.iter_mut().zip(&mut keep) {
-            *keep &= self.shift(operation, dropped);
+            let is_still_valid = self.shift_offsets(operation, dropped);
+            if !is_still_valid {
+                *keep = false;
+            }
         }
 
         // A remaining append may move to a later offset, so links to appends no longer hold.
@@ -88,10 +98,10 @@ impl<'a> FoldedLog<'a> {
         })
     }
 
-    /// The part of the log that a counterexample can do without: the longest prefix on which all
-    /// whole reads agree, and which ends before any offset that an append returned. The initial
+    /// Finds the part of the log that a counterexample can do without: the longest prefix on which
+    /// all whole reads agree, and which ends before any offset that an append returned. The initial
     /// elements do not count. `None` if it cannot be determined.
-    fn beginning(&self) -> Option<Beginning<'a>> {
+    fn droppable_prefix(&self) -> Option<DroppablePrefix<'a>> {
         let reads = || {
             self.operations
                 .iter()
@@ -107,60 +117,66 @@ impl<'a> FoldedLog<'a> {
             return None;
         }
 
-        let lowest_offset = self
-            .operations
+        let lowest_offset = self.lowest_appended_offset();
+
+        let Some(first_read_return) = reads().map(|(_, returned)| returned).min() else {
+            let (offset, returned) = lowest_offset?;
+            return self.unread_prefix(offset, returned);
+        };
+
+        let (shortest, _) = reads().min_by_key(|(seen, _)| seen.len())?;
+        let mut end = reads()
+            .map(|(other, _)| common_prefix_length(shortest, other))
+            .min()?;
+        if let Some((offset, _)) = lowest_offset {
+            end = end.min(offset);
+        }
+        Some(DroppablePrefix {
+            seen: Some(shortest.get(self.initial_length..)?),
+            length: end.checked_sub(self.initial_length)?,
+            appended_by: first_read_return,
+        })
+    }
+
+    /// The lowest offset that an append returned, and when it did.
+    fn lowest_appended_offset(&self) -> Option<(usize, Position)> {
+        self.operations
             .iter()
             .filter(|op| is_append(op))
             .filter_map(|op| Some((offset(result(op)?)?, op.returned?)))
-            .min();
+            .min()
+    }
 
-        // The prefix had been appended by the return of the first whole read, or else by that of
-        // the append with the lowest offset.
-        let first_read_return = reads().map(|(_, returned)| returned).min();
-        let (seen, length, by) = if let Some(by) = first_read_return {
-            let (shortest, _) = reads().min_by_key(|(seen, _)| seen.len())?;
-            let agreed = reads()
-                .map(|(other, _)| {
-                    shortest
-                        .iter()
-                        .zip(other)
-                        .take_while(|(a, b)| a == b)
-                        .count()
-                })
-                .min()?;
-            let max_length = lowest_offset.map_or(usize::MAX, |(offset, _)| offset);
-            (
-                Some(shortest.get(self.start..)?),
-                agreed.min(max_length),
-                by,
-            )
-        } else {
-            // The appends below that offset are interchangeable only if no read saw an element.
-            let (offset, by) = lowest_offset?;
-            if self
-                .operations
-                .iter()
-                .any(|op| op.input.f == Function::Read && result(op).is_some())
-            {
-                return None;
-            }
-            (None, offset, by)
-        };
-
-        let length = length.checked_sub(self.start)?;
-        Some(Beginning { seen, length, by })
+    /// The prefix below the offset `end` of a log without whole reads. `None` if a read saw an
+    /// element, since the appends are then not interchangeable.
+    fn unread_prefix(&self, end: usize, appended_by: Position) -> Option<DroppablePrefix<'a>> {
+        let has_read_element = self
+            .operations
+            .iter()
+            .any(|op| op.input.f == Function::Read && result(op).is_some());
+        if has_read_element {
+            return None;
+        }
+        Some(DroppablePrefix {
+            seen: None,
+            length: end.checked_sub(self.initial_length)?,
+            appended_by,
+        })
     }
 
     /// The appends that may have made the beginning, grouped by element if it was read. Each list
     /// is sorted so that `pop` yields the append that returns first.
-    fn droppable_appends(&self, beginning: &Beginning<'_>) -> FxHashMap<Option<Value>, Vec<usize>> {
+    fn droppable_appends(
+        &self,
+        prefix: &DroppablePrefix<'_>,
+    ) -> FxHashMap<Option<Value>, Vec<usize>> {
         let mut droppable_appends: FxHashMap<Option<Value>, Vec<usize>> = FxHashMap::default();
         for (place, operation) in self.operations.iter().enumerate() {
             if is_append(operation)
                 && result(operation).is_none()
-                && operation.called <= beginning.by
+                && operation.called <= prefix.appended_by
             {
-                let element = if beginning.seen.is_some() {
+                let element = if prefix.seen.is_some() {
                     operation.input.value.as_ref().map(canonical)
                 } else {
                     None
@@ -177,15 +193,15 @@ impl<'a> FoldedLog<'a> {
 
     /// Rewrites an operation for the log without its first `gone` appended elements. Returns false
     /// if it read one of them by offset, and so must be dropped.
-    fn shift(&self, operation: &mut Recorded, gone: usize) -> bool {
-        let end = self.start + gone;
+    fn shift_offsets(&self, operation: &mut Recorded, gone: usize) -> bool {
+        let end = self.initial_length + gone;
         if let Some(asked) = operation.input.value.as_ref().and_then(offset)
             && operation.input.f == Function::Read
         {
             if asked >= end {
                 operation.input.value = value(asked - gone);
             }
-            return asked >= end || asked < self.start;
+            return asked >= end || asked < self.initial_length;
         }
         let Outcome::Completed(answer) = &mut operation.outcome else {
             return true;
@@ -194,7 +210,7 @@ impl<'a> FoldedLog<'a> {
             answer.result = told.checked_sub(gone).and_then(value);
         }
         if let Some(Value::List(seen)) = &answer.value {
-            let left = seen[..self.start].iter().chain(&seen[end..]);
+            let left = seen[..self.initial_length].iter().chain(&seen[end..]);
             answer.value = Some(Value::list(left.cloned()));
         }
         true
@@ -230,4 +246,8 @@ pub(super) fn offset(value: &Value) -> Option<usize> {
 
 pub(super) fn value(offset: usize) -> Option<Value> {
     i64::try_from(offset).ok().map(Value::Int)
+}
+
+fn common_prefix_length(first: &[Value], second: &[Value]) -> usize {
+    first.iter().zip(second).take_while(|(a, b)| a == b).count()
 }

@@ -16,17 +16,17 @@ struct Hold {
     release: Option<u32>,
     token: Option<i64>,
     /// The places of the grant's call and return.
-    from: u32,
-    certain_from: u32,
+    grant_called: u32,
+    grant_returned: u32,
     /// The places of the release's call and return; [`NEVER`] if there is none.
-    certain_until: u32,
-    until: u32,
+    release_called: u32,
+    release_returned: u32,
 }
 
 impl Hold {
     /// Whether this hold certainly began before `other` ended, and so has to come first.
     fn precedes(&self, other: &Hold) -> bool {
-        self.certain_from < other.certain_until
+        self.grant_returned < other.release_called
     }
 
     /// Whether this hold must come before `next`, and the two do not overlap.
@@ -34,7 +34,7 @@ impl Hold {
         self.precedes(next) && !next.precedes(self)
     }
 
-    fn held(&self) -> Held {
+    fn operations(&self) -> Held {
         Held {
             grant: self.grant as usize,
             release: self.release.map(|op| op as usize),
@@ -46,8 +46,8 @@ impl Hold {
 #[derive(Default)]
 struct Process {
     last: Option<u32>,
-    holding: Option<usize>,
-    released: Option<usize>,
+    open_hold: Option<usize>,
+    last_release: Option<usize>,
     /// The place on the timeline from which the process may have had two operations open. An
     /// operation of unknown outcome stays open.
     overlaps_from: Option<u32>,
@@ -94,9 +94,12 @@ impl<'a> Holds<'a> {
         for number in 0..narrow(ops.len()) {
             all.add(number, &mut unknown_acquire);
         }
-        all.holds.order_by(|hold| hold.certain_from);
+        all.holds.order_by(|hold| hold.grant_returned);
         all.compare_holds();
-        let is_released = all.holds.last().is_none_or(|hold| hold.until != NEVER);
+        let is_released = all
+            .holds
+            .last()
+            .is_none_or(|hold| hold.release_returned != NEVER);
         if is_released {
             all.holds.extend(unknown_acquire);
         }
@@ -110,54 +113,58 @@ impl<'a> Holds<'a> {
     /// granted.
     fn add(&mut self, number: u32, unknown_acquire: &mut Option<Hold>) {
         let op = &self.ops[number as usize];
-        let returns = &self.timeline.returns;
         let call = self.timeline.calls[number as usize];
-        let end = returns[number as usize];
+        let end = self.timeline.returns[number as usize];
 
         // The algorithm covers an overlap within one process only after an unknown outcome.
         let process = self.processes.entry(process(op)).or_default();
-        if let Some(last) = process.last.replace(number)
-            && returns[last as usize] > call
-            && op.after != Some(last)
+        let previous = process.last.replace(number);
+        if let Some(previous) = previous
+            && self.timeline.returns[previous as usize] > call
+            && op.after != Some(previous)
         {
             process.overlaps_from.get_or_insert(call);
-            self.is_covered &= returns[last as usize] == NEVER;
+            if self.timeline.returns[previous as usize] != NEVER {
+                self.is_covered = false;
+            }
         }
 
         let new_hold = |token| Hold {
             grant: number,
             release: None,
             token,
-            from: call,
-            certain_from: end,
-            certain_until: NEVER,
-            until: NEVER,
+            grant_called: call,
+            grant_returned: end,
+            release_called: NEVER,
+            release_returned: NEVER,
         };
         match (op.input, op.seen) {
             (MutexInput::Acquire { .. }, Some(MutexOutput::Granted(token))) => {
-                if let Some(held) = process.holding.replace(self.holds.len()) {
+                if let Some(open_hold) = process.open_hold {
                     self.suspected.push(MutexAnomaly::HeldTwice(
-                        self.holds[held].held(),
-                        new_hold(token).held(),
+                        self.holds[open_hold].operations(),
+                        new_hold(token).operations(),
                     ));
                 }
+                process.open_hold = Some(self.holds.len());
                 self.holds.push(new_hold(token));
             }
             (MutexInput::Acquire { .. }, Some(MutexOutput::Refused)) => self.refused.push(number),
             // A process that holds the mutex can only have been refused.
             (MutexInput::Acquire { .. }, None) => {
-                if process.holding.take().is_none() {
+                if process.open_hold.is_none() {
                     unknown_acquire.get_or_insert(new_hold(None));
                 }
+                process.open_hold = None;
             }
             (MutexInput::Release { .. }, None | Some(MutexOutput::Released)) => {
                 let release = number as usize;
-                let since = process.released.replace(release);
-                if let Some(held) = process.holding.take() {
-                    let hold = &mut self.holds[held];
+                let since = process.last_release.replace(release);
+                if let Some(open_hold) = process.open_hold.take() {
+                    let hold = &mut self.holds[open_hold];
                     hold.release = Some(number);
-                    hold.certain_until = call;
-                    hold.until = end;
+                    hold.release_called = call;
+                    hold.release_returned = end;
                 } else if op.seen.is_some() {
                     self.suspected
                         .push(MutexAnomaly::NotHeld { release, since });
@@ -176,17 +183,21 @@ impl<'a> Holds<'a> {
             if let Some(first) =
                 longest.filter(|first| first.precedes(hold) && hold.precedes(first))
             {
-                self.suspected
-                    .push(MutexAnomaly::HeldTwice(first.held(), hold.held()));
+                self.suspected.push(MutexAnomaly::HeldTwice(
+                    first.operations(),
+                    hold.operations(),
+                ));
             } else if let Some(first) = highest
                 && hold.token.is_some()
                 && (hold.token == first.token || hold.token < first.token && first.precedes(hold))
             {
-                self.suspected
-                    .push(MutexAnomaly::StaleToken(first.held(), hold.held()));
+                self.suspected.push(MutexAnomaly::StaleToken(
+                    first.operations(),
+                    hold.operations(),
+                ));
             }
             longest = longest
-                .filter(|earlier| earlier.certain_until > hold.certain_until)
+                .filter(|earlier| earlier.release_called > hold.release_called)
                 .or(Some(hold));
             highest = highest
                 .filter(|earlier| earlier.token > hold.token)
@@ -205,7 +216,7 @@ impl<'a> Holds<'a> {
         let since = begun
             .clone()
             .next_back()
-            .and_then(|hold| self.holds[hold].held().release);
+            .and_then(|hold| self.holds[hold].operations().release);
         begun
             .all(|hold| self.latest_end(hold) < call)
             .then_some(MutexAnomaly::NotBusy { refusal, since })
@@ -246,11 +257,11 @@ impl<'a> Holds<'a> {
         let mut needs_unknown = false;
         for &op in &self.refused {
             let (place, hold) = self.held(op)?;
-            needs_unknown |= self.holds[hold].certain_from == NEVER;
+            needs_unknown |= self.holds[hold].grant_returned == NEVER;
             refusals.push(Point { place, op });
         }
         self.holds
-            .pop_if(|hold| hold.certain_from == NEVER && !needs_unknown);
+            .pop_if(|hold| hold.grant_returned == NEVER && !needs_unknown);
         Some(self.timeline.in_order(&self.arranged(&refusals)))
     }
 
@@ -279,8 +290,8 @@ impl<'a> Holds<'a> {
         let before = self.holds[..number]
             .last()
             .filter(|before| before.yields_to(hold));
-        hold.from
-            .max(before.map_or(0, |before| before.certain_until))
+        hold.grant_called
+            .max(before.map_or(0, |before| before.release_called))
     }
 
     /// The last place at which a hold can have ended.
@@ -290,7 +301,8 @@ impl<'a> Holds<'a> {
             .holds
             .get(number + 1)
             .filter(|next| hold.yields_to(next));
-        hold.until.min(next.map_or(NEVER, |next| next.certain_from))
+        hold.release_returned
+            .min(next.map_or(NEVER, |next| next.grant_returned))
     }
 
     /// The linearization points of all operations. At one place, a handover of the mutex comes

@@ -17,7 +17,7 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
     cuts.dedup();
     let mut segments: Vec<Vec<&Passage>> = vec![Vec::new(); cuts.len() + 1];
     for value in values {
-        segments[cuts.partition_point(|&cut| cut < value.out_from)].push(value);
+        segments[cuts.partition_point(|&cut| cut < value.dequeue_from)].push(value);
     }
     let mut order = Vec::with_capacity(2 * values.len() + empties.len());
     let mut start = 0;
@@ -35,56 +35,53 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
     Some(order)
 }
 
-/// An order in which the values can pass through the queue, given the interval in which each must
-/// enter (`by_in_from` to `by_in_until`) and leave (`by_out_from` to `by_out_until`). It repeatedly
-/// takes a value that no remaining one has to precede, and returns `None` if there is none.
+/// Sorts values topologically into an order in which they can pass through the queue. Each has an
+/// interval for its enqueue and one for its dequeue. The function repeatedly takes a value that no
+/// remaining one has to precede, and returns `None` if there is none.
 fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
     let sorted = |key: fn(&Passage) -> u32| {
         let mut numbers: Vec<usize> = (0..values.len()).collect();
         numbers.order_by(|&number| key(values[number]));
         numbers
     };
-    let by_in_from = sorted(|value| value.in_from);
-    let by_in_until = sorted(|value| value.in_until);
-    let by_out_from = sorted(|value| value.out_from);
-    let by_out_until = sorted(|value| value.out_until);
+    let by_enqueue_start = sorted(|value| value.enqueue_from);
+    let by_enqueue_deadline = sorted(|value| value.enqueue_until);
+    let by_dequeue_start = sorted(|value| value.dequeue_from);
+    let by_dequeue_deadline = sorted(|value| value.dequeue_until);
 
     // Each sorted list has a cursor: the next value that can begin, or the first that is due.
-    let mut next_in = 0;
-    let mut next_out = 0;
-    let mut due_in = 0;
-    let mut due_out = 0;
+    let mut next_enqueue = 0;
+    let mut next_dequeue = 0;
+    let mut due_enqueue = 0;
+    let mut due_dequeue = 0;
 
     let mut conditions_met = vec![0_u8; values.len()];
     let mut is_ordered = vec![false; values.len()];
     let mut ready_values = Vec::with_capacity(values.len());
     let mut order = Vec::with_capacity(values.len());
     while order.len() < values.len() {
-        while is_ordered[by_in_until[due_in]] {
-            due_in += 1;
+        while is_ordered[by_enqueue_deadline[due_enqueue]] {
+            due_enqueue += 1;
         }
-        while is_ordered[by_out_until[due_out]] {
-            due_out += 1;
+        while is_ordered[by_dequeue_deadline[due_dequeue]] {
+            due_dequeue += 1;
         }
 
         // A value may go next if its enqueue and its dequeue can both begin by the earliest
         // deadlines of the remaining values.
-        let first_due_in = values[by_in_until[due_in]];
-        let first_due_out = values[by_out_until[due_out]];
-        while next_in < values.len() && values[by_in_from[next_in]].in_from <= first_due_in.in_until
+        let enqueue_deadline = values[by_enqueue_deadline[due_enqueue]].enqueue_until;
+        let dequeue_deadline = values[by_dequeue_deadline[due_dequeue]].dequeue_until;
+        while let Some(&value) = by_enqueue_start.get(next_enqueue)
+            && values[value].enqueue_from <= enqueue_deadline
         {
-            mark_ready(by_in_from[next_in], &mut conditions_met, &mut ready_values);
-            next_in += 1;
+            count_met_condition(value, &mut conditions_met, &mut ready_values);
+            next_enqueue += 1;
         }
-        while next_out < values.len()
-            && values[by_out_from[next_out]].out_from <= first_due_out.out_until
+        while let Some(&value) = by_dequeue_start.get(next_dequeue)
+            && values[value].dequeue_from <= dequeue_deadline
         {
-            mark_ready(
-                by_out_from[next_out],
-                &mut conditions_met,
-                &mut ready_values,
-            );
-            next_out += 1;
+            count_met_condition(value, &mut conditions_met, &mut ready_values);
+            next_dequeue += 1;
         }
 
         let first = ready_values.pop()?;
@@ -95,7 +92,7 @@ fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
 }
 
 /// A value is ready when it may be both enqueued and dequeued next.
-fn mark_ready(value: usize, ready: &mut [u8], queue: &mut Vec<usize>) {
+fn count_met_condition(value: usize, ready: &mut [u8], queue: &mut Vec<usize>) {
     ready[value] += 1;
     if ready[value] == 2 {
         queue.push(value);
@@ -108,10 +105,10 @@ fn interleaved(values: &[&Passage], start: u32) -> Vec<u32> {
     let mut dequeued = start;
     let mut events = Vec::with_capacity(2 * values.len());
     for value in values {
-        enqueued = enqueued.max(value.in_from);
+        enqueued = enqueued.max(value.enqueue_from);
         events.extend(value.enqueue.map(|op| (enqueued, false, op)));
         if let Some(taker) = value.dequeue {
-            dequeued = dequeued.max(value.out_from).max(enqueued);
+            dequeued = dequeued.max(value.dequeue_from).max(enqueued);
             events.push((dequeued, true, taker));
         }
     }

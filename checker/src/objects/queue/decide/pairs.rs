@@ -35,7 +35,7 @@
 //! A state is given up as well if by the return of some dequeue more of a value are wanted than
 //! were enqueued and are left.
 //!
-//! A counterexample is confirmed by the same search without these rules; see [`Ways`].
+//! A counterexample is confirmed by the same search without these rules; see [`MoveSelection`].
 
 mod lane;
 mod moves;
@@ -53,21 +53,26 @@ use moves::{DequeueMove, NextReturn, PairState};
 
 /// Which moves the search tries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ways {
+pub(super) enum MoveSelection {
     /// Only the moves that the pruning rules allow.
-    Few,
+    Pruned,
     /// All moves, without pruning.
-    Every,
+    Exhaustive,
 }
 
 /// Looks for an order of the operations of a queue. Positions must say all about order.
-pub(super) fn search(initial: &[Value], ops: &[QueueOp], ways: Ways, limits: Limits<'_>) -> Found {
+pub(super) fn search(
+    initial: &[Value],
+    ops: &[QueueOp],
+    selection: MoveSelection,
+    limits: Limits<'_>,
+) -> Found {
     let timeline = Timeline::new(ops);
     let lanes = Lanes::new(initial, ops, &timeline);
     PairSearch {
         visited: Settled::new(lanes.unknown),
         lanes: &lanes,
-        ways,
+        selection,
         nodes: Vec::new(),
         agenda: Agenda::default(),
         steps: 0,
@@ -79,7 +84,7 @@ pub(super) fn search(initial: &[Value], ops: &[QueueOp], ways: Ways, limits: Lim
 /// The search for pairs. An [agenda](crate::decide::agenda) chooses the state to expand next.
 struct PairSearch<'a> {
     lanes: &'a Lanes,
-    ways: Ways,
+    selection: MoveSelection,
     visited: Settled,
     nodes: Vec<PairNode>,
     agenda: Agenda,
@@ -114,18 +119,18 @@ impl PairSearch<'_> {
             }
             self.furthest = self.furthest.max(state.returns_next(self.lanes));
 
-            let moves = match self.ways {
-                Ways::Few => state.moves(self.lanes),
-                Ways::Every => state.every_move(self.lanes),
+            let moves = match self.selection {
+                MoveSelection::Pruned => state.moves(self.lanes),
+                MoveSelection::Exhaustive => state.every_move(self.lanes),
             };
             for next_move in moves {
                 let mut state = self.nodes[node as usize].state.clone();
-                state.make(next_move, self.lanes, &mut |_| {});
+                state.apply(next_move, self.lanes, &mut |_| {});
                 self.steps += 1;
 
                 // The search that confirms a counterexample does not rely on this pruning.
                 let before = &self.nodes[node as usize].state;
-                if self.ways == Ways::Every
+                if self.selection == MoveSelection::Exhaustive
                     || state.has_enough_values(before, next_move, self.lanes)
                 {
                     self.visit(state, Some((node, next_move)));
@@ -174,12 +179,12 @@ impl PairSearch<'_> {
         let mut points = Vec::new();
         let mut state = PairState::start(self.lanes);
         for next in moves {
-            state.make(next, self.lanes, &mut |point| points.push(point));
+            state.apply(next, self.lanes, &mut |point| points.push(point));
         }
         state.emit_remaining(self.lanes, &mut |point| points.push(point));
         // Initial elements have points too, but are not operations.
         points.retain(|point| point.op != NONE);
-        let shift = self.lanes.from_start;
+        let shift = self.lanes.initial_length;
         points.iter_mut().for_each(|point| point.place -= shift);
         timeline.in_order(&points)
     }

@@ -32,44 +32,47 @@ pub(super) fn assign_unknown_dequeues(
 
     // The value that must leave first gets the dequeue that was called first. There are enough
     // exactly if each was called in time.
-    let first_late = due_values.iter().enumerate().position(|(at, due)| {
+    let first_late = due_values.iter().enumerate().position(|(index, due)| {
         let called = unknown_dequeues
-            .get(at)
+            .get(index)
             .map_or(NEVER, |&op| places.calls[op as usize]);
         due.deadline < called
     });
-    if let Some(late) = first_late {
-        // Empty answers were checked before, so this deadline comes from a dequeued value. Blame
-        // the last dequeue by then, and name the value that entered last among those that had left.
-        let gone_by_deadline = || {
-            values
-                .iter()
-                .filter(|value| value.out_until <= due_values[late].deadline)
-        };
-        if let Some(dequeue) = gone_by_deadline()
-            .max_by_key(|value| value.out_until)
-            .and_then(|value| value.dequeue)
-            && let Some(behind) = gone_by_deadline()
-                .max_by_key(|value| value.in_from)
-                .map(Passage::entry)
-        {
-            let lost = due_values[..=late]
-                .iter()
-                .map(|due| values[due.number].entry());
-            return Err(QueueAnomaly::new(dequeue, Cause::Lost { behind }, lost));
-        }
+    if let Some(late) = first_late
+        && let Some(anomaly) = lost_values_anomaly(values, &due_values[..=late])
+    {
+        return Err(anomaly);
     }
 
-    for (DueValue { deadline, number }, &taker) in due_values.into_iter().zip(unknown_dequeues) {
-        let given = Passage {
-            dequeue: Some(taker),
-            out_from: places.calls[taker as usize],
-            out_until: deadline,
+    for (DueValue { deadline, number }, &dequeue) in due_values.into_iter().zip(unknown_dequeues) {
+        let with_dequeue = Passage {
+            dequeue: Some(dequeue),
+            dequeue_from: places.calls[dequeue as usize],
+            dequeue_until: deadline,
             ..values[number]
         };
-        values[number] = given.tightened();
+        values[number] = with_dequeue.tightened();
     }
     Ok(())
+}
+
+/// Describes that too few dequeues can have taken the values `due` by the last one's deadline.
+///
+/// Empty answers were checked before, so that deadline comes from a dequeued value. The anomaly
+/// blames the last dequeue by then, and names the value that entered last among those that had
+/// left.
+fn lost_values_anomaly(values: &[Passage], due: &[DueValue]) -> Option<QueueAnomaly> {
+    let deadline = due.last()?.deadline;
+    let gone = values
+        .iter()
+        .filter(|value| value.dequeue_until <= deadline);
+    let dequeue = gone
+        .clone()
+        .max_by_key(|value| value.dequeue_until)?
+        .dequeue?;
+    let behind = gone.max_by_key(|value| value.enqueue_from)?.entry();
+    let lost = due.iter().map(|due| values[due.number].entry());
+    Some(QueueAnomaly::new(dequeue, Cause::Lost { behind }, lost))
 }
 
 /// For each dequeue in `empties`, which found the queue empty, the first place on the timeline
@@ -84,37 +87,7 @@ pub(super) fn emptied(
         return Ok(Vec::new());
     }
 
-    // Two counts are kept, as differences from each place to the next. `occupied` counts the values
-    // that are certainly inside and that a completed dequeue takes later. `unclaimed` counts the
-    // other values that have certainly entered, minus the unknown dequeues called.
-    let mut occupied = vec![0; places.count as usize + 1];
-    let mut unclaimed = vec![0; places.count as usize + 1];
-    for value in values {
-        if value.dequeue.is_some() {
-            value.occupies(&mut occupied);
-        } else if let Some(after) = unclaimed.get_mut(value.in_until.saturating_add(1) as usize) {
-            *after += 1;
-        }
-    }
-    for &op in unknown_dequeues {
-        unclaimed[places.calls[op as usize] as usize] -= 1;
-    }
-
-    // The queue can be empty where neither count is positive. `next_empty` leads to the first such
-    // place.
-    let next_unoccupied = next_not_above_zero(&occupied);
-    let next_all_claimed = next_not_above_zero(&unclaimed);
-    let mut next_empty = vec![NEVER; next_unoccupied.len() + 1];
-    for place in (0..next_unoccupied.len()).rev() {
-        let can_be_empty =
-            next_unoccupied[place] as usize == place && next_all_claimed[place] as usize == place;
-        next_empty[place] = if can_be_empty {
-            next_unoccupied[place]
-        } else {
-            next_empty[place + 1]
-        };
-    }
-
+    let next_empty = next_possibly_empty(values, unknown_dequeues, places);
     let mut emptied = Vec::with_capacity(empties.len());
     for &op in empties {
         let place = next_empty[places.calls[op as usize] as usize];
@@ -126,6 +99,62 @@ pub(super) fn emptied(
     Ok(emptied)
 }
 
+/// For each place on the timeline, finds the first one from there on at which the queue can be
+/// empty.
+fn next_possibly_empty(
+    values: &[Passage],
+    unknown_dequeues: &[u32],
+    places: &EventPlaces,
+) -> Vec<u32> {
+    // A value that a completed dequeue takes later must not be inside, and the unknown dequeues
+    // must suffice for all other values.
+    let next_unoccupied = next_not_above_zero(&occupancy_changes(values, places));
+    let next_all_claimed =
+        next_not_above_zero(&unclaimed_changes(values, unknown_dequeues, places));
+
+    let mut next_empty = vec![NEVER; next_unoccupied.len() + 1];
+    for place in (0..next_unoccupied.len()).rev() {
+        let can_be_empty =
+            next_unoccupied[place] as usize == place && next_all_claimed[place] as usize == place;
+        next_empty[place] = if can_be_empty {
+            next_unoccupied[place]
+        } else {
+            next_empty[place + 1]
+        };
+    }
+    next_empty
+}
+
+/// For each place, the change in the number of values that are certainly inside, and that a
+/// completed dequeue takes later.
+fn occupancy_changes(values: &[Passage], places: &EventPlaces) -> Vec<i32> {
+    let mut changes = vec![0; places.count as usize + 1];
+    for value in values.iter().filter(|value| value.dequeue.is_some()) {
+        value.occupies(&mut changes);
+    }
+    changes
+}
+
+/// For each place, the change in the number of values that have certainly entered and that no
+/// completed dequeue takes, minus the unknown dequeues called.
+fn unclaimed_changes(
+    values: &[Passage],
+    unknown_dequeues: &[u32],
+    places: &EventPlaces,
+) -> Vec<i32> {
+    let mut changes = vec![0; places.count as usize + 1];
+    for value in values.iter().filter(|value| value.dequeue.is_none()) {
+        let inside_from = value.enqueue_until.saturating_add(1);
+        if let Some(change) = changes.get_mut(inside_from as usize) {
+            *change += 1;
+        }
+    }
+    for &op in unknown_dequeues {
+        changes[places.calls[op as usize] as usize] -= 1;
+    }
+    changes
+}
+
 /// The anomaly of the dequeue `op`, which cannot have found the queue empty. It names one value
 /// that was inside throughout, or else all that were inside at some time.
 fn not_empty(op: u32, values: &[Passage], unknown: &[u32], places: &EventPlaces) -> QueueAnomaly {
@@ -135,10 +164,10 @@ fn not_empty(op: u32, values: &[Passage], unknown: &[u32], places: &EventPlaces)
 
     let inside = values
         .iter()
-        .filter(|value| value.in_until < end && call < value.out_from);
+        .filter(|value| value.enqueue_until < end && call < value.dequeue_from);
     let throughout = inside
         .clone()
-        .find(|value| value.in_until < call && end < value.leaves(spare));
+        .find(|value| value.enqueue_until < call && end < value.leaves(spare));
     match throughout {
         Some(value) => QueueAnomaly::new(op, Cause::NotEmpty, [value.entry()]),
         None => QueueAnomaly::new(op, Cause::NotEmpty, inside.map(Passage::entry)),
@@ -156,7 +185,7 @@ struct DueValue {
 fn due_values(values: &[Passage], emptied: &[u32]) -> Vec<DueValue> {
     let mut later: Vec<(u32, u32)> = values
         .iter()
-        .map(|value| (value.in_from, value.out_until))
+        .map(|value| (value.enqueue_from, value.dequeue_until))
         .collect();
     later.sort_unstable();
     // For each suffix of the values by enqueue, when the first of them has left.
@@ -170,8 +199,8 @@ fn due_values(values: &[Passage], emptied: &[u32]) -> Vec<DueValue> {
         .enumerate()
         .filter(|(_, value)| value.dequeue.is_none())
     {
-        let overtaken = soonest[later.partition_point(|(from, _)| *from <= value.in_until)];
-        let missed = emptied.get(emptied.partition_point(|&place| place <= value.in_until));
+        let overtaken = soonest[later.partition_point(|(from, _)| *from <= value.enqueue_until)];
+        let missed = emptied.get(emptied.partition_point(|&place| place <= value.enqueue_until));
         let deadline = missed.map_or(overtaken, |&place| overtaken.min(place));
         if deadline != NEVER {
             due_values.push(DueValue { deadline, number });

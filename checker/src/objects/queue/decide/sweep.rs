@@ -29,13 +29,13 @@ pub(super) struct Passage {
     pub(super) enqueue: Option<u32>,
     pub(super) dequeue: Option<u32>,
     /// The earliest place at which the value can be enqueued.
-    pub(super) in_from: u32,
+    pub(super) enqueue_from: u32,
     /// The latest place at which the value can be enqueued.
-    pub(super) in_until: u32,
+    pub(super) enqueue_until: u32,
     /// The earliest place at which the value can be dequeued.
-    pub(super) out_from: u32,
+    pub(super) dequeue_from: u32,
     /// The latest place at which the value can be dequeued.
-    pub(super) out_until: u32,
+    pub(super) dequeue_until: u32,
 }
 
 /// A dequeue that found the queue empty, and a place on the timeline at which the queue can have
@@ -75,19 +75,19 @@ pub(super) fn sweep(
 fn overtaken(values: &[Passage], spare: u32) -> Result<(), QueueAnomaly> {
     let leaves = |value: &Passage| value.leaves(spare);
     let mut by_end: Vec<&Passage> = values.iter().collect();
-    by_end.order_by(|value| value.in_until);
+    by_end.order_by(|value| value.enqueue_until);
     let mut by_start: Vec<&Passage> = values.iter().collect();
-    by_start.order_by(|value| value.in_from);
+    by_start.order_by(|value| value.enqueue_from);
     let mut earlier = by_end.into_iter().peekable();
     let mut slowest: Option<&Passage> = None;
     for value in by_start {
-        while let Some(other) = earlier.next_if(|other| other.in_until < value.in_from) {
+        while let Some(other) = earlier.next_if(|other| other.enqueue_until < value.enqueue_from) {
             slowest = slowest
                 .filter(|slowest| leaves(slowest) > leaves(other))
                 .or(Some(other));
         }
         if let (Some(ahead), Some(dequeue)) = (slowest, value.dequeue)
-            && value.out_until < leaves(ahead)
+            && value.dequeue_until < leaves(ahead)
         {
             return Err(QueueAnomaly::new(dequeue, Cause::Overtook, [ahead.entry()]));
         }
@@ -121,28 +121,29 @@ fn numbers(ops: &[QueueOp], which: impl Fn(&QueueOp) -> bool) -> Vec<u32> {
         .collect()
 }
 
-/// The enqueue and dequeue intervals of the values that certainly entered the queue, except those
-/// in `repeated`. The caller has ruled out [`Cause::Surplus`].
+/// Collects the enqueue and dequeue intervals of the values that certainly entered the queue,
+/// except those in `repeated`. The caller has ruled out [`Cause::Surplus`].
 fn passages(
     initial: &[Value],
     ops: &[QueueOp],
     repeated: &FxHashSet<&Value>,
     places: &EventPlaces,
 ) -> Vec<Passage> {
-    let mut takers: FxHashMap<&Value, u32> = FxHashMap::default();
-    takers.reserve(ops.len() / 2);
+    let mut dequeue_by_value: FxHashMap<&Value, u32> = FxHashMap::default();
+    dequeue_by_value.reserve(ops.len() / 2);
     for (number, op) in (0..).zip(ops) {
         if let Some(QueueOutput::Value(value)) = &op.seen {
-            takers.insert(value, number);
+            dequeue_by_value.insert(value, number);
         }
     }
 
     // An enqueue of unknown outcome certainly happened only if a dequeue took its value.
-    let mut values = Vec::new();
+    let mut passages = Vec::new();
     let mut add_passage = |value, enqueue, from, until| {
-        let taker = takers.get(value).copied();
-        if (taker.is_some() || until != NEVER) && !repeated.contains(value) {
-            values.push(Passage::new(enqueue, from, until, taker, places).tightened());
+        let dequeue = dequeue_by_value.get(value).copied();
+        let has_entered = dequeue.is_some() || until != NEVER;
+        if has_entered && !repeated.contains(value) {
+            passages.push(Passage::new(enqueue, from, until, dequeue, places).tightened());
         }
     };
 
@@ -159,32 +160,32 @@ fn passages(
             );
         }
     }
-    values
+    passages
 }
 
 impl Passage {
     pub(super) fn entry(&self) -> Arrival {
         self.enqueue
-            .map_or(Arrival::Initial(self.in_from), Arrival::Enqueue)
+            .map_or(Arrival::Initial(self.enqueue_from), Arrival::Enqueue)
     }
 
     /// The first place at which the value can leave the queue. A value that no answer names has to
     /// wait for an unknown dequeue, the first of which was called at `spare`.
     pub(super) fn leaves(&self, spare: u32) -> u32 {
-        self.dequeue.map_or(spare, |_| self.out_from)
+        self.dequeue.map_or(spare, |_| self.dequeue_from)
     }
 
     /// Narrows both intervals, since a value is dequeued only after it is enqueued.
     pub(super) fn tightened(mut self) -> Self {
-        self.in_until = self.in_until.min(self.out_until);
-        self.out_from = self.out_from.max(self.in_from);
+        self.enqueue_until = self.enqueue_until.min(self.dequeue_until);
+        self.dequeue_from = self.dequeue_from.max(self.enqueue_from);
         self
     }
 
     fn new(
         enqueue: Option<u32>,
-        in_from: u32,
-        in_until: u32,
+        enqueue_from: u32,
+        enqueue_until: u32,
         dequeue: Option<u32>,
         places: &EventPlaces,
     ) -> Self {
@@ -192,18 +193,18 @@ impl Passage {
         Passage {
             enqueue,
             dequeue,
-            in_from,
-            in_until,
-            out_from: at(&places.calls),
-            out_until: at(&places.returns),
+            enqueue_from,
+            enqueue_until,
+            dequeue_from: at(&places.calls),
+            dequeue_until: at(&places.returns),
         }
     }
 
     /// Notes the places at which the value is in the queue for certain, as a difference to the
     /// place before.
     pub(super) fn occupies(&self, occupied: &mut [i32]) {
-        let first = self.in_until.saturating_add(1);
-        let end = self.out_from;
+        let first = self.enqueue_until.saturating_add(1);
+        let end = self.dequeue_from;
         if first < end && (first as usize) < occupied.len() {
             occupied[first as usize] += 1;
             if let Some(after) = occupied.get_mut(end as usize) {

@@ -25,13 +25,13 @@ use crate::sorting::Sorting;
 /// A link orders two dequeues whose times overlap, as those of one drain do. The enqueues of their
 /// values must then have the same order, so both form chains.
 pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
-    let Some(dequeue_chains) = turns(ops) else {
+    let Some(dequeue_chains) = linked_dequeue_chains(ops) else {
         return PartitionResult::NotCovered;
     };
     if !repeated(initial, ops).is_empty() {
         return PartitionResult::NotCovered;
     }
-    let Some(enqueue_chains) = enqueues(initial, ops, &dequeue_chains) else {
+    let Some(enqueue_chains) = matching_enqueue_chains(initial, ops, &dequeue_chains) else {
         return PartitionResult::Contradiction;
     };
 
@@ -65,7 +65,7 @@ pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResul
 }
 
 /// The chains of dequeues that `after` links join. `None` if other operations are linked.
-fn turns(ops: &[QueueOp]) -> Option<Vec<Vec<u32>>> {
+fn linked_dequeue_chains(ops: &[QueueOp]) -> Option<Vec<Vec<u32>>> {
     let mut turns: Vec<Vec<u32>> = Vec::new();
     // For the last operation of each chain so far, the index of its chain.
     let mut ending: FxHashMap<u32, usize> = FxHashMap::default();
@@ -96,7 +96,11 @@ pub(super) fn taken(op: &QueueOp) -> Option<&Value> {
 
 /// For each chain of dequeues, the enqueues of its values; initial values have none. `None` if a
 /// value was never enqueued, or an initial one was dequeued out of order.
-fn enqueues(initial: &[Value], ops: &[QueueOp], turns: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
+fn matching_enqueue_chains(
+    initial: &[Value],
+    ops: &[QueueOp],
+    turns: &[Vec<u32>],
+) -> Option<Vec<Vec<u32>>> {
     let from_start: FxHashMap<&Value, usize> = initial.iter().zip(0..).collect();
     let mut enqueued: FxHashMap<&Value, u32> = FxHashMap::default();
     for (number, op) in (0..).zip(ops) {

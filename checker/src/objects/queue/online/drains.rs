@@ -127,7 +127,7 @@ impl Drained {
         number: u64,
         process: u64,
         call: &Call,
-        after: &[Ticket],
+        predecessors: &[Ticket],
         outcome: &Outcome<Answer>,
     ) -> Vec<Ticket> {
         let dequeue = dequeue(call);
@@ -148,25 +148,29 @@ impl Drained {
         };
 
         // Each dequeue follows the one before: that one has ended, or else a link orders the two.
-        let mut after = after.to_vec();
-        let mut open = Vec::new();
+        let mut predecessors = predecessors.to_vec();
+        let mut open_dequeues = Vec::new();
         for element in elements(answer.value.as_ref()) {
-            let ticket = self.forward_call(process, &dequeue, &after);
-            after.clear();
+            let ticket = self.forward_call(process, &dequeue, &predecessors);
+            predecessors.clear();
             match immediate_return {
-                Some(event) => self.forward_end(ticket, &dequeue, &took(element), event),
+                Some(event) => {
+                    self.forward_end(ticket, &dequeue, &dequeued_outcome(element), event);
+                }
                 None => {
-                    after.push(ticket);
-                    open.push(ticket);
+                    predecessors.push(ticket);
+                    open_dequeues.push(ticket);
                 }
             }
         }
 
         // Following overlapping drains would take every interleaving, so judge the key as a whole.
-        if let [_, .., last] = open[..] {
+        if open_dequeues.len() > 1
+            && let Some(last) = open_dequeues.last()
+        {
             self.queues.judge_whole(last.key);
         }
-        open
+        open_dequeues
     }
 
     /// Forwards a drain of unknown outcome as one unknown dequeue for each possible element.
@@ -230,7 +234,7 @@ impl Drained {
                 // End the last dequeue first, so that no check sees an open one linked to an ended
                 // one.
                 for (ticket, element) in dequeues.into_iter().rev() {
-                    self.forward_known_end(ticket, &dequeue, &took(element), event);
+                    self.forward_known_end(ticket, &dequeue, &dequeued_outcome(element), event);
                 }
             }
             _ => {
@@ -369,7 +373,7 @@ fn dequeue(drain: &Call) -> Call {
     }
 }
 
-fn took(element: &Value) -> Outcome<Answer> {
+fn dequeued_outcome(element: &Value) -> Outcome<Answer> {
     Outcome::Completed(Answer {
         value: Some(element.clone()),
         ..Answer::default()

@@ -70,7 +70,7 @@ fn zones(key: &KeyVersions) -> Vec<VersionZone> {
         .map(|version| VersionZone {
             made: version.start,
             last_read: Moment::MIN,
-            first_end: version.effect,
+            first_end: version.known_written_at,
         })
         .collect();
     for access in &key.accesses {
@@ -88,7 +88,8 @@ fn seen_unnoticed(key: &KeyVersions, access: &RegisterEffect) -> Option<u32> {
     match (access.end, access.made, access.observation) {
         (None, Some(made), VersionObservation::Version(version)) => {
             let made = &key.versions[made as usize];
-            let known = made.effect < NEVER && key.versions[version as usize].effect < NEVER;
+            let known = made.known_written_at < NEVER
+                && key.versions[version as usize].known_written_at < NEVER;
             (made.happened && known).then_some(version)
         }
         _ => None,
@@ -102,39 +103,20 @@ struct LastCall {
     zone: usize,
 }
 
-/// The zones that still conflict with another one if reads are called `delta` earlier. A zone holds
-/// the times of the operations that wrote or saw one version. Two conflict if neither version can
-/// come first. `zones` and the result are sorted by `first_end`.
+/// Finds the zones that still conflict with another one if reads are called `delta` earlier. A zone
+/// holds the times of the operations that wrote or saw one version. Two conflict if neither version
+/// can come first. `zones` and the result are sorted by `first_end`.
 fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
     // For each prefix, keep the two latest calls, since a zone is not compared with itself.
-    let no_call = LastCall {
-        moment: Moment::MIN,
-        zone: usize::MAX,
-    };
-    let mut latest_two = Vec::with_capacity(zones.len() + 1);
-    latest_two.push([no_call; 2]);
-    for (at, zone) in zones.iter().enumerate() {
-        let [latest_call, runner_up] = latest_two[at];
-        let call = LastCall {
-            moment: zone.last_call(delta),
-            zone: at,
-        };
-        latest_two.push(if call.moment > latest_call.moment {
-            [call, latest_call]
-        } else if call.moment > runner_up.moment {
-            [latest_call, call]
-        } else {
-            [latest_call, runner_up]
-        });
-    }
+    let latest_two = two_latest_calls_by_prefix(zones, delta);
 
     // Two zones conflict if each has a call after the other's first end.
     let mut conflicting = Vec::new();
-    for (at, zone) in zones.iter().enumerate() {
+    for (index, zone) in zones.iter().enumerate() {
         let call = zone.last_call(delta);
         let ended_before_call = zones.partition_point(|other| other.first_end < call);
         let [latest_call, runner_up] = latest_two[ended_before_call];
-        let other = if latest_call.zone == at {
+        let other = if latest_call.zone == index {
             runner_up
         } else {
             latest_call
@@ -144,4 +126,29 @@ fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
         }
     }
     conflicting
+}
+
+/// For each prefix of `zones`, from the empty one on, finds the latest call and the second latest.
+fn two_latest_calls_by_prefix(zones: &[VersionZone], delta: Moment) -> Vec<[LastCall; 2]> {
+    let no_call = LastCall {
+        moment: Moment::MIN,
+        zone: usize::MAX,
+    };
+    let mut latest_two = Vec::with_capacity(zones.len() + 1);
+    latest_two.push([no_call; 2]);
+    for (index, zone) in zones.iter().enumerate() {
+        let [latest_call, runner_up] = latest_two[index];
+        let call = LastCall {
+            moment: zone.last_call(delta),
+            zone: index,
+        };
+        latest_two.push(if call.moment > latest_call.moment {
+            [call, latest_call]
+        } else if call.moment > runner_up.moment {
+            [latest_call, call]
+        } else {
+            [latest_call, runner_up]
+        });
+    }
+    latest_two
 }

@@ -26,12 +26,12 @@ struct Update {
     by: u32,
 }
 
-/// The stale answers of a key, in the order of their calls. An answer is stale if an update had
-/// replaced its version, and had ended, before the call. O(n log n).
+/// Lists the stale answers of a key, in the order of their calls. An answer is stale if an update
+/// had replaced its version, and had ended, before the call. O(n log n).
 pub(super) fn stale_reads(key: &KeyVersions, findings: &Findings<'_>) -> Vec<Stale> {
     let mut updates = updates(key);
-    let successors = if findings.has_clock_error {
-        successors(key, &updates, findings.history)
+    let next_update_of_client = if findings.has_clock_error {
+        next_update_of_client(key, &updates, findings.history)
     } else {
         FxHashMap::default()
     };
@@ -39,26 +39,26 @@ pub(super) fn stale_reads(key: &KeyVersions, findings: &Findings<'_>) -> Vec<Sta
     let first_to_end_from = earliest_from(&updates);
 
     let mut stale = Vec::new();
-    let mut queries = Vec::new();
+    let mut read_windows = Vec::new();
     for access in &key.accesses {
         let Some(version) = key.seen(access) else {
             continue;
         };
 
         // Of the updates that surely came after the version, find the one that ended first.
-        let present_at = key.versions[version as usize].effect;
+        let present_at = key.versions[version as usize].known_written_at;
         // This excludes the version's own update, which was called before the version was present.
         let first_later_update = updates.partition_point(|update| update.start <= present_at);
         let replacers = first_to_end_from
             .get(first_later_update)
             .into_iter()
-            .chain(successors.get(&version));
+            .chain(next_update_of_client.get(&version));
         let Some(replacer) = replacers.min_by_key(|update| update.end) else {
             continue;
         };
 
         if replacer.end < access.start {
-            queries.push(ReadWindow {
+            read_windows.push(ReadWindow {
                 present_at,
                 called: access.start,
             });
@@ -72,7 +72,7 @@ pub(super) fn stale_reads(key: &KeyVersions, findings: &Findings<'_>) -> Vec<Sta
     }
 
     // One sweep counts the missed versions of all reads. Each missed at least its replacer.
-    for (stale, newer) in stale.iter_mut().zip(newer_versions(key, &queries)) {
+    for (stale, newer) in stale.iter_mut().zip(newer_versions(key, &read_windows)) {
         stale.versions = newer.max(1);
     }
     stale
@@ -81,19 +81,19 @@ pub(super) fn stale_reads(key: &KeyVersions, findings: &Findings<'_>) -> Vec<Sta
 /// The updates that surely took effect and changed the value.
 fn updates(key: &KeyVersions) -> Vec<Update> {
     let made = (0..).zip(&key.versions).skip(1);
-    made.filter(|(_, version)| version.effect < NEVER && version.changes)
+    made.filter(|(_, version)| version.known_written_at < NEVER && version.changes)
         .map(|(number, version)| Update {
             start: version.start,
-            end: version.effect,
+            end: version.known_written_at,
             version: number,
-            by: version.effect_by,
+            by: version.proved_by,
         })
         .collect()
 }
 
 /// For each version, the first update to end that a client called right after it had made or seen
 /// that version, where the clock cannot order the two calls. `updates` are sorted by version.
-fn successors(
+fn next_update_of_client(
     key: &KeyVersions,
     updates: &[Update],
     history: &RecordedHistory,
@@ -140,9 +140,9 @@ struct ReadWindow {
     called: Moment,
 }
 
-/// For each stale read, how many versions it missed: the updates that were called and surely took
-/// effect within its window, from when its version was present to its own call. It sweeps over the
-/// windows' ends, with a Fenwick tree over the updates' calls.
+/// Counts for each stale read how many versions it missed: the updates that were called and surely
+/// took effect within its window, from when its version was present to its own call. It sweeps over
+/// the windows' ends, with a Fenwick tree over the updates' calls.
 fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
     if queries.is_empty() {
         return Vec::new();
@@ -153,8 +153,8 @@ fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
         .versions
         .iter()
         .skip(1)
-        .filter(|version| version.effect < NEVER && version.changes)
-        .map(|version| (version.effect, version.start))
+        .filter(|version| version.known_written_at < NEVER && version.changes)
+        .map(|version| (version.known_written_at, version.start))
         .collect();
     updates_by_effect.sort_unstable();
     let mut starts: Vec<Moment> = updates_by_effect.iter().map(|&(_, start)| start).collect();
@@ -164,20 +164,20 @@ fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
 
     let mut counts = vec![0; queries.len()];
     let mut tree = Fenwick::new(starts.len());
-    let mut added = 0;
+    let mut updates_in_tree = 0;
     for query in queries_by_end {
         let ReadWindow { present_at, called } = queries[query];
-        while let Some(&(effect, update_start)) = updates_by_effect.get(added)
-            && effect < called
+        while let Some(&(known_written_at, update_start)) = updates_by_effect.get(updates_in_tree)
+            && known_written_at < called
         {
             tree.add(starts.partition_point(|&start| start < update_start));
-            added += 1;
+            updates_in_tree += 1;
         }
 
         // The tree holds the updates that took effect by the window's end. Those that were called
         // before its start do not count.
         let called_too_early = tree.sum(starts.partition_point(|&start| start <= present_at));
-        counts[query] = added as u64 - called_too_early;
+        counts[query] = updates_in_tree as u64 - called_too_early;
     }
     counts
 }

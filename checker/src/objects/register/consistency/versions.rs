@@ -52,9 +52,9 @@ pub(super) struct Version {
     pub(super) start: Moment,
     /// When the version had certainly been written: its update, or an operation that saw it, had
     /// returned. [`NEVER`] if that is not known.
-    pub(super) effect: Moment,
+    pub(super) known_written_at: Moment,
     /// The index of the operation whose return first proved that the version had been written.
-    pub(super) effect_by: u32,
+    pub(super) proved_by: u32,
     /// The version that this one is known to have replaced.
     pub(super) before: Option<u32>,
     /// Whether the version's update surely took effect.
@@ -85,7 +85,7 @@ impl KeyVersions {
         spans: &[Span],
     ) -> Self {
         // Index all updates first, since an answer can show one that was called after it.
-        let mut makers = Makers::new(initial);
+        let mut writers = VersionWriters::new(initial);
         let mut accesses = Vec::with_capacity(numbers.len());
         for &source in numbers {
             let operation = &history.operations()[source as usize];
@@ -96,33 +96,25 @@ impl KeyVersions {
                 start,
                 end,
                 observation: VersionObservation::Nothing,
-                made: makers.add(operation, access, start, end),
+                made: writers.add(operation, access, start, end),
             });
         }
 
         // Resolve completed operations first. An unknown one observed nothing, so it can only refer
         // to texts that they have shown.
-        for is_completed in [true, false] {
-            for access in accesses
-                .iter_mut()
-                .filter(|access| access.end.is_some() == is_completed)
-            {
-                let operation = &history.operations()[access.source as usize];
-                access.observation = makers.observation(operation);
-                if let (Some(made), VersionObservation::Version(before)) =
-                    (access.made, access.observation)
-                {
-                    makers.versions[made as usize].before = Some(before);
-                }
-            }
+        for access in accesses.iter_mut().filter(|access| access.end.is_some()) {
+            writers.resolve_observation(access, history);
+        }
+        for access in accesses.iter_mut().filter(|access| access.end.is_none()) {
+            writers.resolve_observation(access, history);
         }
 
         let mut versions = KeyVersions {
             accesses,
-            versions: makers.versions,
-            grows: !makers.appended.is_empty(),
+            versions: writers.versions,
+            grows: !writers.writers_by_suffix.is_empty(),
         };
-        versions.find_effects();
+        versions.compute_write_deadlines();
         versions
     }
 
@@ -179,7 +171,7 @@ impl KeyVersions {
 
     /// Computes by when each version had surely been written. A replaced version was written no
     /// later than its successor.
-    fn find_effects(&mut self) {
+    fn compute_write_deadlines(&mut self) {
         for (number, access) in (0..).zip(&self.accesses) {
             if let (Some(end), VersionObservation::Version(version)) =
                 (access.end, access.observation)
@@ -187,9 +179,9 @@ impl KeyVersions {
                 let seen = self.seen(access).is_some();
                 let version = &mut self.versions[version as usize];
                 version.happened = true;
-                if seen && end < version.effect {
-                    version.effect = end;
-                    version.effect_by = number;
+                if seen && end < version.known_written_at {
+                    version.known_written_at = end;
+                    version.proved_by = number;
                 }
             }
         }
@@ -197,7 +189,7 @@ impl KeyVersions {
         let happened = (0..narrow(self.versions.len()))
             .filter(|&version| self.versions[version as usize].happened);
         let mut order: Vec<u32> = happened.collect();
-        order.order_by_key(|&version| self.versions[version as usize].effect);
+        order.order_by_key(|&version| self.versions[version as usize].known_written_at);
         for version in order {
             self.propagate_backwards(version);
         }
@@ -206,18 +198,21 @@ impl KeyVersions {
     /// Marks the predecessors of a version as having happened, no later than it did.
     fn propagate_backwards(&mut self, mut version: u32) {
         let Version {
-            effect, effect_by, ..
+            known_written_at,
+            proved_by,
+            ..
         } = self.versions[version as usize];
         while let Some(before) = self.versions[version as usize].before {
             let earlier = &mut self.versions[before as usize];
-            let lowers = effect < earlier.effect && earlier.start <= effect;
+            let lowers =
+                known_written_at < earlier.known_written_at && earlier.start <= known_written_at;
             if !lowers && earlier.happened {
                 return;
             }
             earlier.happened = true;
             if lowers {
-                earlier.effect = effect;
-                earlier.effect_by = effect_by;
+                earlier.known_written_at = known_written_at;
+                earlier.proved_by = proved_by;
             }
             version = before;
         }
@@ -226,65 +221,68 @@ impl KeyVersions {
 
 /// The updates that can have made a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Maker {
+enum VersionWriter {
     One(u32),
     Several,
 }
 
 /// Where a value can have come from.
 struct ValueSource {
-    maker: Maker,
+    writer: VersionWriter,
     /// If an append made the value, the length of the text before that append.
-    prefix: Option<usize>,
+    suffix_start: Option<usize>,
 }
 
 impl ValueSource {
     const AMBIGUOUS: ValueSource = ValueSource {
-        maker: Maker::Several,
-        prefix: None,
+        writer: VersionWriter::Several,
+        suffix_start: None,
     };
 }
 
 /// The updates of a key, by what they make.
-struct Makers {
+struct VersionWriters {
     versions: Vec<Version>,
-    direct: FxHashMap<Value, Maker>,
+    writers_by_value: FxHashMap<Value, VersionWriter>,
     /// Appends by their text.
-    appended: FxHashMap<Arc<str>, Maker>,
+    writers_by_suffix: FxHashMap<Arc<str>, VersionWriter>,
     /// The distinct lengths of the appended texts, ascending.
-    lengths: Vec<usize>,
+    suffix_lengths: Vec<usize>,
     /// The whole text that an append made, once an operation has seen it.
-    grown: FxHashMap<u32, Arc<str>>,
+    text_after_append: FxHashMap<u32, Arc<str>>,
 }
 
 /// The value or suffix that an update writes.
 enum Made<'a> {
     Value(&'a Value),
-    Longer(&'a Arc<str>),
+    Suffix(&'a Arc<str>),
 }
 
-impl Makers {
+impl VersionWriters {
     fn new(initial: &Value) -> Self {
         let start = Version {
             start: DAWN,
-            effect: DAWN,
-            effect_by: 0,
+            known_written_at: DAWN,
+            proved_by: 0,
             before: None,
             happened: true,
             changes: true,
         };
-        let mut makers = Makers {
+        let mut writers = VersionWriters {
             versions: vec![start],
-            direct: FxHashMap::default(),
-            appended: FxHashMap::default(),
-            lengths: Vec::new(),
-            grown: FxHashMap::default(),
+            writers_by_value: FxHashMap::default(),
+            writers_by_suffix: FxHashMap::default(),
+            suffix_lengths: Vec::new(),
+            text_after_append: FxHashMap::default(),
         };
-        makers.direct.insert(initial.clone(), Maker::One(INITIAL));
-        makers
+        writers
+            .writers_by_value
+            .insert(initial.clone(), VersionWriter::One(INITIAL));
+        writers
     }
 
-    /// Notes the version that an operation makes, if it is an update.
+    /// Registers the version that an update writes, and returns its number. `None` if `op` writes
+    /// nothing. `access` is the operation's index among those of its key.
     fn add(
         &mut self,
         op: &KeyedCellOp,
@@ -298,19 +296,19 @@ impl Makers {
         // A value or suffix that is written a second time no longer identifies its update.
         let changes = match made {
             Made::Value(value) => {
-                self.direct
+                self.writers_by_value
                     .entry(value.clone())
-                    .and_modify(|maker| *maker = Maker::Several)
-                    .or_insert(Maker::One(version));
+                    .and_modify(|writer| *writer = VersionWriter::Several)
+                    .or_insert(VersionWriter::One(version));
                 true
             }
-            Made::Longer(text) => {
-                self.appended
+            Made::Suffix(text) => {
+                self.writers_by_suffix
                     .entry(text.clone())
-                    .and_modify(|maker| *maker = Maker::Several)
-                    .or_insert(Maker::One(version));
-                if let Err(at) = self.lengths.binary_search(&text.len()) {
-                    self.lengths.insert(at, text.len());
+                    .and_modify(|writer| *writer = VersionWriter::Several)
+                    .or_insert(VersionWriter::One(version));
+                if let Err(at) = self.suffix_lengths.binary_search(&text.len()) {
+                    self.suffix_lengths.insert(at, text.len());
                 }
                 !text.is_empty()
             }
@@ -318,13 +316,24 @@ impl Makers {
 
         self.versions.push(Version {
             start,
-            effect: end.unwrap_or(NEVER),
-            effect_by: access,
+            known_written_at: end.unwrap_or(NEVER),
+            proved_by: access,
             before: None,
             happened: end.is_some(),
             changes,
         });
         Some(version)
+    }
+
+    /// Records which version an operation observed. If the operation also wrote one, that version
+    /// replaced the observed one.
+    fn resolve_observation(&mut self, access: &mut RegisterEffect, history: &Decoded<Cell>) {
+        access.observation = self.observation(&history.operations()[access.source as usize]);
+        if let Some(made) = access.made
+            && let VersionObservation::Version(before) = access.observation
+        {
+            self.versions[made as usize].before = Some(before);
+        }
     }
 
     /// The version that an operation observed, or observes if it takes effect.
@@ -351,28 +360,30 @@ impl Makers {
 
     /// The version with this value.
     fn resolve(&mut self, value: &Value) -> VersionObservation {
-        let Some(source) = self.maker_of(value) else {
+        let Some(source) = self.source_of(value) else {
             return VersionObservation::Unmade;
         };
-        match (source.maker, source.prefix) {
-            (Maker::Several, _) => VersionObservation::Several,
-            (Maker::One(version), None) => VersionObservation::Version(version),
-            (Maker::One(version), Some(rest)) => self.resolve_grown(version, value, rest),
+        match (source.writer, source.suffix_start) {
+            (VersionWriter::Several, _) => VersionObservation::Several,
+            (VersionWriter::One(version), None) => VersionObservation::Version(version),
+            (VersionWriter::One(version), Some(rest)) => {
+                self.resolve_appended(version, value, rest)
+            }
         }
     }
 
     /// The version with this value, if earlier operations have shown it.
     fn known_version(&self, value: &Value) -> VersionObservation {
         let Some(ValueSource {
-            maker: Maker::One(version),
-            prefix,
-        }) = self.maker_of(value)
+            writer: VersionWriter::One(version),
+            suffix_start,
+        }) = self.source_of(value)
         else {
             return VersionObservation::Several;
         };
-        match (prefix, value) {
+        match (suffix_start, value) {
             (None, _) => VersionObservation::Version(version),
-            (Some(_), Value::Str(text)) if self.grown.get(&version) == Some(text) => {
+            (Some(_), Value::Str(text)) if self.text_after_append.get(&version) == Some(text) => {
                 VersionObservation::Version(version)
             }
             _ => VersionObservation::Several,
@@ -385,7 +396,7 @@ impl Makers {
     ///
     /// If `"a"` was written, and `"b"` and `"c"` were appended, a read of `"abc"` saw the version
     /// of `"c"`, which follows that of `"b"`, which follows the write.
-    fn resolve_grown(
+    fn resolve_appended(
         &mut self,
         version: u32,
         value: &Value,
@@ -394,76 +405,89 @@ impl Makers {
         let Value::Str(text) = value else {
             return VersionObservation::Several;
         };
-        let observation = match self.grown.get(&version) {
+        match self.text_after_append.get(&version) {
             Some(known) if known != text => return VersionObservation::Several,
-            Some(_) => return VersionObservation::Version(version),
-            None => VersionObservation::Version(version),
-        };
-
-        // Strip one append after the other from the end of the text.
-        let mut text = text.clone();
-        let mut suffix_start = suffix_start;
-        let mut version = version;
-        loop {
-            let prefix = text.get(..suffix_start).unwrap_or_default().to_owned();
-            self.grown.insert(version, text);
-            let (maker, earlier_suffix_start, earlier_text) = if prefix.is_empty() {
-                (self.maker_of_nothing(), None, Arc::default())
-            } else {
-                let earlier_text: Arc<str> = prefix.into();
-                let found = self.maker_of(&Value::Str(earlier_text.clone()));
-                let source = found.unwrap_or(ValueSource::AMBIGUOUS);
-                (source.maker, source.prefix, earlier_text)
-            };
-
-            // The predecessor must be a single update, and not be known to have made another text.
-            let Maker::One(maker) = maker else {
-                return observation;
-            };
-            if earlier_suffix_start.is_some()
-                && self
-                    .grown
-                    .get(&maker)
-                    .is_some_and(|grown| *grown != earlier_text)
-            {
-                return observation;
-            }
-            self.versions[version as usize].before = Some(maker);
-
-            // The chain ends at a write, or at an append that was resolved before.
-            match earlier_suffix_start {
-                Some(earlier_suffix_start) if !self.grown.contains_key(&maker) => {
-                    text = earlier_text;
-                    suffix_start = earlier_suffix_start;
-                    version = maker;
-                }
-                _ => return observation,
-            }
+            Some(_) => {}
+            None => self.link_earlier_appends(version, text.clone(), suffix_start),
         }
+        VersionObservation::Version(version)
+    }
+
+    /// Strips one append after the other from the end of `text`, and links each version to the one
+    /// that it extended. The append `version` wrote the part from `suffix_start` on. Stops at a
+    /// write, at an append that was linked before, or where the predecessor is ambiguous.
+    fn link_earlier_appends(
+        &mut self,
+        mut version: u32,
+        mut text: Arc<str>,
+        mut suffix_start: usize,
+    ) {
+        loop {
+            let earlier_text: Arc<str> = text.get(..suffix_start).unwrap_or_default().into();
+            self.text_after_append.insert(version, text);
+
+            let source = self.source_of_prefix(&earlier_text);
+            let VersionWriter::One(predecessor) = source.writer else {
+                return;
+            };
+            let Some(earlier_suffix_start) = source.suffix_start else {
+                // The predecessor wrote the whole earlier text.
+                self.versions[version as usize].before = Some(predecessor);
+                return;
+            };
+            if let Some(known_text) = self.text_after_append.get(&predecessor) {
+                // An append takes effect once, so it cannot have led to two texts.
+                if *known_text == earlier_text {
+                    self.versions[version as usize].before = Some(predecessor);
+                }
+                return;
+            }
+
+            self.versions[version as usize].before = Some(predecessor);
+            version = predecessor;
+            text = earlier_text;
+            suffix_start = earlier_suffix_start;
+        }
+    }
+
+    /// The update that made the text which an append extended.
+    fn source_of_prefix(&self, text: &Arc<str>) -> ValueSource {
+        if text.is_empty() {
+            return ValueSource {
+                writer: self.writer_of_nothing(),
+                suffix_start: None,
+            };
+        }
+        self.source_of(&Value::Str(text.clone()))
+            .unwrap_or(ValueSource::AMBIGUOUS)
     }
 
     /// The update before an append whose suffix is the whole text: one that left no value or an
     /// empty text.
-    fn maker_of_nothing(&self) -> Maker {
+    fn writer_of_nothing(&self) -> VersionWriter {
         let empty = Value::str("");
-        let mut makers = [&Value::Null, &empty]
+        let mut writers = [&Value::Null, &empty]
             .into_iter()
-            .filter_map(|value| self.direct.get(value));
-        match (makers.next(), makers.next(), self.appended.get("")) {
-            (Some(&maker), None, None) => maker,
-            _ => Maker::Several,
+            .filter_map(|value| self.writers_by_value.get(value));
+        match (
+            writers.next(),
+            writers.next(),
+            self.writers_by_suffix.get(""),
+        ) {
+            (Some(&writer), None, None) => writer,
+            _ => VersionWriter::Several,
         }
     }
 
     /// The update that can have made a value, by writing it or by appending its end; `None` if none
     /// can.
-    fn maker_of(&self, value: &Value) -> Option<ValueSource> {
-        let mut found = self.direct.get(value).map(|&maker| ValueSource {
-            maker,
-            prefix: None,
+    fn source_of(&self, value: &Value) -> Option<ValueSource> {
+        let mut found = self.writers_by_value.get(value).map(|&writer| ValueSource {
+            writer,
+            suffix_start: None,
         });
         if let Value::Str(text) = value {
-            for (rest, maker) in self.appenders(text) {
+            for (rest, writer) in self.appenders(text) {
                 if !self.can_exist(&text[..rest]) {
                     continue;
                 }
@@ -471,8 +495,8 @@ impl Makers {
                     return Some(ValueSource::AMBIGUOUS);
                 }
                 found = Some(ValueSource {
-                    maker,
-                    prefix: Some(rest),
+                    writer,
+                    suffix_start: Some(rest),
                 });
             }
         }
@@ -480,20 +504,22 @@ impl Makers {
     }
 
     /// The appends whose text ends this one, with the length of what stands before.
-    fn appenders<'a>(&'a self, text: &'a str) -> impl Iterator<Item = (usize, Maker)> + 'a {
-        self.lengths.iter().filter_map(move |length| {
+    fn appenders<'a>(&'a self, text: &'a str) -> impl Iterator<Item = (usize, VersionWriter)> + 'a {
+        self.suffix_lengths.iter().filter_map(move |length| {
             let rest = text.len().checked_sub(*length)?;
             let end = text.get(rest..)?;
-            self.appended.get(end).map(|&maker| (rest, maker))
+            self.writers_by_suffix
+                .get(end)
+                .map(|&writer| (rest, writer))
         })
     }
 
     /// Whether anything at all can have made a text that an append found. No value counts as the
     /// empty text.
     fn can_exist(&self, text: &str) -> bool {
-        (text.is_empty() && self.direct.contains_key(&Value::Null))
+        (text.is_empty() && self.writers_by_value.contains_key(&Value::Null))
             || self.appenders(text).next().is_some()
-            || self.direct.contains_key(&Value::str(text))
+            || self.writers_by_value.contains_key(&Value::str(text))
     }
 }
 
@@ -510,7 +536,7 @@ fn made(op: &KeyedCellOp) -> Option<Made<'_>> {
         CellInput::Write(value) => Some(Made::Value(value)),
         CellInput::Cas(old, new) => (old != new).then_some(Made::Value(new)),
         CellInput::Remove => Some(Made::Value(NOTHING)),
-        CellInput::Append(text) => Some(Made::Longer(text)),
+        CellInput::Append(text) => Some(Made::Suffix(text)),
         // Whole histories with additions are not examined.
         CellInput::Read | CellInput::Contains | CellInput::Add(_) => None,
     }

@@ -74,13 +74,13 @@ pub(super) enum Built {
 /// The writer, readers and swaps of one value.
 #[derive(Clone, Copy)]
 struct ValueFacts {
-    by: u32,
+    writer: u32,
     /// Whether several operations can have written the value.
     has_several_writers: bool,
     seen: bool,
     /// The value that a compare-and-set replaced by this one, and the value that replaced this one.
-    from: u32,
-    to: u32,
+    replaces: u32,
+    replaced_by: u32,
     /// Where the value's readers start in the list of all readers.
     start: u32,
 }
@@ -88,10 +88,10 @@ struct ValueFacts {
 struct Builder<'a> {
     ops: &'a [CellOp],
     numbers: FxHashMap<&'a Value, u32>,
-    made: Vec<ValueFacts>,
+    facts: Vec<ValueFacts>,
     /// The value that each operation sees, and the one that it makes.
-    sees: Vec<u32>,
-    makes: Vec<u32>,
+    value_read: Vec<u32>,
+    value_written: Vec<u32>,
     roles: Vec<BlockRole>,
     blocks: Vec<Block>,
     members: Vec<u32>,
@@ -108,14 +108,14 @@ pub(super) fn build(initial: &Value, ops: &[CellOp]) -> Built {
     let mut builder = Builder {
         ops,
         numbers: FxHashMap::default(),
-        made: Vec::new(),
-        sees: vec![NONE; ops.len()],
-        makes: vec![NONE; ops.len()],
+        facts: Vec::new(),
+        value_read: vec![NONE; ops.len()],
+        value_written: vec![NONE; ops.len()],
         roles: Vec::with_capacity(ops.len()),
         blocks: Vec::new(),
         members: Vec::with_capacity(ops.len()),
     };
-    builder.number(initial);
+    builder.intern(initial);
     match builder.build(*initial == Value::Null) {
         Ok(timeline) => {
             let blocks = Blocks {
@@ -131,16 +131,16 @@ pub(super) fn build(initial: &Value, ops: &[CellOp]) -> Built {
 }
 
 impl<'a> Builder<'a> {
-    fn number(&mut self, value: &'a Value) -> u32 {
-        let new = narrow(self.made.len());
+    fn intern(&mut self, value: &'a Value) -> u32 {
+        let new = narrow(self.facts.len());
         let number = *self.numbers.entry(value).or_insert(new);
         if number == new {
-            self.made.push(ValueFacts {
-                by: NONE,
+            self.facts.push(ValueFacts {
+                writer: NONE,
                 has_several_writers: false,
                 seen: false,
-                from: NONE,
-                to: NONE,
+                replaces: NONE,
+                replaced_by: NONE,
                 start: 0,
             });
         }
@@ -154,8 +154,8 @@ impl<'a> Builder<'a> {
         }
         self.link()?;
         for (number, role) in self.roles.iter_mut().enumerate() {
-            let makes = self.makes[number];
-            let unseen = makes != NONE && !self.made[makes as usize].seen;
+            let makes = self.value_written[number];
+            let unseen = makes != NONE && !self.facts[makes as usize].seen;
             if unseen && self.ops[number].returned.is_none() {
                 *role = BlockRole::Dropped;
             }
@@ -171,7 +171,7 @@ impl<'a> Builder<'a> {
     fn role(&mut self, number: usize) -> Result<BlockRole, NoBlocks> {
         let ops = self.ops;
         let role = match (&ops[number].input, &ops[number].seen) {
-            (CellInput::Read, Some(CellOutput::Value(value))) => self.sees_value(number, value),
+            (CellInput::Read, Some(CellOutput::Value(value))) => self.record_read(number, value),
             (CellInput::Contains, Some(CellOutput::Was(true))) => BlockRole::SawSomething,
             (CellInput::Contains | CellInput::Remove, Some(CellOutput::Was(false))) => {
                 BlockRole::SawNothing
@@ -184,7 +184,7 @@ impl<'a> Builder<'a> {
                 BlockRole::Removes { found: false }
             }
             (CellInput::Write(value), Some(CellOutput::Done) | None) => {
-                self.makes[number] = self.number(value);
+                self.value_written[number] = self.intern(value);
                 BlockRole::OfBlock
             }
 
@@ -193,10 +193,10 @@ impl<'a> Builder<'a> {
                 if actual == old {
                     return Err(NoBlocks::Contradiction);
                 }
-                self.sees_value(number, actual)
+                self.record_read(number, actual)
             }
             (CellInput::Cas(old, new), Some(CellOutput::Swapped) | None) => {
-                self.swaps(number, old, new)?
+                self.record_swap(number, old, new)?
             }
 
             (CellInput::Contains, Some(CellOutput::Done)) => BlockRole::Blind,
@@ -206,17 +206,17 @@ impl<'a> Builder<'a> {
         Ok(role)
     }
 
-    fn sees_value(&mut self, number: usize, value: &'a Value) -> BlockRole {
+    fn record_read(&mut self, number: usize, value: &'a Value) -> BlockRole {
         if *value == Value::Null {
             return BlockRole::SawNothing;
         }
-        let value = self.number(value);
-        self.sees[number] = value;
-        self.made[value as usize].seen = true;
+        let value = self.intern(value);
+        self.value_read[number] = value;
+        self.facts[value as usize].seen = true;
         BlockRole::OfBlock
     }
 
-    fn swaps(
+    fn record_swap(
         &mut self,
         number: usize,
         old: &'a Value,
@@ -228,59 +228,61 @@ impl<'a> Builder<'a> {
         }
         if old == new {
             return Ok(if swapped {
-                self.sees_value(number, old)
+                self.record_read(number, old)
             } else {
                 BlockRole::Dropped
             });
         }
-        let old = self.number(old);
-        let new = self.number(new);
-        self.makes[number] = new;
-        self.made[new as usize].from = old;
+        let old = self.intern(old);
+        let new = self.intern(new);
+        self.value_written[number] = new;
+        self.facts[new as usize].replaces = old;
         if swapped {
             // A successful swap proves that both values were present.
-            self.made[old as usize].seen = true;
-            self.made[new as usize].seen = true;
+            self.facts[old as usize].seen = true;
+            self.facts[new as usize].seen = true;
         }
         Ok(BlockRole::OfBlock)
     }
 
-    /// Records the writer of each value (`by`), and for each observed value the one that a
-    /// compare-and-set replaced it with (`to`). Fails if an observed value has no writer or
+    /// Records the writer of each value, and for each observed value the one that a
+    /// compare-and-set replaced it with. Fails if an observed value has no writer or
     /// several, or was replaced twice.
     fn link(&mut self) -> Result<(), NoBlocks> {
-        for (number, &value) in self.makes.iter().enumerate() {
+        for (number, &value) in self.value_written.iter().enumerate() {
             if value == NONE {
                 continue;
             }
-            let facts = &mut self.made[value as usize];
-            facts.has_several_writers |= facts.by != NONE || value == INITIAL;
-            facts.by = narrow(number);
+            let facts = &mut self.facts[value as usize];
+            if facts.writer != NONE || value == INITIAL {
+                facts.has_several_writers = true;
+            }
+            facts.writer = narrow(number);
         }
 
         // An observed value proves its write. If that is a swap, its old value was present too.
-        let mut to_trace: Vec<u32> = (0..narrow(self.made.len()))
-            .filter(|&value| self.made[value as usize].seen)
+        let mut to_trace: Vec<u32> = (0..narrow(self.facts.len()))
+            .filter(|&value| self.facts[value as usize].seen)
             .collect();
         let mut contradiction = false;
         while let Some(value) = to_trace.pop() {
-            let facts = self.made[value as usize];
+            let facts = self.facts[value as usize];
             if facts.has_several_writers {
                 return Err(NoBlocks::NotCovered);
             }
-            if facts.by == NONE {
+            if facts.writer == NONE {
                 // Only the initial value needs no writer.
                 contradiction |= value != INITIAL;
                 continue;
             }
-            if facts.from != NONE {
+            if facts.replaces != NONE {
                 // A value is there only once, so only one swap can replace it.
-                let replaced = &mut self.made[facts.from as usize];
-                contradiction |= replaced.to != NONE;
-                replaced.to = value;
+                let replaced = &mut self.facts[facts.replaces as usize];
+                contradiction |= replaced.replaced_by != NONE;
+                replaced.replaced_by = value;
                 if !replaced.seen {
                     replaced.seen = true;
-                    to_trace.push(facts.from);
+                    to_trace.push(facts.replaces);
                 }
             }
         }
@@ -298,26 +300,26 @@ impl<'a> Builder<'a> {
     fn assemble(&mut self, starts_empty: bool, timeline: &Timeline) -> Result<(), NoBlocks> {
         let readers = self.readers_by_value();
         let mut assembled = 0;
-        for value in 0..self.made.len() {
-            let made = self.made[value];
-            if made.seen && made.from == NONE {
+        for value in 0..self.facts.len() {
+            let facts = self.facts[value];
+            if facts.seen && facts.replaces == NONE {
                 self.begin(value == INITIAL as usize);
                 assembled += self.chain(value, &readers, timeline)?;
             }
         }
-        if assembled < self.made.iter().filter(|made| made.seen).count() {
+        if assembled < self.facts.iter().filter(|facts| facts.seen).count() {
             // The remaining values are swapped into each other in a cycle that no write starts.
             return Err(NoBlocks::Contradiction);
         }
-        if !starts_empty && !self.made[INITIAL as usize].seen {
+        if !starts_empty && !self.facts[INITIAL as usize].seen {
             self.begin(true);
         }
         for number in 0..self.ops.len() {
-            let makes = self.makes[number];
+            let makes = self.value_written[number];
             let completed = self.ops[number].returned.is_some();
-            if makes != NONE && completed && !self.made[makes as usize].seen {
+            if makes != NONE && completed && !self.facts[makes as usize].seen {
                 self.begin(false);
-                self.join(narrow(number), timeline);
+                self.add_to_last_block(narrow(number), timeline);
             }
         }
         Ok(())
@@ -335,8 +337,8 @@ impl<'a> Builder<'a> {
         });
     }
 
-    /// Adds an operation to the last block. Returns the place of its return.
-    fn join(&mut self, op: u32, timeline: &Timeline) -> u32 {
+    /// Adds an operation to the last block.
+    fn add_to_last_block(&mut self, op: u32, timeline: &Timeline) {
         let returned = timeline.returns[op as usize];
         self.members.push(op);
         if let Some(block) = self.blocks.last_mut() {
@@ -344,25 +346,24 @@ impl<'a> Builder<'a> {
             block.first_return = block.first_return.min(returned);
             block.last_call = block.last_call.max(timeline.calls[op as usize]);
         }
-        returned
     }
 
     /// The operations that see each value and make none, one value after the other, in the order of
     /// their calls.
     fn readers_by_value(&mut self) -> Vec<u32> {
-        let mut counts = vec![0_u32; self.made.len() + 1];
-        for &value in self.sees.iter().filter(|value| **value != NONE) {
+        let mut counts = vec![0_u32; self.facts.len() + 1];
+        for &value in self.value_read.iter().filter(|value| **value != NONE) {
             counts[value as usize + 1] += 1;
         }
         for value in 1..counts.len() {
             counts[value] += counts[value - 1];
         }
-        for (made, &start) in self.made.iter_mut().zip(&counts) {
-            made.start = start;
+        for (facts, &start) in self.facts.iter_mut().zip(&counts) {
+            facts.start = start;
         }
-        let mut readers = vec![0; counts[self.made.len()] as usize];
+        let mut readers = vec![0; counts[self.facts.len()] as usize];
         for (number, &value) in self
-            .sees
+            .value_read
             .iter()
             .enumerate()
             .filter(|(_, value)| **value != NONE)
@@ -374,40 +375,48 @@ impl<'a> Builder<'a> {
         readers
     }
 
-    /// Adds the writer and readers of the value `from` to the last block, and then those of each
-    /// value that follows it by compare-and-set. Returns the number of values.
+    /// Extends the last block, a run of operations that stand together in every order. Adds the
+    /// writer and readers of `first_value`, and then those of each value that follows it by
+    /// compare-and-set. Returns the number of values, or fails if real time forbids this order.
     fn chain(
         &mut self,
-        from: usize,
+        first_value: usize,
         readers: &[u32],
         timeline: &Timeline,
     ) -> Result<usize, NoBlocks> {
-        let mut value = narrow(from);
+        let mut value = narrow(first_value);
         let mut chain_length = 0;
         while value != NONE {
-            // The readers of a value end where those of the next number start.
-            let facts = self.made[value as usize];
-            let next = self.made.get(value as usize + 1);
-            let readers_end = next.map_or(readers.len(), |next| next.start as usize);
-
-            let earlier_call = self.blocks.last().map_or(0, |block| block.last_call);
+            let facts = self.facts[value as usize];
+            let last_call_in_block = self.blocks.last().map_or(0, |block| block.last_call);
             let mut writer_call = 0;
             let mut first_return = NEVER;
-            if facts.by != NONE {
-                writer_call = timeline.calls[facts.by as usize];
-                first_return = self.join(facts.by, timeline);
+            if facts.writer != NONE {
+                writer_call = timeline.calls[facts.writer as usize];
+                first_return = timeline.returns[facts.writer as usize];
+                self.add_to_last_block(facts.writer, timeline);
             }
-            for &reader in &readers[facts.start as usize..readers_end] {
-                first_return = first_return.min(self.join(reader, timeline));
+            for &reader in self.readers_of(value, readers) {
+                first_return = first_return.min(timeline.returns[reader as usize]);
+                self.add_to_last_block(reader, timeline);
             }
 
             // No operation on this value may return before the value can have been written.
-            if first_return < earlier_call.max(writer_call) {
+            if first_return < last_call_in_block.max(writer_call) {
                 return Err(NoBlocks::Contradiction);
             }
-            value = facts.to;
+            value = facts.replaced_by;
             chain_length += 1;
         }
         Ok(chain_length)
+    }
+
+    /// The part of `readers`, which is sorted by value, that saw `value`.
+    fn readers_of<'r>(&self, value: u32, readers: &'r [u32]) -> &'r [u32] {
+        let start = self.facts[value as usize].start as usize;
+        match self.facts.get(value as usize + 1) {
+            Some(next) => &readers[start..next.start as usize],
+            None => &readers[start..],
+        }
     }
 }

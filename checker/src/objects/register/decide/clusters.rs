@@ -71,7 +71,7 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
         zones.add_row(number, row);
 
         // A second write of a value marks the register as not covered.
-        if zones.is_excused(0) {
+        if zones.is_not_covered(0) {
             return None;
         }
     }

@@ -16,7 +16,7 @@ use crate::objects::register::model::{CellInput, CellOutput};
 /// The operations with each increment as a compare-and-set; `None` if one cannot be rewritten.
 ///
 /// An add of 2 that returned 7 becomes a successful swap of 5 for 7.
-pub(super) fn without_sums<'a>(initial: &Value, ops: &'a [CellOp]) -> Option<Cow<'a, [CellOp]>> {
+pub(super) fn adds_as_swaps<'a>(initial: &Value, ops: &'a [CellOp]) -> Option<Cow<'a, [CellOp]>> {
     if !adds(ops) {
         return Some(Cow::Borrowed(ops));
     }

@@ -26,14 +26,65 @@ const UNREACHED: i64 = -2;
 /// identifies its updates.
 ///
 /// A state's id is the number of the update that made it. If operation 0 wrote `"a"`, operation 1
-/// appended `"b"`, and a read saw `"ab"`, then the append swaps 0 for 1, and the read sees 1. The
-/// speller finds such splits of a text.
+/// appended `"b"`, and a read saw `"ab"`, then the append swaps 0 for 1, and the read sees 1.
 pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<CellOp>> {
     let mut speller = Speller::default();
 
-    // For each written text, the state id and the value of its writer; `None` if it has several.
+    let writers = index_updates(initial, ops, &mut speller)?;
+
+    // Split each text that was read into a write and appends. That shows the state which the read
+    // found, and which each of those appends found.
+    let mut found_states = vec![None; ops.len()];
+    for (number, op) in ops.iter().enumerate() {
+        let Some(CellOutput::Value(value)) = &op.seen else {
+            continue;
+        };
+        let read_text = text(value)?;
+        found_states[number] = Some(match speller.spell(read_text) {
+            Spelling::Impossible => UNREACHED,
+            Spelling::Several => return None,
+            Spelling::Only(written_length, appends) => {
+                let write = writers[&read_text[..written_length]]?;
+                // An append treats an absent value as the empty text, but a read tells the two
+                // apart.
+                if appends.is_empty() && write.value != value {
+                    UNREACHED
+                } else {
+                    follow_appends(write.state, &appends, &mut found_states)
+                }
+            }
+        });
+    }
+
+    let mut rewritten = Vec::with_capacity(ops.len());
+    for ((number, op), found_state) in (0..).zip(ops).zip(found_states) {
+        rewritten.push(with_state_ids(number, op, found_state));
+    }
+    Some(rewritten)
+}
+
+/// The only write of a text, or the initial value.
+#[derive(Clone, Copy)]
+struct TextWrite<'a> {
+    state: i64,
+    value: &'a Value,
+}
+
+/// Tells `speller` the written and the appended texts, and returns the write of each written text,
+/// or `None` for one with several. Fails unless there are only reads, writes and appends of texts.
+fn index_updates<'a>(
+    initial: &'a Value,
+    ops: &'a [CellOp],
+    speller: &mut Speller,
+) -> Option<FxHashMap<&'a [u8], Option<TextWrite<'a>>>> {
     let mut writers = FxHashMap::default();
-    writers.insert(text(initial)?, Some((FIRST, initial)));
+    writers.insert(
+        text(initial)?,
+        Some(TextWrite {
+            state: FIRST,
+            value: initial,
+        }),
+    );
     for (number, op) in (0_u32..).zip(ops) {
         match (&op.input, &op.seen) {
             (CellInput::Read, None | Some(CellOutput::Value(_))) => {}
@@ -41,7 +92,10 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
                 writers
                     .entry(text(value)?)
                     .and_modify(|writer| *writer = None)
-                    .or_insert(Some((number.into(), value)));
+                    .or_insert(Some(TextWrite {
+                        state: number.into(),
+                        value,
+                    }));
             }
             (CellInput::Append(more), None | Some(CellOutput::Done)) if !more.is_empty() => {
                 speller.may_append(more.as_bytes(), number);
@@ -52,35 +106,7 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
     for written in writers.keys() {
         speller.may_begin(written);
     }
-
-    // By operation: the state that it found, if a read tells.
-    let mut found = vec![None; ops.len()];
-    for (number, op) in ops.iter().enumerate() {
-        let Some(CellOutput::Value(value)) = &op.seen else {
-            continue;
-        };
-        let read_text = text(value)?;
-        found[number] = Some(match speller.spell(read_text) {
-            Spelling::Impossible => UNREACHED,
-            Spelling::Several => return None,
-            Spelling::Only(written_length, appends) => {
-                let (state, written) = writers[&read_text[..written_length]]?;
-                // An append treats an absent value as the empty text, but a read tells the two
-                // apart.
-                if appends.is_empty() && written != value {
-                    UNREACHED
-                } else {
-                    follow_appends(state, &appends, &mut found)
-                }
-            }
-        });
-    }
-
-    let mut rewritten = Vec::with_capacity(ops.len());
-    for ((number, op), found) in (0..).zip(ops).zip(found) {
-        rewritten.push(renamed(number, op, found));
-    }
-    Some(rewritten)
+    Some(writers)
 }
 
 /// Notes in `found` that `appends` followed `state` one after the other, and returns the last
@@ -98,7 +124,7 @@ fn follow_appends(mut state: i64, appends: &[u32], found: &mut [Option<i64>]) ->
 
 /// Rewrites operation `number` in terms of named states. An append becomes a compare-and-set if a
 /// read reveals the state that it `found`, and otherwise a write.
-fn renamed(number: i64, op: &CellOp, found: Option<i64>) -> CellOp {
+fn with_state_ids(number: i64, op: &CellOp, found: Option<i64>) -> CellOp {
     let (input, seen) = match (&op.input, found.map(Value::Int)) {
         (CellInput::Read, found) => (CellInput::Read, found.map(CellOutput::Value)),
         (_, None) => (CellInput::Write(Value::Int(number)), op.seen.clone()),

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use testimony_core::{Position, Value};
 
 use super::CellOp;
-use crate::decide::hints::close;
+use crate::decide::hints::tighten_deadline;
 use crate::objects::register::model::{CellInput, CellOutput};
 use crate::spec::partition::narrow;
 
@@ -21,11 +21,11 @@ pub(super) struct Unwritten {
     pub(super) reader: u32,
 }
 
-/// A value that was there at some moment not later than `by`, when the reader (by number in the
-/// partition) took effect.
+/// A value that was there at some moment not later than `deadline`, when the reader (by number in
+/// the partition) took effect.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Seen {
-    by: Position,
+    deadline: Position,
     value: Value,
     reader: u32,
 }
@@ -68,7 +68,7 @@ pub(super) struct UniqueObservations {
 ///
 /// If a write of 5 timed out and a read returned 5, the write happened before that read returned.
 /// The result lists the operations that wrote or saw such values.
-pub(super) fn close_writers(
+pub(super) fn require_observed_writers(
     initial: &Value,
     ops: &mut [CellOp],
 ) -> Result<UniqueObservations, Unwritten> {
@@ -79,30 +79,17 @@ pub(super) fn close_writers(
         observations.initial = Some(initial.clone());
     }
 
-    // The values that were seen wait in a heap, with the earliest deadline on top.
-    let mut pending: BinaryHeap<Reverse<Seen>> = BinaryHeap::new();
-    for (number, op) in ops.iter().enumerate() {
-        if let (Some(by), Some(value)) = (op.returned, needs(op)) {
-            pending.push(Reverse(Seen {
-                by,
-                value,
-                reader: narrow(number),
-            }));
-        }
-    }
+    let mut pending = sightings_by_deadline(ops);
 
-    let mut made_by_writer: Vec<Option<Value>> = vec![None; ops.len()];
-    while let Some(Reverse(seen)) = pending.pop() {
-        if observations.initial.as_ref() == Some(&seen.value) {
-            observations.all.push(UniqueObservation {
-                op: seen.reader,
-                value: seen.value,
-            });
+    let mut value_by_writer: Vec<Option<Value>> = vec![None; ops.len()];
+    while let Some(Reverse(sighting)) = pending.pop() {
+        if observations.initial.as_ref() == Some(&sighting.value) {
+            observations.record(sighting.reader, sighting.value);
             continue;
         }
 
-        let reader = ops[seen.reader as usize].source;
-        let writer = match writers.of_value(&seen.value) {
+        let reader = ops[sighting.reader as usize].source;
+        let writer = match writers.of_value(&sighting.value) {
             Writer::Missing => return Err(Unwritten { reader }),
             Writer::Several => continue,
             Writer::One(writer) => writer,
@@ -110,41 +97,57 @@ pub(super) fn close_writers(
 
         // The only writer of the value took effect, and did so before the value was seen.
         let op = &mut ops[writer as usize];
-        took_effect(op);
-        let has_earlier_deadline = close(op, seen.by);
-        let is_first_sighting = made_by_writer[writer as usize].is_none();
-        let first_made = made_by_writer[writer as usize].get_or_insert_with(|| seen.value.clone());
-        if *first_made != seen.value {
+        mark_successful(op);
+        let has_earlier_deadline = tighten_deadline(op, sighting.deadline);
+        let is_first_sighting = value_by_writer[writer as usize].is_none();
+        let written_value =
+            value_by_writer[writer as usize].get_or_insert_with(|| sighting.value.clone());
+        if *written_value != sighting.value {
             // An append happens once, so it cannot have produced two different texts.
             return Err(Unwritten { reader });
         }
 
         // The value that the writer replaced was there by the writer's deadline too.
         if (has_earlier_deadline || is_first_sighting)
-            && let Some(value) = before(op, &seen.value)
-            && let Some(by) = op.returned
+            && let Some(value) = replaced_value(op, &sighting.value)
+            && let Some(deadline) = op.returned
         {
             pending.push(Reverse(Seen {
-                by,
+                deadline,
                 value,
                 reader: writer,
             }));
         }
 
-        observations.all.push(UniqueObservation {
-            op: seen.reader,
-            value: seen.value.clone(),
-        });
-        observations.all.push(UniqueObservation {
-            op: writer,
-            value: seen.value,
-        });
+        observations.record(sighting.reader, sighting.value.clone());
+        observations.record(writer, sighting.value);
     }
     Ok(observations)
 }
 
+/// Collects the values that completed operations saw, with the earliest return on top.
+fn sightings_by_deadline(ops: &[CellOp]) -> BinaryHeap<Reverse<Seen>> {
+    let mut pending: BinaryHeap<Reverse<Seen>> = BinaryHeap::new();
+    for (number, op) in ops.iter().enumerate() {
+        if let (Some(deadline), Some(value)) = (op.returned, observed_value(op)) {
+            pending.push(Reverse(Seen {
+                deadline,
+                value,
+                reader: narrow(number),
+            }));
+        }
+    }
+    pending
+}
+
+impl UniqueObservations {
+    fn record(&mut self, op: u32, value: Value) {
+        self.all.push(UniqueObservation { op, value });
+    }
+}
+
 /// The value that must be there for a completed operation to be legal.
-fn needs(op: &CellOp) -> Option<Value> {
+fn observed_value(op: &CellOp) -> Option<Value> {
     match (&op.input, &op.seen) {
         (CellInput::Read, Some(CellOutput::Value(value))) => Some(value.clone()),
         (CellInput::Cas(old, _), Some(CellOutput::Swapped)) => Some(old.clone()),
@@ -155,7 +158,7 @@ fn needs(op: &CellOp) -> Option<Value> {
 }
 
 /// The value that must have been there for an operation to make another one.
-fn before(op: &CellOp, made: &Value) -> Option<Value> {
+fn replaced_value(op: &CellOp, made: &Value) -> Option<Value> {
     match (&op.input, made) {
         (CellInput::Cas(old, _), _) => Some(old.clone()),
         (CellInput::Append(text), Value::Str(made)) => {
@@ -168,7 +171,7 @@ fn before(op: &CellOp, made: &Value) -> Option<Value> {
 }
 
 /// Gives an operation that must have taken effect the answer of a successful one.
-fn took_effect(op: &mut CellOp) {
+fn mark_successful(op: &mut CellOp) {
     match op.input {
         CellInput::Cas(..) => op.seen = Some(CellOutput::Swapped),
         CellInput::Append(_) => op.seen = Some(CellOutput::Done),

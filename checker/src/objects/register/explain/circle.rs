@@ -14,12 +14,13 @@ pub(super) fn explain_cycle(
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Explanation {
-    let headline_step = accusation(cycle, operations);
+    let headline_step = choose_headline_step(cycle, operations);
 
     let mut sentences: Vec<String> = Vec::new();
-    for (place, step) in cycle.iter().enumerate() {
-        // In a cycle of two steps, do not repeat the one that the headline states.
-        if cycle.len() > 2 || place != headline_step || step.why.before().is_none() {
+    for (index, step) in cycle.iter().enumerate() {
+        let repeats_headline =
+            cycle.len() <= 2 && index == headline_step && step.why.before().is_some();
+        if !repeats_headline {
             sentences.push(step_sentence(step, groups, words));
         }
     }
@@ -35,21 +36,7 @@ pub(super) fn explain_cycle(
         );
     }
 
-    // Mark the operations that order the values, and those that wrote them.
-    let mut marked = Vec::new();
-    for step in cycle {
-        if let Some(Before { ended, began }) = step.why.before() {
-            marked.push(operations[ended].call.index);
-            marked.push(operations[began].call.index);
-        }
-        for group in [step.from, step.to] {
-            if let Some(maker) = groups[group].maker {
-                marked.push(operations[maker].call.index);
-            }
-        }
-    }
-    marked.sort_unstable();
-    marked.dedup();
+    let marked = operations_in_cycle(cycle, groups, operations);
 
     Explanation {
         headline: headline(&cycle[headline_step], groups, words),
@@ -58,6 +45,30 @@ pub(super) fn explain_cycle(
         cycle: edges(cycle, headline_step, operations),
         accusations: accusations(cycle, groups, operations, words),
     }
+}
+
+/// The call indices of the operations that order the values of a cycle, and of those that wrote
+/// them.
+fn operations_in_cycle(
+    cycle: &[CycleStep],
+    groups: &[Group],
+    operations: &[Operation<Call, Answer>],
+) -> Vec<u64> {
+    let mut marked = Vec::new();
+    for step in cycle {
+        if let Some(Before { ended, began }) = step.why.before() {
+            marked.push(operations[ended].call.index);
+            marked.push(operations[began].call.index);
+        }
+        for group in [step.from, step.to] {
+            if let Some(writer) = groups[group].writer {
+                marked.push(operations[writer].call.index);
+            }
+        }
+    }
+    marked.sort_unstable();
+    marked.dedup();
+    marked
 }
 
 /// One headline for each real-time step of the cycle, which blames the step's later operation.
@@ -79,7 +90,7 @@ fn accusations(
 }
 
 /// The step for the headline: preferably one that ends at a read, and of those the latest.
-fn accusation(cycle: &[CycleStep], operations: &[Operation<Call, Answer>]) -> usize {
+fn choose_headline_step(cycle: &[CycleStep], operations: &[Operation<Call, Answer>]) -> usize {
     let rank = |step: &CycleStep| {
         let began = step.why.before().map(|pair| pair.began);
         let only_sees = began.is_some_and(|op| made(&operations[op]).is_none());
@@ -96,7 +107,7 @@ fn headline(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
     };
     let value = words.value(ended, &groups[step.from].value);
     // A swap may be in the group as a reader of this value, having written another.
-    let already = if groups[step.from].maker == Some(ended) {
+    let already = if groups[step.from].writer == Some(ended) {
         words.written_or_seen(ended)
     } else {
         "seen"
@@ -179,8 +190,8 @@ fn writes_over_sentence(
 ) -> Option<String> {
     let [step, back] = cycle else { return None };
     let is_over = |(before, after): &(&Group, &Group)| {
-        let begins = makers(after, words).map(|op| op.called).min();
-        makers(before, words).all(|op| op.returned.is_some() && op.returned < begins)
+        let begins = writers(after, words).map(|op| op.called).min();
+        writers(before, words).all(|op| op.returned.is_some() && op.returned < begins)
     };
     let first = &groups[step.from];
     let second = &groups[back.from];
@@ -198,12 +209,12 @@ fn writes_over_sentence(
 /// Whether a value was made once in all that was recorded, up to the last operation that is shown.
 fn was_made_once(group: &Group, words: &Words<'_>) -> bool {
     let by = words.ends_by();
-    let makers = makers(group, words).filter(|op| Some(op.called) <= by);
-    makers.count() + usize::from(group.maker.is_none()) <= 1
+    let writers = writers(group, words).filter(|op| Some(op.called) <= by);
+    writers.count() + usize::from(group.writer.is_none()) <= 1
 }
 
 /// The recorded operations since the anchor that can have written the group's value.
-fn makers<'a>(
+fn writers<'a>(
     group: &'a Group,
     words: &'a Words<'_>,
 ) -> impl Iterator<Item = &'a Operation<Call, Answer>> {

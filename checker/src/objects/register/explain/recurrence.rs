@@ -19,9 +19,9 @@ use crate::spec::operations::{answer, precedes};
 struct Alternation<'a> {
     value: &'a Value,
     operations: &'a [Operation<Call, Answer>],
-    all: Vec<usize>,
+    alternating_ops: Vec<usize>,
     /// How often the value must have been written along the sequence.
-    made: usize,
+    required_writes: usize,
 }
 
 /// Explains an illegal history of a register that starts as `initial`, if some value appeared more
@@ -60,15 +60,15 @@ impl<'a> Alternation<'a> {
         let mut turns = Alternation {
             value,
             operations,
-            all: Vec::new(),
-            made: 0,
+            alternating_ops: Vec::new(),
+            required_writes: 0,
         };
         let mut last = first;
         let mut is_there = start == value;
         while let Some(next) = turns.next(last, !is_there) {
             is_there = !is_there;
-            turns.made += usize::from(is_there);
-            turns.all.push(next);
+            turns.required_writes += usize::from(is_there);
+            turns.alternating_ops.push(next);
             last = Some(next);
         }
         turns
@@ -90,13 +90,13 @@ impl<'a> Alternation<'a> {
             .min_by_key(|&op| self.operations[op].returned)
     }
 
-    /// Explains that the value came back too often. The operations `self.all` show it present and
-    /// absent in turn, so it was written at least `self.made` times. `None` if the recording has
-    /// that many writers.
+    /// Explains that the value came back too often. The operations `self.alternating_ops` show it
+    /// present and absent in turn, so it was written at least `self.required_writes` times. `None`
+    /// if the recording has that many writers.
     fn explanation(&self, words: &Words<'_>) -> Option<Explanation> {
         // Count the writers in the whole recording, since the counterexample may omit some.
-        let last = words.recorded(*self.all.last()?);
-        let makers: Vec<_> = words
+        let last = words.recorded(*self.alternating_ops.last()?);
+        let writers: Vec<_> = words
             .since_anchor()
             .filter(|op| {
                 let is_in_time = Some(op.called) <= last.returned;
@@ -105,29 +105,29 @@ impl<'a> Alternation<'a> {
                     && made(op).as_ref() == Some(self.value)
             })
             .collect();
-        if self.made <= makers.len() {
+        if self.required_writes <= writers.len() {
             return None;
         }
 
         let object = words.object();
         let value = short(self.value);
-        let by_whom = match makers.len() {
+        let by_whom = match writers.len() {
             0 => "no operation can have written that by then".to_owned(),
             1 => "only one operation can have written that by then".to_owned(),
             more => format!("only {more} operations can have written that by then"),
         };
         let headline = format!(
             "the {object} became {value} at least {}, but {by_whom}",
-            times(self.made)
+            times(self.required_writes)
         );
 
         let mut sentences: Vec<String> = self
-            .all
+            .alternating_ops
             .iter()
             .map(|&op| format!("{}.", words.sentence(op)))
             .collect();
-        if !makers.is_empty() {
-            let writes: Vec<String> = makers
+        if !writers.is_empty() {
+            let writes: Vec<String> = writers
                 .iter()
                 .map(|op| words.of_one(op).sentence(0))
                 .collect();
@@ -146,7 +146,10 @@ impl<'a> Alternation<'a> {
     }
 
     fn indices(&self) -> Vec<u64> {
-        let calls = self.all.iter().map(|&op| self.operations[op].call.index);
+        let calls = self
+            .alternating_ops
+            .iter()
+            .map(|&op| self.operations[op].call.index);
         calls.collect()
     }
 }

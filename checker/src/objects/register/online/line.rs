@@ -117,33 +117,31 @@ impl Line {
         mut forget: impl FnMut(WrittenZone),
     ) {
         // The zones that the horizon passes now count for the two latest calls.
-        for at in self.began_before(self.horizon)..self.began_before(horizon) {
+        for index in self.began_before(self.horizon)..self.began_before(horizon) {
             let WrittenZone {
                 first_return,
                 last_call,
                 ..
-            } = self.zones[at];
+            } = self.zones[index];
             self.record_call(first_return, last_call);
         }
         self.horizon = horizon;
 
         // A value is gone for good once another zone that began before the horizon has a call
         // after the value's first return.
-        let mut at = 0;
-        while let Some(zone) = self.zones.get(at)
+        let mut index = 0;
+        while let Some(zone) = self.zones.get(index)
             && zone.first_return < self.latest_call
         {
-            let other_call = if zone.first_return == self.latest_zone {
+            let latest_call_of_others = if zone.first_return == self.latest_zone {
                 self.second_latest_call
             } else {
                 self.latest_call
             };
-            if zone.first_return < other_call
-                && let Some(closed) = self.zones.remove(at)
-            {
-                forget(closed);
-            } else {
-                at += 1;
+            if zone.first_return >= latest_call_of_others {
+                index += 1;
+            } else if let Some(overwritten) = self.zones.remove(index) {
+                forget(overwritten);
             }
         }
     }

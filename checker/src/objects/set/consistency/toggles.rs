@@ -7,7 +7,7 @@
 use rustc_hash::FxHashMap;
 use testimony_core::{Outcome, Value};
 
-use super::{KeyedSetOp, says};
+use super::{KeyedSetOp, has_result};
 use crate::consistency::staleness::Stale;
 use crate::consistency::time::{Moment, NEVER, Span};
 use crate::objects::set::model::{SetInput, SetOutput};
@@ -109,7 +109,7 @@ impl<'a> Toggles<'a> {
             return;
         };
         let toggle = &mut self.all[number];
-        let doubtful = says(operation, false);
+        let doubtful = has_result(operation, false);
         let changes = if doubtful {
             &mut toggle.doubtful[there]
         } else {
@@ -166,7 +166,7 @@ impl<'a> Toggles<'a> {
         let end = end?;
         // Updates that reported no change may have taken effect anyway. Ignore them if this
         // operation is one, so that it cannot excuse its own answer.
-        let doubts = !says(operation, false);
+        let doubts = !has_result(operation, false);
         let contradiction = |(element, there): (usize, bool)| {
             let toggle = &self.all[element];
             toggle.contradicting_update(there, start, toggle.last_made_true(there, end, doubts)?)

@@ -33,8 +33,11 @@ pub(super) fn search_each(
 
     // All elements share one budget.
     let mut steps_left = STEPS + STEPS_PER_OPERATION * ops.len() as u64;
-    for members in by_element(ops, elements, chosen) {
-        let part: Vec<SetOp> = members.iter().map(|&op| ops[op as usize].clone()).collect();
+    for op_numbers in by_element(ops, elements, chosen) {
+        let element_ops: Vec<SetOp> = op_numbers
+            .iter()
+            .map(|&op| ops[op as usize].clone())
+            .collect();
         let budget = Budget {
             steps: steps_left,
             ..Budget::for_tests()
@@ -44,15 +47,19 @@ pub(super) fn search_each(
             bytes: budget.bytes,
             budget: &budget,
         };
-        let element_model = alone(&part[0], elements.about(members[0]), elements);
-        let found = search(&element_model, &part, Prunings::ALL, limits);
+        let element_model = single_element_model(
+            &element_ops[0],
+            elements.element_of(op_numbers[0]),
+            elements,
+        );
+        let found = search(&element_model, &element_ops, Prunings::ALL, limits);
         steps_left = steps_left.saturating_sub(found.work.steps);
 
         match found.answer {
             SearchAnswer::Order(order) => {
                 // Each operation gets the earliest place that keeps the element's order.
                 let mut place = 0;
-                for op in order.into_iter().map(|op| members[op as usize]) {
+                for op in order.into_iter().map(|op| op_numbers[op as usize]) {
                     place = timeline.calls[op as usize].max(place);
                     points.push(Point { place, op });
                 }
@@ -66,7 +73,7 @@ pub(super) fn search_each(
 }
 
 /// The initial set restricted to the element of `op`.
-fn alone(op: &SetOp, element: Option<u32>, elements: &Elements<'_>) -> Set {
+fn single_element_model(op: &SetOp, element: Option<u32>, elements: &Elements<'_>) -> Set {
     let from_start = element.is_some_and(|element| elements.from_start[element as usize]);
     match &op.input {
         SetInput::Add(element) | SetInput::Remove(element) | SetInput::Contains(element)
@@ -82,7 +89,7 @@ fn alone(op: &SetOp, element: Option<u32>, elements: &Elements<'_>) -> Set {
 fn by_element(ops: &[SetOp], elements: &Elements<'_>, chosen: &[bool]) -> Vec<Vec<u32>> {
     let mut members: Vec<Vec<u32>> = vec![Vec::new(); elements.count()];
     for op in 0..narrow(ops.len()) {
-        if let Some(element) = elements.about(op)
+        if let Some(element) = elements.element_of(op)
             && chosen[element as usize]
         {
             members[element as usize].push(op);

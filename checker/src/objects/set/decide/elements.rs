@@ -81,7 +81,7 @@ impl<'a> Elements<'a> {
     }
 
     /// The element that an operation is about; `None` if about all.
-    pub(super) fn about(&self, op: u32) -> Option<u32> {
+    pub(super) fn element_of(&self, op: u32) -> Option<u32> {
         Some(self.of[op as usize]).filter(|&element| element != ALL)
     }
 }

@@ -57,7 +57,7 @@ pub(super) fn grow(
     timeline: &Timeline,
     points: &mut Vec<Point>,
 ) -> bool {
-    let Some(equal_reads) = groups(model, ops) else {
+    let Some(equal_reads) = group_equal_reads(model, ops) else {
         return false;
     };
 
@@ -76,14 +76,14 @@ pub(super) fn grow(
         chosen,
         timeline,
         points,
-        additions: vec![unconstrained; elements.count()],
+        insertions: vec![unconstrained; elements.count()],
     };
     growing.grow(&equal_reads).is_some()
 }
 
 /// Groups the whole reads by result, smallest first. `None` unless the results form a chain of
 /// supersets of the initial set.
-fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<EqualReads<'a>>> {
+fn group_equal_reads<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<EqualReads<'a>>> {
     let mut reads: Vec<(&[Value], u32)> = Vec::new();
     for (number, op) in ops.iter().enumerate() {
         if let Some(SetOutput::Elements(read)) = &op.seen {
@@ -129,7 +129,7 @@ struct GrowingSet<'a> {
     elements: &'a Elements<'a>,
     chosen: &'a [bool],
     timeline: &'a Timeline,
-    additions: Vec<Insertion>,
+    insertions: Vec<Insertion>,
     points: &'a mut Vec<Point>,
 }
 
@@ -143,17 +143,17 @@ impl GrowingSet<'_> {
         for (stage, group) in groups.iter().enumerate() {
             for element in &group.new {
                 let element = self.elements.number(element)?;
-                let addition = &mut self.additions[element as usize];
+                let addition = &mut self.insertions[element as usize];
                 addition.needed = true;
                 addition.stage = narrow(stage);
                 added = added.max(self.add(element, read)?);
             }
             for &op in &group.reads {
-                read = read.max(self.happens(op, added)?);
+                read = read.max(self.linearize_from(op, added)?);
             }
         }
         for element in 0..narrow(self.elements.count()) {
-            if self.additions[element as usize].stage == narrow(groups.len()) {
+            if self.insertions[element as usize].stage == narrow(groups.len()) {
                 self.add(element, read)?;
             }
         }
@@ -161,8 +161,8 @@ impl GrowingSet<'_> {
     }
 
     /// The element that an operation is about, if it is a chosen one.
-    fn about(&self, op: u32) -> Option<u32> {
-        let element = self.elements.about(op)?;
+    fn element_of(&self, op: u32) -> Option<u32> {
+        let element = self.elements.element_of(op)?;
         self.chosen[element as usize].then_some(element)
     }
 
@@ -172,33 +172,33 @@ impl GrowingSet<'_> {
     ///
     /// The flag of a [`SetEffect`] says whether the element is present afterwards.
     fn record_constraints(&mut self, op: u32) -> Option<()> {
-        let Some(element) = self.about(op) else {
+        let Some(element) = self.element_of(op) else {
             return Some(());
         };
 
-        let from_start = self.elements.from_start[element as usize];
-        let addition = &mut self.additions[element as usize];
+        let is_initial = self.elements.from_start[element as usize];
+        let insertion = &mut self.insertions[element as usize];
         match effect(&self.ops[op as usize]) {
             // Nothing removes the element, so it is new at most once, and never if it is initial.
-            SetEffect::Saw(false) | SetEffect::Changed(true) if from_start => return None,
-            SetEffect::Changed(true) if addition.is_reported => return None,
+            SetEffect::Saw(false) | SetEffect::Changed(true) if is_initial => return None,
+            SetEffect::Changed(true) if insertion.is_reported => return None,
             SetEffect::Changed(true) => {
-                addition.by = op;
-                addition.is_reported = true;
-                addition.needed = true;
+                insertion.by = op;
+                insertion.is_reported = true;
+                insertion.needed = true;
             }
 
             SetEffect::Saw(false) => {
-                let place = self.happens(op, 0)?;
-                self.additions[element as usize].not_before = place;
+                let place = self.linearize_from(op, 0)?;
+                self.insertions[element as usize].not_before = place;
             }
-            SetEffect::Saw(true) => addition.needed = true,
+            SetEffect::Saw(true) => insertion.needed = true,
 
             // Of the adds that tell nothing, the first to be called may as well be the one.
             made @ (SetEffect::Made(true) | SetEffect::MayHaveMade(true)) => {
-                addition.needed |= made == SetEffect::Made(true);
-                if addition.by == NONE {
-                    addition.by = op;
+                insertion.needed |= made == SetEffect::Made(true);
+                if insertion.by == NONE {
+                    insertion.by = op;
                 }
             }
 
@@ -212,30 +212,30 @@ impl GrowingSet<'_> {
 
     /// Adds an element, not before a place, if it must be added. Returns when.
     fn add(&mut self, element: u32, not_before: u32) -> Option<u32> {
-        let addition = self.additions[element as usize];
+        let addition = self.insertions[element as usize];
         if self.elements.from_start[element as usize] || !addition.needed {
             return Some(0);
         }
         let by = Some(addition.by).filter(|&by| by != NONE)?;
-        let place = self.happens(by, not_before.max(addition.not_before))?;
-        self.additions[element as usize].place = place;
+        let place = self.linearize_from(by, not_before.max(addition.not_before))?;
+        self.insertions[element as usize].place = place;
         Some(place)
     }
 
     /// Handles an operation that must follow the add of its element.
     fn follow(&mut self, op: u32) -> Option<()> {
-        let Some(element) = self.about(op) else {
+        let Some(element) = self.element_of(op) else {
             return Some(());
         };
-        let addition = self.additions[element as usize];
+        let addition = self.insertions[element as usize];
         let from_start = self.elements.from_start[element as usize];
         let adds = addition.by == op && !from_start;
         match effect(&self.ops[op as usize]) {
             SetEffect::Saw(true) | SetEffect::Made(true) if !adds => {
-                self.happens(op, addition.place)?;
+                self.linearize_from(op, addition.place)?;
             }
             SetEffect::Nothing if self.timeline.returns[op as usize] != NEVER => {
-                self.happens(op, 0)?;
+                self.linearize_from(op, 0)?;
             }
             _ => {}
         }
@@ -244,7 +244,7 @@ impl GrowingSet<'_> {
 
     /// Places an operation at its earliest point from `not_before` on; `None` if it has returned by
     /// then.
-    fn happens(&mut self, op: u32, not_before: u32) -> Option<u32> {
+    fn linearize_from(&mut self, op: u32, not_before: u32) -> Option<u32> {
         let place = self.timeline.calls[op as usize].max(not_before);
         self.points.push(Point { place, op });
         (place <= self.timeline.returns[op as usize]).then_some(place)

@@ -16,36 +16,40 @@ use crate::objects::set::model::{Set, SetInput, SetOutput, SetState};
 use crate::sorting::Sorting;
 use crate::spec::model::Model;
 
-/// The contents that a set may have at the start of a stretch of its history, worked out from the
-/// first whole read in the stretch. `None` if there are too many, or no such read.
+/// Lists the contents that a set may have at the start of a stretch of its history, worked out from
+/// the first whole read in the stretch. `None` if there are too many, or no such read.
 pub(super) fn possible(
     model: &Set,
     stretch: &Stretch<'_, SetInput, SetOutput>,
 ) -> Option<Vec<SetState>> {
-    let (by, read) = stretch.first(|op| match &op.seen {
+    let (read_returned, read_elements) = stretch.first(|op| match &op.seen {
         Some(SetOutput::Elements(elements)) => Some(elements),
         _ => None,
     })?;
 
     // The read shows the start, except for the elements that may have changed before it.
-    let pasts = pasts(model, stretch, by);
-    let untouched = read
+    let changed_elements = changed_elements(model, stretch, read_returned);
+    let untouched = read_elements
         .iter()
-        .filter(|&element| !pasts.iter().any(|(touched, _)| *touched == element))
+        .filter(|&element| {
+            !changed_elements
+                .iter()
+                .any(|(touched, _)| *touched == element)
+        })
         .cloned()
         .collect();
     let mut states: Vec<Vec<Value>> = vec![untouched];
 
     // Each of those elements doubles the states, unless its past tells whether it was there.
-    for (element, past) in &pasts {
-        if past.was_there() == Some(false) {
+    for (element, past) in &changed_elements {
+        if past.was_present() == Some(false) {
             continue;
         }
         let mut with_element = states.clone();
         for state in &mut with_element {
             state.push((*element).clone());
         }
-        if past.was_there() == Some(true) {
+        if past.was_present() == Some(true) {
             states = with_element;
         } else {
             states.extend(with_element);
@@ -75,7 +79,7 @@ struct ElementPast {
 }
 
 impl ElementPast {
-    fn was_there(self) -> Option<bool> {
+    fn was_present(self) -> Option<bool> {
         match self {
             ElementPast {
                 there: false,
@@ -94,17 +98,17 @@ impl ElementPast {
 
 /// The elements that something in the stretch may have changed by a time, sorted, each with its
 /// past.
-fn pasts<'s>(
+fn changed_elements<'s>(
     model: &Set,
     stretch: &'s Stretch<'_, SetInput, SetOutput>,
     by: Position,
 ) -> Vec<(&'s Value, ElementPast)> {
     let initial = model.init();
-    let mut pasts: FxHashMap<&Value, ElementPast> = FxHashMap::default();
+    let mut changed_elements: FxHashMap<&Value, ElementPast> = FxHashMap::default();
     for op in stretch.ops.iter().filter(|op| op.called <= by) {
         if let SetInput::Add(element) | SetInput::Remove(element) = &op.input {
             let there = initial.contains(element);
-            pasts.entry(element).or_insert(ElementPast {
+            changed_elements.entry(element).or_insert(ElementPast {
                 there,
                 ..ElementPast::default()
             });
@@ -113,23 +117,23 @@ fn pasts<'s>(
     let old = stretch.old.iter().map(|op| (*op, true));
     let open = stretch.open().map(|op| (op, false));
     for (op, certain) in old.chain(open) {
-        note(&mut pasts, op, certain);
+        note(&mut changed_elements, op, certain);
     }
-    let mut pasts: Vec<(&Value, ElementPast)> = pasts.into_iter().collect();
-    pasts.order_by_key(|(element, _)| *element);
-    pasts
+    let mut changed_elements: Vec<(&Value, ElementPast)> = changed_elements.into_iter().collect();
+    changed_elements.order_by_key(|(element, _)| *element);
+    changed_elements
 }
 
-fn note(pasts: &mut FxHashMap<&Value, ElementPast>, op: &SetOp, certain: bool) {
+fn note(changed_elements: &mut FxHashMap<&Value, ElementPast>, op: &SetOp, certain: bool) {
     match &op.input {
         SetInput::Add(element) => {
-            if let Some(past) = pasts.get_mut(element) {
+            if let Some(past) = changed_elements.get_mut(element) {
                 past.there |= certain;
                 past.maybe_there = true;
             }
         }
         SetInput::Remove(element) => {
-            if let Some(past) = pasts.get_mut(element) {
+            if let Some(past) = changed_elements.get_mut(element) {
                 past.maybe_gone = true;
             }
         }

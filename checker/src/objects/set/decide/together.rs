@@ -136,7 +136,7 @@ struct SetSearch<'a> {
     /// Stores arrays with an entry for each element: its possible states, or whether a read saw it.
     shelf: Shelf,
     /// The tree of each distinct result of a whole read.
-    rows: Vec<Node>,
+    read_trees: Vec<Node>,
     /// Caches how a whole read narrows a subtree of the elements' states, by height, subtree and
     /// the read's subtree. [`NONE`] means that they conflict.
     after: FxHashMap<(u32, Node, Node), Node>,
@@ -187,6 +187,9 @@ struct SetFrame {
 }
 
 impl<'a> SetSearch<'a> {
+    /// Creates the search of a set with whole reads, before its first event. `outlooks` tracks the
+    /// possible states of each single element, and `shelf` stores arrays over all elements as trees
+    /// that share their equal parts.
     fn new(
         elements: &'a Elements<'a>,
         timeline: &'a Timeline,
@@ -195,10 +198,11 @@ impl<'a> SetSearch<'a> {
     ) -> Self {
         // Each distinct result of a read becomes a tree of the same shape as the elements' states.
         let mut shelf = Shelf::new(elements.count());
-        let mut rows = Vec::with_capacity(reads.seen.len());
+        let mut read_trees = Vec::with_capacity(reads.seen.len());
         for seen in &reads.seen {
-            let numbers: Vec<u32> = seen.iter().map(|&there| u32::from(there)).collect();
-            rows.push(shelf.row(&numbers, 0));
+            let presence_bits: Vec<u32> = seen.iter().copied().map(u32::from).collect();
+            let padding = 0;
+            read_trees.push(shelf.row(&presence_bits, padding));
         }
 
         SetSearch {
@@ -207,7 +211,7 @@ impl<'a> SetSearch<'a> {
             reads,
             outlooks,
             shelf,
-            rows,
+            read_trees,
             after: FxHashMap::default(),
             agenda: Agenda::default(),
             frames: Vec::new(),
@@ -460,7 +464,7 @@ impl<'a> SetSearch<'a> {
     /// The possible states of all elements after the call or return of `op`; `None` if its element
     /// has no state left.
     fn after_event(&mut self, row: Node, op: u32) -> Option<Node> {
-        let Some(element) = self.elements.about(op) else {
+        let Some(element) = self.elements.element_of(op) else {
             return Some(row);
         };
         let outlook = self.outlooks.after(self.shelf.get(row, element))?;
@@ -470,7 +474,7 @@ impl<'a> SetSearch<'a> {
     /// The possible states of all elements that agree with a whole read; `None` if some element has
     /// none.
     fn after_read(&mut self, row: Node, read: u32) -> Option<Node> {
-        let seen = self.rows[self.reads.of[read as usize] as usize];
+        let seen = self.read_trees[self.reads.of[read as usize] as usize];
         let after = self.see(row, seen, self.shelf.height());
         Some(after).filter(|&after| after != NONE)
     }

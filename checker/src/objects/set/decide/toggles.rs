@@ -72,7 +72,7 @@ fn events_by_element(
     let element = |event: &Event| {
         let (Event::Call(op) | Event::Return(op)) = *event;
         elements
-            .about(op)
+            .element_of(op)
             .filter(|&element| chosen[element as usize])
     };
     let mut starts = vec![0_u32; elements.count() + 1];

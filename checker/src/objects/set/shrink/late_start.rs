@@ -31,18 +31,18 @@ pub(super) fn since(
 
     // Of the updates that had ended, only the last ones on each element tell its state.
     let mut last_updates: FxHashMap<Value, Last> = FxHashMap::default();
-    for (place, operation) in operations.iter().enumerate() {
+    for (index, operation) in operations.iter().enumerate() {
         if had_ended(operation)
-            && let Some((element, there)) = made(operation)
+            && let Some((element, is_present)) = presence_after(operation)
         {
             last_updates
                 .entry(element)
                 .or_default()
-                .see(place, operation, there);
+                .record(index, operation, is_present);
         }
     }
-    for place in last_updates.values().flat_map(Last::places) {
-        keep[place] = true;
+    for index in last_updates.values().flat_map(Last::places) {
+        keep[index] = true;
     }
 
     // The answers of earlier calls may depend on what was dropped, so they are forgotten.
@@ -54,7 +54,7 @@ pub(super) fn since(
 }
 
 /// The element of a completed add or remove, and whether it is present afterwards.
-fn made(operation: &Recorded) -> Option<(Value, bool)> {
+fn presence_after(operation: &Recorded) -> Option<(Value, bool)> {
     let there = match operation.input.f {
         Function::Add => true,
         Function::Remove => false,
@@ -76,7 +76,7 @@ struct Last {
 
 impl Last {
     /// Takes note of an operation that was called later than those before.
-    fn see(&mut self, place: usize, operation: &Recorded, there: bool) {
+    fn record(&mut self, place: usize, operation: &Recorded, there: bool) {
         self.called = operation.called;
         let returned = &mut self.returned[usize::from(there)];
         *returned = operation.returned.map(|end| (end, place)).max(*returned);

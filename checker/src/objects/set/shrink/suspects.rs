@@ -74,8 +74,9 @@ struct ElementNumbers {
 }
 
 impl ElementNumbers {
-    /// The elements that an operation concerns. For a single element, also whether the operation
-    /// `found` it present, and whether it `makes` it present or absent.
+    /// Classifies an operation on a set by the elements that it concerns. For a single element,
+    /// `found` says whether it was present before, and `makes` whether the operation leaves it
+    /// present. Each is `None` if the operation shows or changes nothing.
     fn subject(&mut self, operation: &Recorded) -> Subject {
         let Call { f, value, .. } = &operation.input;
         let answer = match &operation.outcome {
@@ -83,7 +84,7 @@ impl ElementNumbers {
             Outcome::Failed | Outcome::Unknown => None,
         };
 
-        let intended = match f {
+        let intended_presence = match f {
             Function::Add => Some(true),
             Function::Remove => Some(false),
             Function::Contains => None,
@@ -101,7 +102,7 @@ impl ElementNumbers {
             Some(Value::Bool(result)) => Some(result),
             _ => None,
         });
-        let (found, makes) = match (intended, result) {
+        let (found, makes) = match (intended_presence, result) {
             (Some(makes), Some(true)) => (Some(!makes), Some(makes)),
             // An update that returned `false` found the element as it would have left it.
             (Some(makes), Some(false)) => (Some(makes), None),

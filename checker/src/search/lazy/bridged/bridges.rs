@@ -25,7 +25,7 @@ pub(super) struct Goal {
     pub(super) slot: u8,
     /// Whether the chain and its operation are linearized just before the last write, rather than
     /// now.
-    pub(super) is_hidden: bool,
+    pub(super) is_before_last_write: bool,
     /// How many operations had been called at the chain's place in the order. Only those may be
     /// part of it.
     pub(super) called: u32,
@@ -87,9 +87,9 @@ impl BridgeFinder<'_> {
     fn is_near(&self, class: usize, goal: Goal) -> bool {
         let from = self.spares.classes[class].from;
         let mut before = from.iter().flat_map(|&value| self.spares.leading_to(value));
-        self.beginning(from, goal).is_some()
+        self.empty_bridge_from(from, goal).is_some()
             || before.any(|&other| {
-                self.beginning(self.spares.classes[other].from, goal)
+                self.empty_bridge_from(self.spares.classes[other].from, goal)
                     .is_some()
                     && self
                         .spares
@@ -113,14 +113,15 @@ impl BridgeFinder<'_> {
             let mut has_write = false;
             for &class in self.spares.leading_to(value) {
                 let from = self.spares.classes[class].from;
-                if from == Some(wanted) || reached.contains(&from) || !self.may_spend(class, goal) {
+                let is_visited = from == Some(wanted) || reached.contains(&from);
+                if is_visited || !self.may_spend(class, goal) {
                     continue;
                 }
                 reached.insert(from);
                 hops.push(Hop { class, next });
 
                 // If a chain can start here, its hops lead forwards to the wanted value.
-                if let Some(mut bridge) = self.beginning(from, goal) {
+                if let Some(mut bridge) = self.empty_bridge_from(from, goal) {
                     let chain = std::iter::successors(hops.last(), |hop| Some(&hops[hop.next?]));
                     bridge.classes.extend(chain.map(|hop| hop.class));
                     self.bridges.push(bridge);
@@ -146,19 +147,19 @@ impl BridgeFinder<'_> {
     /// An empty chain of unknown updates that starts at the value `from`, or at any value if that
     /// is `None`. Returns `None` if the register neither has that value nor gets it from an open
     /// write.
-    fn beginning(&self, from: Option<u64>, goal: Goal) -> Option<Bridge> {
+    fn empty_bridge_from(&self, from: Option<u64>, goal: Goal) -> Option<Bridge> {
         let here = &self.walker.here;
         let mut bridge = Bridge {
             write: None,
             classes: Vec::new(),
             goal,
         };
-        if from.is_none() || from == Some(here.state) && !goal.is_hidden {
+        if from.is_none() || from == Some(here.state) && !goal.is_before_last_write {
             return Some(bridge);
         }
         let mut writes = here.writes & !here.done;
-        if goal.is_hidden {
-            writes &= here.past;
+        if goal.is_before_last_write {
+            writes &= here.open_at_last_write;
         }
         let fitting = slots_of(writes).filter(|&slot| self.walker.at(slot).label.written() == from);
         bridge.write = Some(fitting.min_by_key(|&slot| self.walker.at(slot).returned)?);
@@ -187,7 +188,7 @@ impl BridgeFinder<'_> {
                 }
             }
         }
-        if goal.is_hidden {
+        if goal.is_before_last_write {
             return;
         }
         for &class in spares.leading_from(self.walker.here.state) {

@@ -31,9 +31,9 @@ struct AmountClass {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sort {
     /// Completed adds that are interchangeable.
-    Alike,
+    Interchangeable,
     /// A single add that was called so late that choosing it delays other operations.
-    Alone,
+    CalledLate,
     /// Adds of unknown outcome. They are used only after the completed ones of the same amount.
     Spare,
 }
@@ -63,7 +63,11 @@ impl Choices {
         rise <= MOST_RISE
     }
 
-    /// The sets of adds that can lead from `state` to the observed value of `stage`.
+    /// Prepares to enumerate the sets of adds that raise a counter from `state` to its next
+    /// observed value, `stage`. This is a subset-sum problem with the target `stage.rise`.
+    ///
+    /// Adds that must have happened are in every set. The others are grouped into classes of equal
+    /// amount, so that only a count has to be chosen for each class.
     pub(super) fn new(
         state: &LevelState,
         used: &UsedSpares,
@@ -73,49 +77,57 @@ impl Choices {
         let mut choices = Choices::default();
 
         // An add that returned this value accounts for the whole rise.
-        if stage.made_by.is_some() {
-            choices.begin(0);
+        if stage.returned_by_add.is_some() {
+            choices.start_enumeration(0);
             return choices;
         }
 
-        // The value is observed no earlier than `from`, so it includes each add that had returned
-        // by then.
-        let from = state.from.max(stage.last_call);
-        let mut rest = stage.rise;
-        let mut alone = Vec::new();
-        let mut alike: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
-        for &at in &state.waiting {
-            let add = stages.adds[at as usize];
-            if add.end < from {
-                choices.forced.push(at);
-                rest -= add.amount;
-            } else if add.call <= from {
-                alike.entry(add.amount).or_default().push(at);
+        // The value is observed no earlier than `observed_from`, so it includes each add that had
+        // returned by then.
+        let observed_from = state.from.max(stage.last_call);
+        let mut remaining_rise = stage.rise;
+        let mut called_later = Vec::new();
+        let mut open_by_amount: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
+        for &index in &state.waiting {
+            let add = stages.adds[index as usize];
+            if add.end < observed_from {
+                choices.forced.push(index);
+                remaining_rise -= add.amount;
+            } else if add.call <= observed_from {
+                open_by_amount.entry(add.amount).or_default().push(index);
             } else {
-                alone.push((add.amount, at));
+                called_later.push((add.amount, index));
             }
         }
 
         // If the forced adds already exceed the rise, there is no choice.
-        let Ok(rest) = usize::try_from(rest) else {
+        let Ok(remaining_rise) = usize::try_from(remaining_rise) else {
             return choices;
         };
 
         // A choice takes a prefix of a class, so the adds that return first come first.
-        for (amount, mut members) in alike.into_iter().rev() {
-            members.sort_unstable_by_key(|&at| stages.adds[at as usize].end);
-            choices
-                .classes
-                .extend(AmountClass::new(Sort::Alike, amount, members, rest));
+        for (amount, mut members) in open_by_amount.into_iter().rev() {
+            members.sort_unstable_by_key(|&index| stages.adds[index as usize].end);
+            choices.classes.extend(AmountClass::new(
+                Sort::Interchangeable,
+                amount,
+                members,
+                remaining_rise,
+            ));
         }
-        for (amount, at) in alone {
-            choices
-                .classes
-                .extend(AmountClass::new(Sort::Alone, amount, vec![at], rest));
+        // Choosing an add that was called later delays the observation, so each is a class of its
+        // own.
+        for (amount, index) in called_later {
+            choices.classes.extend(AmountClass::new(
+                Sort::CalledLate,
+                amount,
+                vec![index],
+                remaining_rise,
+            ));
         }
-        choices.spares = spares(used, stage, stages, rest);
+        choices.spares = unknown_add_classes(used, stage, stages, remaining_rise);
 
-        choices.begin(rest);
+        choices.start_enumeration(remaining_rise);
         choices
     }
 
@@ -128,7 +140,7 @@ impl Choices {
                 }
                 self.classes.append(&mut self.spares);
                 self.with_spares = true;
-                self.begin(self.left[0]);
+                self.start_enumeration(self.left[0]);
                 continue;
             }
             let choice = self.choice();
@@ -139,7 +151,7 @@ impl Choices {
     }
 
     /// Restarts the enumeration for the sum `rest`, and computes the reachable sums.
-    fn begin(&mut self, rest: usize) {
+    fn start_enumeration(&mut self, rest: usize) {
         let mut sums = vec![0; rest / 64 + 1];
         sums[0] = 1;
         self.sums = vec![sums];
@@ -200,7 +212,9 @@ impl Choices {
     fn most_of_next_class(&self) -> usize {
         let class = &self.classes[self.counts.len()];
         let has_unused_required = |(known, &count): (&AmountClass, &usize)| {
-            known.sort == Sort::Alike && known.amount == class.amount && count < known.members.len()
+            known.sort == Sort::Interchangeable
+                && known.amount == class.amount
+                && count < known.members.len()
         };
         let chosen = &mut self.classes.iter().zip(&self.counts);
         if class.sort == Sort::Spare && chosen.any(has_unused_required) {
@@ -218,7 +232,7 @@ impl Choices {
         for (class, &count) in self.classes.iter().zip(&self.counts) {
             let lane = match class.sort {
                 Sort::Spare => &mut choice.spares,
-                Sort::Alike | Sort::Alone => &mut choice.adds,
+                Sort::Interchangeable | Sort::CalledLate => &mut choice.adds,
             };
             lane.extend(&class.members[..count]);
         }
@@ -242,7 +256,12 @@ impl AmountClass {
 
 /// Classes of unknown adds, the largest first: small ones fit in anywhere later.
 /// Each has only as many members as fit, so that a stage costs no more late in a long history.
-fn spares(used: &UsedSpares, stage: &Stage, stages: &Stages, rest: usize) -> Vec<AmountClass> {
+fn unknown_add_classes(
+    used: &UsedSpares,
+    stage: &Stage,
+    stages: &Stages,
+    rest: usize,
+) -> Vec<AmountClass> {
     let mut classes = Vec::new();
     for (&amount, all) in stages.spares_by_amount.range(..=rest as Height).rev() {
         let unused = &all[all.partition_point(|&at| used.contains(at))..];

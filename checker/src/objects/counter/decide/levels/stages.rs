@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::decide::monotone::Height;
 use crate::decide::timeline::{NEVER, Point, Timeline};
-use crate::objects::counter::decide::CounterOp;
+use crate::objects::counter::decide::{CounterOp, added};
 use crate::objects::counter::model::{CounterInput, CounterOutput};
 use crate::spec::partition::narrow;
 
@@ -25,7 +25,7 @@ pub(super) struct Stage {
     /// The difference from the next lower observed value.
     pub(super) rise: Height,
     /// The add that returned this value, and so accounts for the whole rise.
-    pub(super) made_by: Option<u32>,
+    pub(super) returned_by_add: Option<u32>,
     /// The operations that saw the number, in the order of the calls.
     pub(super) readers: Vec<u32>,
     /// The latest call among the operations that observed this value.
@@ -36,7 +36,7 @@ pub(super) struct Stage {
 }
 
 /// All operations of a counter.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Stages {
     pub(super) all: Vec<Stage>,
     /// The completed adds that returned no value, in the order of their calls.
@@ -46,27 +46,22 @@ pub(super) struct Stages {
     /// For each amount, the indices in `spares` of the unknown adds with that amount.
     pub(super) spares_by_amount: BTreeMap<Height, Vec<u32>>,
     /// The operations that can take effect at any time.
-    pub(super) indifferent: Vec<Point>,
+    pub(super) unconstrained: Vec<Point>,
 }
 
 impl Stages {
-    /// Groups the operations by the value that they observed. `None` if that already shows a
-    /// contradiction.
+    /// Groups the operations of a counter that moves one way into stages: one for each observed
+    /// value. `sign` is -1 if the counter shrinks, so that all values rise. Adds that observed
+    /// nothing are listed separately. `None` if the observations contradict each other.
     pub(super) fn new(
         sign: Height,
         initial: Height,
         ops: &[CounterOp],
         timeline: &Timeline,
     ) -> Option<Self> {
-        let mut stages = Stages {
-            all: Vec::new(),
-            adds: Vec::new(),
-            spares: Vec::new(),
-            spares_by_amount: BTreeMap::new(),
-            indifferent: Vec::new(),
-        };
+        let mut stages = Stages::default();
 
-        let mut seen: BTreeMap<Height, Stage> = BTreeMap::new();
+        let mut stages_by_value: BTreeMap<Height, Stage> = BTreeMap::new();
         for (number, op) in (0..).zip(ops) {
             let call = timeline.calls[number as usize];
             let amount = match op.input {
@@ -76,17 +71,17 @@ impl Stages {
 
             if let Some(CounterOutput::Value(value)) = op.seen {
                 // An add that returned its sum also shows the value before it.
-                let to = sign * value;
-                seen.entry(to - amount).or_default();
-                let stage = seen.entry(to).or_default();
+                let observed = sign * value;
+                stages_by_value.entry(observed - amount).or_default();
+                let stage = stages_by_value.entry(observed).or_default();
                 if amount == 0 {
                     stage.readers.push(number);
-                } else if stage.made_by.replace(number).is_some() {
+                } else if stage.returned_by_add.is_none() {
+                    stage.returned_by_add = Some(number);
+                } else {
                     // The counter moves one way, so two adds cannot return the same sum.
                     return None;
                 }
-                // An operation that made a number may return before the last operation that
-                // sees it is called.
                 stage.last_call = call.max(stage.last_call);
             } else if amount > 0 {
                 stages.add(BlindAdd {
@@ -96,25 +91,26 @@ impl Stages {
                     end: timeline.returns[number as usize],
                 });
             } else if op.returned.is_some() {
-                stages.indifferent.push(Point {
+                stages.unconstrained.push(Point {
                     place: call,
                     op: number,
                 });
             }
         }
 
-        for (at, spare) in (0..).zip(&stages.spares) {
-            stages
-                .spares_by_amount
+        stages.index_spares_by_amount();
+        stages.store_with_rises(stages_by_value, sign * initial, ops)?;
+        stages.set_deadlines(timeline)?;
+        Some(stages)
+    }
+
+    fn index_spares_by_amount(&mut self) {
+        for (index, spare) in (0..).zip(&self.spares) {
+            self.spares_by_amount
                 .entry(spare.amount)
                 .or_default()
-                .push(at);
+                .push(index);
         }
-
-        if !stages.build_stages(seen, sign * initial, ops, timeline) {
-            return None;
-        }
-        Some(stages)
     }
 
     fn add(&mut self, add: BlindAdd) {
@@ -132,52 +128,58 @@ impl Stages {
         narrow(self.adds.partition_point(|add| add.call <= deadline))
     }
 
-    /// Stores the observed values in ascending order, with their rises and deadlines. Returns false
-    /// if they contradict each other.
-    fn build_stages(
+    /// Stores the stages in ascending order, each with its rise from the previous value. `None` if
+    /// a value is below the initial one, or lies between the two ends of a single add.
+    fn store_with_rises(
         &mut self,
-        seen: BTreeMap<Height, Stage>,
+        stages_by_value: BTreeMap<Height, Stage>,
         initial: Height,
         ops: &[CounterOp],
-        timeline: &Timeline,
-    ) -> bool {
-        // No other value can be observed between the two ends of a single add.
-        let mut below = initial;
-        for (number, mut stage) in seen {
-            stage.rise = number - below;
-            let add_fits_rise =
-                stage
-                    .made_by
-                    .is_none_or(|made_by| match ops[made_by as usize].input {
-                        CounterInput::Add(amount) => amount.abs() == stage.rise,
-                        CounterInput::Read => false,
-                    });
-            if stage.rise < 0 || !add_fits_rise {
-                return false;
+    ) -> Option<()> {
+        let mut previous_value = initial;
+        for (value, mut stage) in stages_by_value {
+            stage.rise = value - previous_value;
+            if stage.rise < 0 {
+                return None;
             }
-            below = number;
+            if let Some(add) = stage.returned_by_add
+                && added(ops[add as usize].input).abs() != stage.rise
+            {
+                return None;
+            }
+            previous_value = value;
             self.all.push(stage);
         }
+        Some(())
+    }
 
-        // A deadline depends on all higher values, so the deadlines are set from the top down.
-        let mut first = (NEVER, None);
+    /// Gives each stage its deadline: the first return of an operation that observed its value or a
+    /// higher one. `None` if an operation was called too late for its value.
+    fn set_deadlines(&mut self, timeline: &Timeline) -> Option<()> {
+        let mut deadline = NEVER;
+        let mut first_to_return = None;
         for stage in self.all.iter_mut().rev() {
             // No operation may observe a higher value and return before this one is asked for.
-            let (first_return_above, _) = first;
-            if stage.last_call > first_return_above {
-                return false;
+            if stage.last_call > deadline {
+                return None;
             }
 
-            for &op in stage.made_by.iter().chain(&stage.readers) {
-                first = first.min((timeline.returns[op as usize], Some(op)));
+            for &op in stage.returned_by_add.iter().chain(&stage.readers) {
+                let returned = timeline.returns[op as usize];
+                if returned < deadline {
+                    deadline = returned;
+                    first_to_return = Some(op);
+                }
             }
-            (stage.deadline, stage.first_to_return) = first;
-            if let Some(made_by) = stage.made_by
-                && timeline.calls[made_by as usize] > stage.deadline
+            stage.deadline = deadline;
+            stage.first_to_return = first_to_return;
+
+            if let Some(add) = stage.returned_by_add
+                && timeline.calls[add as usize] > deadline
             {
-                return false;
+                return None;
             }
         }
-        true
+        Some(())
     }
 }

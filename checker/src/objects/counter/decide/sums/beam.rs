@@ -10,8 +10,13 @@ use crate::spec::verdict::Reason;
 
 /// The unit of work here is one look at a number in an array, which is far less than a step.
 const LOOKS_PER_STEP: u64 = 512;
+/// The work that is charged for visiting an event or a state, and for each open operation of a
+/// state.
+const LOOKS_PER_VISIT: usize = 16;
+const LOOKS_PER_OPEN_OPERATION: usize = 4;
 /// A state tries half as many spares for each such distance from the best rank.
 const HALVING: u64 = 32;
+const ALL_SLOTS: SlotSet = SlotSet::MAX;
 
 /// How much the search tries at one place.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,26 +25,44 @@ pub(super) struct SumEffort(pub(super) usize);
 impl SumEffort {
     pub(super) const MOST: Self = SumEffort(12);
 
+    /// The beam's width, the moves to a reading, and the adds of a move, at the least effort.
+    const FEWEST_STATES: usize = 8;
+    const FEWEST_MOVES: usize = 2;
+    const FEWEST_ADDS: usize = 14;
+    /// The beam gets no wider beyond this effort.
+    const WIDEST: Self = SumEffort(9);
+    /// From this effort on, a state's pools are halved less often for a bad rank.
+    const HIGH: Self = SumEffort(6);
+    const MOST_HALVINGS: u64 = 6;
+    const MOST_HALVINGS_IF_HIGH: u64 = 4;
+
+    /// The width of the beam, which doubles with each level of effort.
     fn states(self) -> usize {
-        8 << self.0.min(9)
+        let SumEffort(doublings) = self.min(Self::WIDEST);
+        Self::FEWEST_STATES << doublings
     }
 
     /// The moves from one state to one reading.
     fn moves(self) -> usize {
-        2 << (self.0 / 2)
+        Self::FEWEST_MOVES << (self.0 / 2)
     }
 
     /// The open adds from which a move chooses. Those that return first are taken.
     fn adds(self) -> usize {
-        14 + self.0
+        Self::FEWEST_ADDS + self.0
     }
 
     /// The pools of spares for a state that is so far `behind` the best. The least effort has none.
     fn pools(self, behind: u64) -> usize {
         // Where several spares took effect at once, the right state is far behind for a while. So
         // a high effort leaves every state a share.
-        let most_halvings = if self.0 < 6 { 6 } else { 4 };
-        ((2 << self.0) - 2) >> (behind / HALVING).min(most_halvings)
+        let most_halvings = if self < Self::HIGH {
+            Self::MOST_HALVINGS
+        } else {
+            Self::MOST_HALVINGS_IF_HIGH
+        };
+        let pools_of_best_state = (2 << self.0) - 2;
+        pools_of_best_state >> (behind / HALVING).min(most_halvings)
     }
 }
 
@@ -72,6 +95,35 @@ impl Beam {
         }
     }
 
+    /// Opens a completed operation, or counts an add of unknown outcome as available.
+    fn on_call(&mut self, number: u32, ops: &[SumOp]) {
+        let op = &ops[number as usize];
+        if op.returned != NEVER {
+            self.window.open(number, ops);
+            self.untried |= op.slot;
+        } else if op.amount != 0 {
+            // A new spare may help any of the open operations.
+            self.spares += 1;
+            self.untried = ALL_SLOTS;
+        }
+    }
+
+    /// Closes an operation. A reading must have happened by its return, so the other states are
+    /// dropped. An add happens now if it has not.
+    fn on_return(&mut self, number: u32, ops: &[SumOp]) {
+        let op = &ops[number as usize];
+        if op.total.is_some() {
+            self.states.retain(|state| state.done & op.slot != 0);
+        }
+        for state in &mut self.states {
+            if state.done & op.slot == 0 {
+                state.total += op.amount;
+            }
+            state.done &= !op.slot;
+        }
+        self.window.close_first(ops);
+    }
+
     pub(super) fn bytes(&self) -> usize {
         size_of::<Beam>() + size_of_val(&self.states[..]) + size_of_val(&self.window.ops[..])
     }
@@ -85,12 +137,12 @@ pub(super) struct BeamSearch<'a> {
     trail: Vec<SumMove>,
     ranking: SumRanking,
     limits: Limits<'a>,
-    looks: usize,
+    work_done: usize,
     turns: u64,
     /// The memory of the beams that the sweep can go back to.
     pub(super) saved_bytes: usize,
     // These two are kept only for their memory.
-    sums: SubsetSums,
+    subset_sums: SubsetSums,
     subsets: Vec<SlotSet>,
 }
 
@@ -101,151 +153,168 @@ impl<'a> BeamSearch<'a> {
             events,
             spares: SparePools::new(ops),
             trail: vec![SumMove::default()],
-            looks: 0,
+            work_done: 0,
             ranking: SumRanking::default(),
             limits,
             turns: 0,
             saved_bytes: 0,
-            sums: SubsetSums::default(),
+            subset_sums: SubsetSums::default(),
             subsets: Vec::new(),
         }
     }
 
-    /// Takes a beam past its next event. Returns whether any state is left.
+    /// Takes a beam, the most promising states of the counter, past the next call or return.
+    /// Returns whether any state is left.
     pub(super) fn advance(&mut self, beam: &mut Beam, effort: SumEffort) -> Result<bool, Reason> {
         self.check_limits(beam)?;
-        self.looks += 16 + beam.states.len();
+        self.work_done += LOOKS_PER_VISIT + beam.states.len();
         match self.events[beam.place] {
-            Event::Call(number) => {
-                let op = &self.ops[number as usize];
-                if op.returned != NEVER {
-                    beam.window.open(number, self.ops);
-                    beam.untried |= op.slot;
-                } else if op.amount != 0 {
-                    beam.spares += 1;
-                    beam.untried = SlotSet::MAX;
-                }
-            }
+            Event::Call(number) => beam.on_call(number, self.ops),
             Event::Return(number) => {
+                // Only a new call can let more of the open readings happen.
                 if beam.untried != 0 && beam.window.readings != 0 {
-                    self.spread(beam, effort)?;
+                    self.expand(beam, effort)?;
                 }
-
-                // A reading must have happened by its return. An add happens now if it has not.
-                let op = &self.ops[number as usize];
-                if op.total.is_some() {
-                    beam.states.retain(|state| state.done & op.slot != 0);
-                }
-                for state in &mut beam.states {
-                    if state.done & op.slot == 0 {
-                        state.total += op.amount;
-                    }
-                    state.done &= !op.slot;
-                }
-                beam.window.close_first(self.ops);
+                beam.on_return(number, self.ops);
             }
         }
         beam.place += 1;
         Ok(!beam.states.is_empty())
     }
 
-    /// Adds the states in which more of the open readings have happened.
-    fn spread(&mut self, beam: &mut Beam, effort: SumEffort) -> Result<(), Reason> {
-        self.ranking.weigh(&beam.window, self.ops, beam.place);
+    /// Expands a beam, the most promising states of the counter, by the states in which more of the
+    /// open readings have happened. A reading is an operation that returned the counter's value.
+    ///
+    /// Each round appends successors to the beam, and prunes it to the best states. The search ends
+    /// when a round finds no successor.
+    fn expand(&mut self, beam: &mut Beam, effort: SumEffort) -> Result<(), Reason> {
+        self.ranking
+            .prepare_costs(&beam.window, self.ops, beam.place);
         for state in &mut beam.states {
             state.cost = self.ranking.cost(state, &beam.window, &self.spares.pools);
         }
         self.prune(beam, effort);
 
+        // The old states have already tried every move that has no newly called operation.
         let untried = std::mem::take(&mut beam.untried);
-        let mut kept = beam.states.len();
-        for state in 0..kept {
+        let mut kept_states = beam.states.len();
+        for index in 0..kept_states {
             self.check_limits(beam)?;
-            self.add_moves(beam, beam.states[state], untried, effort);
+            self.push_successors(beam, beam.states[index], untried, effort);
         }
 
         // Each round lets one more reading happen in the new states that are kept.
-        while beam.states.len() > kept {
+        while beam.states.len() > kept_states {
             self.prune(beam, effort);
-            kept = beam.states.len();
-            for number in 0..kept {
-                let state = &mut beam.states[number];
-                if state.moved == 0 {
+            kept_states = beam.states.len();
+            for index in 0..kept_states {
+                let state = &mut beam.states[index];
+                let is_new = state.moved != 0;
+                if !is_new {
                     continue;
                 }
-                self.trail.push(SumMove {
-                    previous: state.trail,
-                    place: beam.place,
-                    ops: std::mem::take(&mut state.moved),
-                    pool: state.pool,
-                });
-                state.trail = self.trail.len() - 1;
+                self.record_move(state, beam.place);
                 self.check_limits(beam)?;
-                self.add_moves(beam, beam.states[number], SlotSet::MAX, effort);
+                self.push_successors(beam, beam.states[index], ALL_SLOTS, effort);
             }
         }
         Ok(())
     }
 
-    /// Adds the states after one more reading, if it or one of its adds is `untried`.
-    fn add_moves(&mut self, beam: &mut Beam, state: SumState, untried: SlotSet, effort: SumEffort) {
-        let mut readings = beam.window.readings & !state.done;
-        if untried & !beam.window.readings == 0 {
-            readings &= untried;
-        }
+    /// Enters the move that led to a new state into the trail.
+    fn record_move(&mut self, state: &mut SumState, place: usize) {
+        self.trail.push(SumMove {
+            previous: state.trail,
+            place,
+            ops: std::mem::take(&mut state.moved),
+            pool: state.pool,
+        });
+        state.trail = self.trail.len() - 1;
+    }
+
+    /// Appends to the beam the successors of `state` in which one more reading has happened. A
+    /// reading is an operation that returned the counter's value.
+    ///
+    /// If the state's total is 10 and a read returned 15, adds that sum to 5 have to happen first.
+    /// They come from the open adds, and from a pool: a set of adds of unknown outcome. Only moves
+    /// that include an `untried` operation count. Sets of operations are bit masks.
+    fn push_successors(
+        &mut self,
+        beam: &mut Beam,
+        state: SumState,
+        untried: SlotSet,
+        effort: SumEffort,
+    ) {
+        let readings = beam.window.readings_to_try(state.done, untried);
         if readings == 0 {
             return;
         }
-        self.looks += 16 + 4 * beam.window.ops.len();
+        self.work_done += LOOKS_PER_VISIT + LOOKS_PER_OPEN_OPERATION * beam.window.ops.len();
 
-        let larger = self.spares.larger(PoolRequest {
+        // The better a state ranks, the more ways it may try to use further unknown adds.
+        let distance_from_best = state.rank.saturating_sub(beam.states[0].rank);
+        let larger_pools = self.spares.cheapest_supersets(PoolRequest {
             pool: state.pool,
-            called: beam.spares,
-            most: effort.pools(state.rank.saturating_sub(beam.states[0].rank)),
+            called_spares: beam.spares,
+            max_pools: effort.pools(distance_from_best),
         });
-        let ops = self.ops;
-        let open = beam.window.ops.iter().map(|&number| &ops[number as usize]);
-        let free = beam.window.changes & !beam.window.readings & !state.done;
-        let adds = open
-            .clone()
-            .filter(|op| op.slot & free != 0)
-            .take(effort.adds());
-        self.sums.fill(
-            adds.map(|op| Summand {
-                slot: op.slot,
-                amount: op.amount,
-            }),
-            readings.count_ones() as usize * (1 + larger.len()),
-        );
+        let expected_lookups = readings.count_ones() as usize * (1 + larger_pools.len());
+        self.index_subset_sums(&beam.window, state.done, effort, expected_lookups);
 
-        for reading in open.filter(|op| op.slot & readings != 0) {
+        for reading in beam.window.ops_in(readings, self.ops) {
             let total = reading.total.unwrap_or_default();
-            let mut most = effort.moves();
-            for pool in [state.pool].into_iter().chain(larger.clone()) {
-                let spared = self.spares.pools[pool].sum - self.spares.pools[state.pool].sum;
-                let missing = total - reading.amount - state.total - spared;
-                self.sums.find(missing, most, &mut self.subsets);
+            let mut moves_left = effort.moves();
+            for pool in [state.pool].into_iter().chain(larger_pools.clone()) {
+                // The open adds have to supply what the pool does not.
+                let added_by_pool = self.spares.pools[pool].sum - self.spares.pools[state.pool].sum;
+                let missing_amount = total - reading.amount - state.total - added_by_pool;
+                self.subset_sums
+                    .find(missing_amount, moves_left, &mut self.subsets);
+
                 for &adds in &self.subsets {
                     let moved = adds | reading.slot;
-                    if moved & untried != 0 {
-                        let mut next = SumState {
-                            done: state.done | moved,
-                            total,
-                            pool,
-                            moved,
-                            ..state
-                        };
-                        next.cost = self.ranking.cost(&next, &beam.window, &self.spares.pools);
-                        beam.states.push(next);
+                    if moved & untried == 0 {
+                        continue;
                     }
+                    let mut successor = SumState {
+                        done: state.done | moved,
+                        total,
+                        pool,
+                        moved,
+                        ..state
+                    };
+                    successor.cost =
+                        self.ranking
+                            .cost(&successor, &beam.window, &self.spares.pools);
+                    beam.states.push(successor);
                 }
 
-                most -= self.subsets.len();
-                if most == 0 {
+                moves_left -= self.subsets.len();
+                if moves_left == 0 {
                     break;
                 }
             }
         }
+    }
+
+    /// Prepares to look up subsets, by their sum, of the open adds that are not `done` and are no
+    /// readings.
+    fn index_subset_sums(
+        &mut self,
+        window: &SumWindow,
+        done: SlotSet,
+        effort: SumEffort,
+        expected_lookups: usize,
+    ) {
+        let pending_adds = window.changes & !window.readings & !done;
+        let summands = window
+            .ops_in(pending_adds, self.ops)
+            .take(effort.adds())
+            .map(|op| Summand {
+                slot: op.slot,
+                amount: op.amount,
+            });
+        self.subset_sums.fill(summands, expected_lookups);
     }
 
     fn prune(&mut self, beam: &mut Beam, effort: SumEffort) {
@@ -268,29 +337,22 @@ impl<'a> BeamSearch<'a> {
             .map_or(Ok(()), Err)
     }
 
-    /// The operations in the order that has led to a beam after the last event.
+    /// Rebuilds the order of operations that led to the first state of a final beam, by replaying
+    /// its moves along the events. An operation that is in no move happens at its return.
     pub(super) fn order(&self, beam: &Beam) -> Vec<u32> {
-        let mut moves = Vec::new();
-        let mut last = beam.states[0].trail;
-        while last != 0 {
-            moves.push(self.trail[last]);
-            last = self.trail[last].previous;
-        }
+        let mut moves = self.moves_backwards_from(beam.states[0].trail);
 
         let mut order = Vec::with_capacity(self.ops.len());
         let mut waiting: Vec<u32> = Vec::new();
         for (place, &event) in self.events.iter().enumerate() {
             while let Some(next) = moves.pop_if(|next| next.place == place) {
-                order.extend(
-                    self.spares
-                        .added_since(self.trail[next.previous].pool, next.pool),
-                );
-                for is_reading in [false, true] {
-                    order.extend(waiting.extract_if(.., |&mut number| {
-                        let op = &self.ops[number as usize];
-                        op.slot & next.ops != 0 && op.total.is_some() == is_reading
-                    }));
-                }
+                // A move applies adds of unknown outcome, then open adds, and then its reading.
+                let previous_pool = self.trail[next.previous].pool;
+                order.extend(self.spares.added_since(previous_pool, next.pool));
+                let is_in_move = |op: u32| self.ops[op as usize].slot & next.ops != 0;
+                let is_reading = |op: u32| self.ops[op as usize].total.is_some();
+                order.extend(waiting.extract_if(.., |&mut op| is_in_move(op) && !is_reading(op)));
+                order.extend(waiting.extract_if(.., |&mut op| is_in_move(op)));
             }
 
             match event {
@@ -302,12 +364,25 @@ impl<'a> BeamSearch<'a> {
         order
     }
 
+    /// The moves from the trail's entry `last` back to the start.
+    fn moves_backwards_from(&self, mut last: usize) -> Vec<SumMove> {
+        let mut moves = Vec::new();
+        while last != 0 {
+            moves.push(self.trail[last]);
+            last = self.trail[last].previous;
+        }
+        moves
+    }
+
     pub(super) fn states(&self) -> usize {
         self.trail.len()
     }
 
     pub(super) fn steps(&self) -> u64 {
-        (self.looks + self.sums.looks + self.spares.looks + self.ranking.looks) as u64
+        (self.work_done
+            + self.subset_sums.work_done
+            + self.spares.work_done
+            + self.ranking.work_done) as u64
             / LOOKS_PER_STEP
     }
 }

@@ -7,7 +7,9 @@ use super::window::{SlotSet, SumOp, SumWindow};
 
 /// What a state costs more when the number of better ones with the same spares doubles. Otherwise
 /// the many states without a spare would crowd out the first one with it.
-const CROWDING: u64 = 8;
+const CROWDING_PENALTY: u64 = 8;
+/// The work that is charged for sorting, for each state.
+const LOOKS_PER_SORTED_STATE: usize = 24;
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct SumState {
@@ -34,12 +36,12 @@ pub(super) struct SumRanking {
     /// For each class of pools, the index in `kept` of the states with it.
     groups: FxHashMap<i64, usize>,
     kept: Vec<Vec<SlotSet>>,
-    pub(super) looks: usize,
+    pub(super) work_done: usize,
 }
 
 impl SumRanking {
     /// Prepares for the costs at the place `now`.
-    pub(super) fn weigh(&mut self, window: &SumWindow, ops: &[SumOp], now: usize) {
+    pub(super) fn prepare_costs(&mut self, window: &SumWindow, ops: &[SumOp], now: usize) {
         self.burdens.resize(SlotSet::BITS as usize, 0);
         for &number in &window.ops {
             let op = &ops[number as usize];
@@ -57,8 +59,10 @@ impl SumRanking {
         cost
     }
 
-    /// Drops the states that a cheaper one covers, and then all but the `width` best. The best one
-    /// comes first.
+    /// Prunes the states of a beam search to the `width` best, with the best one first.
+    ///
+    /// States that have used equivalent adds of unknown outcome form a group. Within a group, a
+    /// state is dropped if a cheaper one dominates it, that is, can still do all that it can.
     pub(super) fn prune(
         &mut self,
         states: &mut Vec<SumState>,
@@ -69,26 +73,28 @@ impl SumRanking {
         if states.len() == 1 {
             return;
         }
-        self.looks += 24 * states.len();
+        self.work_done += LOOKS_PER_SORTED_STATE * states.len();
         states.sort_by_key(|state| state.cost);
 
         self.groups.clear();
         states.retain_mut(|state| {
             let group = self.group(pools[state.pool].class);
-            let kept = &mut self.kept[group];
-            if kept.len() > width {
+            let kept_in_group = &mut self.kept[group];
+            if kept_in_group.len() > width {
                 return false;
             }
 
-            let cover = kept
+            let dominating_state = kept_in_group
                 .iter()
-                .position(|&done| window.covers(done, state.done));
-            self.looks += cover.unwrap_or(kept.len());
-            if cover.is_some() {
+                .position(|&done| window.dominates(done, state.done));
+            self.work_done += dominating_state.unwrap_or(kept_in_group.len());
+            if dominating_state.is_some() {
                 return false;
             }
-            kept.push(state.done);
-            state.rank = state.cost + CROWDING * u64::from(kept.len().ilog2());
+
+            // The later states of a large group rank worse, which leaves room for other groups.
+            kept_in_group.push(state.done);
+            state.rank = state.cost + CROWDING_PENALTY * u64::from(kept_in_group.len().ilog2());
             true
         });
 

@@ -18,6 +18,8 @@ const LATEST_PRICE: u64 = 100;
 const AGE_PRICE: u64 = 16;
 /// With at most so many spares, the search can afford to tell all their sets apart.
 const FEW_SPARES: usize = 8;
+/// The work that is charged for trying one pool.
+const LOOKS_PER_CANDIDATE: usize = 64;
 
 /// A set of spares that have happened: those of `parent`, and one more. The first pool is empty.
 #[derive(Clone, Copy, Default)]
@@ -35,7 +37,7 @@ pub(super) struct SparePool {
 
 /// A pool that may be formed from `parent` and the unused spare number `last`.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct PoolOffer {
+struct PoolCandidate {
     price: Reverse<u64>,
     parent: usize,
     last: usize,
@@ -45,9 +47,9 @@ struct PoolOffer {
 pub(super) struct PoolRequest {
     pub(super) pool: usize,
     /// How many spares have been called.
-    pub(super) called: usize,
+    pub(super) called_spares: usize,
     /// How many larger pools are tried.
-    pub(super) most: usize,
+    pub(super) max_pools: usize,
 }
 
 pub(super) struct SparePools<'a> {
@@ -55,8 +57,8 @@ pub(super) struct SparePools<'a> {
     /// The spares in the order of their calls.
     spares: Vec<u32>,
     pub(super) pools: Vec<SparePool>,
-    known: FxHashMap<PoolRequest, Range<usize>>,
-    pub(super) looks: usize,
+    cache: FxHashMap<PoolRequest, Range<usize>>,
+    pub(super) work_done: usize,
 }
 
 impl<'a> SparePools<'a> {
@@ -68,78 +70,99 @@ impl<'a> SparePools<'a> {
             ops,
             spares: spares.map(|(number, _)| number).collect(),
             pools: vec![SparePool::default()],
-            known: FxHashMap::default(),
-            looks: 0,
+            cache: FxHashMap::default(),
+            work_done: 0,
         }
     }
 
-    /// The cheapest pools that contain the given one. Their classes differ.
-    pub(super) fn larger(&mut self, request: PoolRequest) -> Range<usize> {
-        if request.most == 0 || request.called == 0 {
+    /// Creates the cheapest supersets of `request.pool`, and returns their indices in `self.pools`.
+    /// A pool is a set of spares, the adds of unknown outcome. Of equivalent pools, which have the
+    /// same `class`, only the cheapest is kept.
+    ///
+    /// The unused spares are sorted by price, so a heap yields their subsets cheapest first: `{a}`
+    /// is followed by `{b}` and `{a, b}`.
+    pub(super) fn cheapest_supersets(&mut self, request: PoolRequest) -> Range<usize> {
+        if request.max_pools == 0 || request.called_spares == 0 {
             return 0..0;
         }
-        if let Some(known) = self.known.get(&request) {
-            return known.clone();
+        if let Some(cached) = self.cache.get(&request) {
+            return cached.clone();
         }
 
         let unused = self.unused(request);
-        let offer = |pools: &[SparePool], parent: usize, last: usize| {
-            let age = request.called - unused.get(last)?;
-            let price =
-                Reverse(pools[parent].price + LATEST_PRICE + AGE_PRICE * u64::from(age.ilog2()));
-            Some(PoolOffer {
-                price,
+        let first_new_pool = self.pools.len();
+        let mut seen_classes = FxHashSet::from_iter([self.pools[request.pool].class]);
+        let mut candidates =
+            BinaryHeap::from_iter(self.candidate(request.pool, &unused, 0, request));
+        for _ in 0..request.max_pools {
+            let Some(PoolCandidate {
+                price: Reverse(price),
                 parent,
                 last,
-            })
-        };
-
-        // Every pool comes from one that costs no more: the next spare either replaces the last
-        // one, or joins it.
-        let first = self.pools.len();
-        let mut classes = FxHashSet::from_iter([self.pools[request.pool].class]);
-        let mut offers = BinaryHeap::from_iter(offer(&self.pools, request.pool, 0));
-        for _ in 0..request.most {
-            let Some(PoolOffer {
-                price,
-                parent,
-                last,
-            }) = offers.pop()
+            }) = candidates.pop()
             else {
                 break;
             };
-            self.looks += 64;
-            offers.extend(offer(&self.pools, parent, last + 1));
+            self.work_done += LOOKS_PER_CANDIDATE;
 
-            let spare = unused[last];
-            let sum = self.pools[parent].sum + self.ops[self.spares[spare] as usize].amount;
-            let class = if self.spares.len() <= FEW_SPARES {
-                self.pools[parent].class | 1 << spare
-            } else {
-                sum
-            };
-            if classes.insert(class) {
-                let highest = self.pools[parent].highest.max(spare);
-                self.pools.push(SparePool {
-                    parent,
-                    spare,
-                    highest,
-                    sum,
-                    class,
-                    price: price.0,
-                });
-                offers.extend(offer(&self.pools, self.pools.len() - 1, last + 1));
+            // The next spare may replace the last one.
+            candidates.extend(self.candidate(parent, &unused, last + 1, request));
+
+            let pool = self.pool_with_spare(parent, unused[last], price);
+            let is_new_class = seen_classes.insert(pool.class);
+            if is_new_class {
+                // The next spare may also join the last one.
+                let new_pool = self.pools.len();
+                self.pools.push(pool);
+                candidates.extend(self.candidate(new_pool, &unused, last + 1, request));
             }
         }
 
-        self.known.insert(request, first..self.pools.len());
-        first..self.pools.len()
+        let new_pools = first_new_pool..self.pools.len();
+        self.cache.insert(request, new_pools.clone());
+        new_pools
+    }
+
+    /// Prices the pool `parent` together with the spare `unused[last]`, if there is such a spare.
+    fn candidate(
+        &self,
+        parent: usize,
+        unused: &[usize],
+        last: usize,
+        request: PoolRequest,
+    ) -> Option<PoolCandidate> {
+        let age = request.called_spares - unused.get(last)?;
+        let price = self.pools[parent].price + LATEST_PRICE + AGE_PRICE * u64::from(age.ilog2());
+        Some(PoolCandidate {
+            price: Reverse(price),
+            parent,
+            last,
+        })
+    }
+
+    /// Builds the pool that has `spare` and the members of `parent`.
+    fn pool_with_spare(&self, parent: usize, spare: usize, price: u64) -> SparePool {
+        let smaller = &self.pools[parent];
+        let sum = smaller.sum + self.ops[self.spares[spare] as usize].amount;
+        let class = if self.spares.len() <= FEW_SPARES {
+            smaller.class | 1 << spare
+        } else {
+            sum
+        };
+        SparePool {
+            parent,
+            spare,
+            highest: smaller.highest.max(spare),
+            sum,
+            class,
+            price,
+        }
     }
 
     /// The places of the latest spares that a pool lacks, the latest first.
     fn unused(&mut self, request: PoolRequest) -> Vec<usize> {
-        let oldest = request.called.saturating_sub(8 * request.most);
-        let mut is_used = vec![false; request.called - oldest];
+        let oldest = request.called_spares.saturating_sub(8 * request.max_pools);
+        let mut is_used = vec![false; request.called_spares - oldest];
         let mut pool = request.pool;
         while pool != 0 && self.pools[pool].highest >= oldest {
             if let Some(place) = self.pools[pool].spare.checked_sub(oldest) {
@@ -148,8 +171,8 @@ impl<'a> SparePools<'a> {
             pool = self.pools[pool].parent;
         }
 
-        self.looks += 64 + 2 * is_used.len();
-        (oldest..request.called)
+        self.work_done += 64 + 2 * is_used.len();
+        (oldest..request.called_spares)
             .rev()
             .filter(|place| !is_used[place - oldest])
             .collect()
@@ -167,6 +190,6 @@ impl<'a> SparePools<'a> {
 
     pub(super) fn bytes(&self) -> usize {
         let entry = size_of::<PoolRequest>() + size_of::<Range<usize>>();
-        size_of_val(&self.pools[..]) + self.known.len() * entry
+        size_of_val(&self.pools[..]) + self.cache.len() * entry
     }
 }

@@ -23,7 +23,7 @@ pub(super) struct SubsetSums {
     /// A hash table of `lows`: the first index in each bucket, and the next one after each index.
     buckets: Vec<u32>,
     next: Vec<u32>,
-    pub(super) looks: usize,
+    pub(super) work_done: usize,
 }
 
 impl SubsetSums {
@@ -49,7 +49,7 @@ impl SubsetSums {
             self.next[low as usize] = self.buckets[bucket];
             self.buckets[bucket] = low;
         }
-        self.looks += 2 * self.lows.len();
+        self.work_done += 2 * self.lows.len();
     }
 
     /// Lists up to `most` subsets with this sum. None contains another.
@@ -61,12 +61,12 @@ impl SubsetSums {
         }
 
         for (high, high_sum) in self.highs.iter().enumerate() {
-            self.looks += 1;
+            self.work_done += 1;
             let missing = sum - high_sum;
             let mut low = self.buckets[self.bucket(missing)];
             while low != END {
                 if self.lows[low as usize] == missing {
-                    self.looks += 8 + found.len();
+                    self.work_done += 8 + found.len();
                     let subset = self.members(high * self.lows.len() + low as usize);
                     if found.iter().all(|smaller| smaller & !subset != 0) {
                         found.push(subset);

@@ -8,6 +8,8 @@ use crate::objects::counter::model::CounterOutput;
 const MOST_FREEDOM: u64 = 32;
 const READING_BURDEN: u64 = 16;
 const URGENCY: u64 = 4;
+/// The search adds and subtracts several sums, so this multiple of the largest must fit 64 bits.
+const OVERFLOW_MARGIN: i128 = 8;
 
 /// A set of open operations.
 pub(super) type SlotSet = u64;
@@ -25,24 +27,27 @@ pub(super) struct SumOp {
 }
 
 impl SumOp {
-    /// Gives each completed operation a slot. `None` if there are too few, or if a sum could
-    /// overflow.
+    /// Converts a counter's operations to 64-bit amounts, with observed values relative to
+    /// `initial`, and assigns their slots. `None` if too many are open at once, a sum could
+    /// overflow, or a value is out of reach.
     pub(super) fn place_all(
         initial: i128,
         ops: &[CounterOp],
         timeline: &Timeline,
     ) -> Option<Vec<SumOp>> {
-        let reach: i128 = ops.iter().map(|op| added(op.input).abs()).sum();
-        i64::try_from(8 * reach).ok()?;
+        let max_change: i128 = ops.iter().map(|op| added(op.input).abs()).sum();
+        i64::try_from(OVERFLOW_MARGIN * max_change).ok()?;
 
-        let mut placed = Vec::with_capacity(ops.len());
+        let mut sum_ops = Vec::with_capacity(ops.len());
         for (number, op) in ops.iter().enumerate() {
             let total = match op.seen {
-                Some(CounterOutput::Value(seen)) if (seen - initial).abs() > reach => return None,
+                Some(CounterOutput::Value(seen)) if (seen - initial).abs() > max_change => {
+                    return None;
+                }
                 Some(CounterOutput::Value(seen)) => Some(i64::try_from(seen - initial).ok()?),
                 Some(CounterOutput::Done) | None => None,
             };
-            placed.push(SumOp {
+            sum_ops.push(SumOp {
                 returned: timeline.returns[number],
                 amount: i64::try_from(added(op.input)).ok()?,
                 total,
@@ -50,19 +55,26 @@ impl SumOp {
             });
         }
 
+        Self::assign_slots(&mut sum_ops, timeline)?;
+        Some(sum_ops)
+    }
+
+    /// Gives each completed operation the lowest bit that is free from its call to its return.
+    /// `None` if the bits run out.
+    fn assign_slots(sum_ops: &mut [SumOp], timeline: &Timeline) -> Option<()> {
         let mut taken: SlotSet = 0;
         for &event in &timeline.events {
             match event {
-                Event::Call(op) if placed[op as usize].returned == NEVER => {}
+                Event::Call(op) if sum_ops[op as usize].returned == NEVER => {}
                 Event::Call(op) => {
                     let slot = SlotSet::checked_shl(1, taken.trailing_ones())?;
-                    placed[op as usize].slot = slot;
+                    sum_ops[op as usize].slot = slot;
                     taken |= slot;
                 }
-                Event::Return(op) => taken &= !placed[op as usize].slot,
+                Event::Return(op) => taken &= !sum_ops[op as usize].slot,
             }
         }
-        Some(placed)
+        Some(())
     }
 
     /// What it costs a state that this add has happened by `now`, or that this reading has not.
@@ -103,6 +115,29 @@ impl SumWindow {
         }
     }
 
+    /// The open operations with these slots, in the order of their returns.
+    pub(super) fn ops_in<'a>(
+        &'a self,
+        slots: SlotSet,
+        ops: &'a [SumOp],
+    ) -> impl Iterator<Item = &'a SumOp> {
+        self.ops
+            .iter()
+            .map(move |&number| &ops[number as usize])
+            .filter(move |op| op.slot & slots != 0)
+    }
+
+    /// The readings that are not `done`, and can be part of a move with an `untried` operation.
+    pub(super) fn readings_to_try(&self, done: SlotSet, untried: SlotSet) -> SlotSet {
+        let pending = self.readings & !done;
+        let has_untried_add = untried & !self.readings != 0;
+        if has_untried_add {
+            pending
+        } else {
+            pending & untried
+        }
+    }
+
     /// Removes the operation that returns first.
     pub(super) fn close_first(&mut self, ops: &[SumOp]) {
         let slot = ops[self.ops.remove(0) as usize].slot;
@@ -112,7 +147,7 @@ impl SumWindow {
 
     /// Whether a state with `done` can do all that one with `other` can. An add can still happen
     /// at any moment, and a reading that has happened asks for nothing more.
-    pub(super) fn covers(&self, done: SlotSet, other: SlotSet) -> bool {
+    pub(super) fn dominates(&self, done: SlotSet, other: SlotSet) -> bool {
         (done & !other & self.changes) | (other & !done & self.readings) == 0
     }
 }

@@ -42,7 +42,7 @@ pub(super) struct Lanes {
     /// How many operations are unknown.
     pub(super) unknown: usize,
     /// How many values are there from the start.
-    pub(super) from_start: u32,
+    pub(super) initial_length: u32,
     /// The completed enqueues and dequeues of each value.
     pub(super) values: Vec<Balance>,
 }
@@ -73,7 +73,7 @@ impl Lanes {
     /// replaced by numbers. A place is the rank of a call or a return in time.
     pub(super) fn new(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Self {
         let mut lanes = Lanes {
-            from_start: narrow(initial.len()),
+            initial_length: narrow(initial.len()),
             ..Lanes::default()
         };
         let mut value_numbers: FxHashMap<&Value, u32> = FxHashMap::default();
@@ -93,7 +93,7 @@ impl Lanes {
         for (number, op) in ops.iter().enumerate() {
             let end = match timeline.returns[number] {
                 NEVER => NEVER,
-                end => end + lanes.from_start,
+                end => end + lanes.initial_length,
             };
             let value = match (&op.input, &op.seen) {
                 (QueueInput::Enqueue(value), _) | (_, Some(QueueOutput::Value(value))) => {
@@ -104,7 +104,7 @@ impl Lanes {
             let operation = LaneOp {
                 op: narrow(number),
                 value,
-                call: timeline.calls[number] + lanes.from_start,
+                call: timeline.calls[number] + lanes.initial_length,
                 end,
             };
             lanes.add(operation, op.input == QueueInput::Dequeue);
@@ -112,6 +112,15 @@ impl Lanes {
 
         lanes.build_indexes();
         lanes
+    }
+
+    /// How many enqueues of `value` were called by `place`, including those of unknown outcome.
+    pub(super) fn enqueues_called_by(&self, value: u32, place: u32) -> usize {
+        let completed = self.values[value as usize]
+            .enqueues
+            .partition_point(|&at| self.enqueues[at as usize].call <= place);
+        let unknown = self.spares[value as usize].partition_point(|spare| spare.call <= place);
+        completed + unknown
     }
 
     fn number<'v>(&mut self, numbers: &mut FxHashMap<&'v Value, u32>, value: &'v Value) -> u32 {
@@ -134,18 +143,22 @@ impl Lanes {
     }
 
     /// Builds the tables with which the search checks quickly that a value has enough copies left.
-    /// The spares of a value are its enqueues of unknown outcome. Its surplus at a moment is the
-    /// number of its enqueues called, minus that of its dequeues returned.
     fn build_indexes(&mut self) {
-        // Number the operations of unknown outcome, the dequeues first, for the bit set of used
-        // ones.
+        self.number_unknown_operations();
+        self.group_completed_by_value();
+        self.compute_least_surpluses();
+    }
+
+    /// Numbers the operations of unknown outcome, the dequeues first, for the bit set of used ones.
+    fn number_unknown_operations(&mut self) {
         self.unknown = self.unknown_dequeues.len();
         for spares in &self.spares {
             self.first_spare.push(self.unknown);
             self.unknown += spares.len();
         }
+    }
 
-        // Group the completed operations by value.
+    fn group_completed_by_value(&mut self) {
         self.values.resize_with(self.spares.len(), Balance::default);
         for (at, operation) in (0..).zip(&self.enqueues) {
             self.values[operation.value as usize].enqueues.push(at);
@@ -162,8 +175,11 @@ impl Lanes {
                 least_surplus: 0,
             });
         }
+    }
 
-        // The least surplus at a return covers all later returns, so it is computed backwards.
+    /// Computes for each dequeue the least surplus of its value, at its return or any later one.
+    /// The surplus is the number of enqueues called, minus that of dequeues returned.
+    fn compute_least_surpluses(&mut self) {
         for (value, spares) in self.values.iter_mut().zip(&self.spares) {
             value.ends.sort_unstable();
             let mut surplus = i64::MAX;

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::lane::{DequeueReturn, EMPTY, LaneOp, Lanes, NONE, Progress};
+use super::lane::{EMPTY, LaneOp, Lanes, NONE, Progress};
 use crate::decide::timeline::Point;
 use crate::spec::partition::narrow;
 
@@ -12,9 +12,9 @@ pub(super) struct PairState {
     pub(super) enqueues: Progress,
     pub(super) dequeues: Progress,
     /// The linearization point of the last enqueue.
-    pub(super) in_from: u32,
+    pub(super) last_enqueue_point: u32,
     /// The linearization point of the last dequeue.
-    pub(super) out_from: u32,
+    pub(super) last_dequeue_point: u32,
     /// How many of the completed dequeues have happened.
     pub(super) dequeued: u32,
     /// The unknown operations that have happened.
@@ -25,7 +25,7 @@ pub(super) struct PairState {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DequeueMove {
     /// How many values are first removed by dequeues of unknown outcome.
-    pub(super) takes: u32,
+    pub(super) removals: u32,
     /// The operation that dequeues; [`NONE`] for the next unknown dequeue.
     pub(super) dequeue: u32,
     pub(super) from: From,
@@ -61,8 +61,8 @@ impl PairState {
         PairState {
             enqueues: Progress::start(&lanes.enqueues),
             dequeues: Progress::start(&lanes.dequeues),
-            in_from: 0,
-            out_from: 0,
+            last_enqueue_point: 0,
+            last_dequeue_point: 0,
             dequeued: 0,
             used: vec![0; lanes.unknown.div_ceil(64)],
         }
@@ -81,8 +81,8 @@ impl PairState {
         } = self;
         let split = narrow(enqueues.waiting.len());
         let head = [
-            self.in_from,
-            self.out_from,
+            self.last_enqueue_point,
+            self.last_dequeue_point,
             enqueues.called,
             dequeues.called,
             split,
@@ -102,9 +102,9 @@ impl PairState {
     }
 
     /// Makes a move that was listed for this state, and emits the point of each operation in it.
-    pub(super) fn make(&mut self, next: DequeueMove, lanes: &Lanes, emit: &mut impl FnMut(Point)) {
-        for _ in 0..next.takes {
-            self.take(lanes, emit);
+    pub(super) fn apply(&mut self, next: DequeueMove, lanes: &Lanes, emit: &mut impl FnMut(Point)) {
+        for _ in 0..next.removals {
+            self.remove_by_unknown_dequeue(lanes, emit);
         }
         let dequeue = match next.dequeue {
             NONE => self.use_unknown_dequeue(lanes),
@@ -130,23 +130,33 @@ impl PairState {
         let waiting = self.enqueues.waiting.iter().copied();
         for at in waiting.chain(self.enqueues.called..narrow(lanes.enqueues.len())) {
             let LaneOp { op, call, .. } = lanes.enqueues[at as usize];
-            let place = call.max(self.in_from);
+            let place = call.max(self.last_enqueue_point);
             emit(Point { place, op });
         }
     }
 
     fn pair(&mut self, enqueue: LaneOp, dequeue: LaneOp, emit: &mut impl FnMut(Point)) {
-        self.in_from = self.in_from.max(enqueue.call);
-        self.out_from = self.out_from.max(self.in_from).max(dequeue.call);
-        for (place, op) in [(self.in_from, enqueue.op), (self.out_from, dequeue.op)] {
+        self.last_enqueue_point = self.last_enqueue_point.max(enqueue.call);
+        self.last_dequeue_point = self
+            .last_dequeue_point
+            .max(self.last_enqueue_point)
+            .max(dequeue.call);
+        for (place, op) in [
+            (self.last_enqueue_point, enqueue.op),
+            (self.last_dequeue_point, dequeue.op),
+        ] {
             emit(Point { place, op });
         }
     }
 
     /// An unknown dequeue takes the value whose enqueue returns first. `None` if there is nothing
     /// to take, or no dequeue to take it.
-    fn take(&mut self, lanes: &Lanes, emit: &mut impl FnMut(Point)) -> Option<LaneOp> {
-        let number = self.unused(0, lanes.unknown_dequeues.len())?;
+    fn remove_by_unknown_dequeue(
+        &mut self,
+        lanes: &Lanes,
+        emit: &mut impl FnMut(Point),
+    ) -> Option<LaneOp> {
+        let number = self.first_unused(0, lanes.unknown_dequeues.len())?;
         let at = self.enqueues.first(&lanes.enqueues)?;
         let taken = lanes.enqueues[at as usize];
         self.mark(number);
@@ -156,7 +166,7 @@ impl PairState {
     }
 
     fn use_unknown_dequeue(&mut self, lanes: &Lanes) -> LaneOp {
-        let number = self.unused(0, lanes.unknown_dequeues.len());
+        let number = self.first_unused(0, lanes.unknown_dequeues.len());
         let number = number.expect("a move is listed only if what it uses is there");
         self.mark(number);
         lanes.unknown_dequeues[number]
@@ -165,7 +175,7 @@ impl PairState {
     fn use_unknown_enqueue(&mut self, value: u32, lanes: &Lanes) -> LaneOp {
         let spares = &lanes.spares[value as usize];
         let first = lanes.first_spare[value as usize];
-        let number = self.unused(first, spares.len());
+        let number = self.first_unused(first, spares.len());
         let number = number.expect("a move is listed only if what it uses is there");
         self.mark(number);
         spares[number - first]
@@ -176,8 +186,8 @@ impl PairState {
     fn find_nothing(&mut self, empty_dequeue: u32, lanes: &Lanes, emit: &mut impl FnMut(Point)) {
         let lane = &lanes.dequeues;
         let place = self.empty_from(lane[empty_dequeue as usize]);
-        self.in_from = place;
-        self.out_from = place;
+        self.last_enqueue_point = place;
+        self.last_dequeue_point = place;
         let finds = |&at: &u32| lane[at as usize].value == EMPTY && lane[at as usize].call <= place;
         while let Some(at) = self.dequeues.waiting.iter().copied().find(finds) {
             let op = lane[at as usize].op;
@@ -189,11 +199,13 @@ impl PairState {
 
     /// The earliest point at which a dequeue can find the queue empty.
     fn empty_from(&self, empty_dequeue: LaneOp) -> u32 {
-        self.in_from.max(self.out_from).max(empty_dequeue.call)
+        self.last_enqueue_point
+            .max(self.last_dequeue_point)
+            .max(empty_dequeue.call)
     }
 
     /// The first unused unknown operation in `first..first + count`.
-    pub(super) fn unused(&self, first: usize, count: usize) -> Option<usize> {
+    pub(super) fn first_unused(&self, first: usize, count: usize) -> Option<usize> {
         (first..first + count).find(|&at| self.used[at / 64] >> (at % 64) & 1 == 0)
     }
 
@@ -221,61 +233,55 @@ impl PairState {
             .all(|value| self.has_enough(value, lanes))
     }
 
-    /// Whether enough copies of `value` are enqueued in time for each remaining dequeue that
-    /// returned it.
-    ///
-    /// If not, the search can abandon this state. Spares, the enqueues of unknown outcome, count as
+    /// Checks that enough copies of `value` are enqueued in time for each remaining dequeue that
+    /// returned it. If not, the search can abandon this state. Enqueues of unknown outcome count as
     /// copies too.
     fn has_enough(&self, value: u32, lanes: &Lanes) -> bool {
-        let balance = &lanes.values[value as usize];
-        let spares = &lanes.spares[value as usize];
-
-        // Count the copies that have entered so far, and those that completed dequeues took.
-        let first_spare = lanes.first_spare[value as usize];
-        let used_spares = self
-            .unused(first_spare, spares.len())
-            .map_or(spares.len(), |at| at - first_spare);
-        let enqueued = self
-            .enqueues
-            .happened(&balance.enqueues, &lanes.enqueues, value)
-            + used_spares;
+        let operations = &lanes.values[value as usize];
+        let enqueued = self.enqueued_copies(value, lanes);
         let dequeued = self
             .dequeues
-            .happened(&balance.dequeues, &lanes.dequeues, value);
+            .count_happened(&operations.dequeues, &lanes.dequeues, value);
+        // The search pairs every enqueue with a dequeue, so unknown dequeues took the difference.
+        let lost_copies = enqueued as i64 - dequeued as i64;
 
         // Go through the value's dequeues by their returns. `passed_dequeues` counts those that
         // have happened, which includes all that returned before the point of the last dequeue.
-        let mut passed_dequeues = balance
+        let mut passed_dequeues = operations
             .ends
-            .partition_point(|dequeue| dequeue.end < self.out_from);
-        let mut needed_copies = dequeued;
-        for &DequeueReturn {
-            end,
-            at,
-            least_surplus,
-        } in &balance.ends[passed_dequeues..]
-        {
+            .partition_point(|dequeue| dequeue.end < self.last_dequeue_point);
+        let mut needed_copies = enqueued;
+        for dequeue in &operations.ends[passed_dequeues..] {
             // Past all dequeues that have happened, the precomputed surplus covers the rest.
             if passed_dequeues == dequeued {
-                return least_surplus >= enqueued as i64 - dequeued as i64;
+                return dequeue.least_surplus >= lost_copies;
             }
-            let has_happened = at < self.dequeues.called && !self.dequeues.waiting.contains(&at);
-            if has_happened {
+            if self.dequeues.has_happened(dequeue.at) {
                 passed_dequeues += 1;
                 continue;
             }
 
+            // This dequeue needs one more copy, besides all that are used up.
             needed_copies += 1;
-            let completed_enqueues = balance
-                .enqueues
-                .partition_point(|&at| lanes.enqueues[at as usize].call <= end);
-            let unknown_enqueues = spares.partition_point(|operation| operation.call <= end);
-            // `enqueued - dequeued` copies went to unknown dequeues, and are no longer available.
-            if completed_enqueues + unknown_enqueues < enqueued - dequeued + needed_copies {
+            if lanes.enqueues_called_by(value, dequeue.end) < needed_copies {
                 return false;
             }
         }
         true
+    }
+
+    /// How many enqueues of `value` have happened, including those of unknown outcome.
+    fn enqueued_copies(&self, value: u32, lanes: &Lanes) -> usize {
+        let spare_count = lanes.spares[value as usize].len();
+        let first_spare = lanes.first_spare[value as usize];
+        let used_spares = match self.first_unused(first_spare, spare_count) {
+            Some(first_unused) => first_unused - first_spare,
+            None => spare_count,
+        };
+        let completed = &lanes.values[value as usize].enqueues;
+        self.enqueues
+            .count_happened(completed, &lanes.enqueues, value)
+            + used_spares
     }
 
     /// The moves that the pruning rules allow. The one whose dequeue returns first is last.
@@ -287,60 +293,78 @@ impl PairState {
         moves
     }
 
-    /// Lists the pairs of a dequeue and an enqueue that can come next, after unknown dequeues have
-    /// removed no value, one value, and so on.
+    /// Appends the possible next moves of a queue's search. A move pairs a dequeue with an enqueue
+    /// of the value that it returned.
+    ///
+    /// Other values may be ahead in the queue. So each round of the loop lets a dequeue of unknown
+    /// outcome remove one more of them, and lists the pairs that this makes possible.
     fn list_pairs(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
-        let mut next_dequeues = self.dequeues.undominated(&lanes.dequeues, self.out_from);
+        let mut next_dequeues = self
+            .dequeues
+            .undominated(&lanes.dequeues, self.last_dequeue_point);
         next_dequeues.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
 
-        // `takes` counts the removed values. After a removal, only those enqueues are paired that
-        // could not be next before it.
-        let mut after_takes = self.clone();
-        let mut takes = 0;
+        // After a removal, only those enqueues are paired that could not be next before it.
+        let mut state = self.clone();
+        let mut removals = 0;
         let mut first_new_enqueue = 0;
-        let mut last_taken_end = None;
+        let mut last_removed_end = None;
         while !next_dequeues.is_empty() {
-            let next_enqueues = after_takes
+            let next_enqueues = state
                 .enqueues
-                .undominated(&lanes.enqueues, after_takes.in_from);
+                .undominated(&lanes.enqueues, state.last_enqueue_point);
             for &dequeue in &next_dequeues {
                 let value = lanes.dequeues[dequeue as usize].value;
-                for from in after_takes.matching_enqueues(
+                let enqueues = state.matching_enqueues(
                     value,
                     &next_enqueues,
                     first_new_enqueue,
-                    last_taken_end,
+                    last_removed_end,
                     lanes,
-                ) {
-                    // Try the pair on a copy: it must leave each waiting dequeue time to happen.
-                    let next = DequeueMove {
-                        takes: 0,
-                        dequeue,
-                        from,
-                    };
-                    let mut after_pair = after_takes.clone();
-                    after_pair.make(next, lanes, &mut |_| {});
-                    if after_pair.out_from <= deadline {
-                        moves.push(DequeueMove { takes, ..next });
+                );
+                for from in enqueues {
+                    // The pair must leave each waiting dequeue time to happen.
+                    if state.dequeue_point(dequeue, from, lanes) <= deadline {
+                        moves.push(DequeueMove {
+                            removals,
+                            dequeue,
+                            from,
+                        });
                     }
                 }
             }
 
             // Let an unknown dequeue remove one more value, so that further enqueues can be next.
-            first_new_enqueue = after_takes.enqueues.called;
-            let Some(taken) = after_takes.take(lanes, &mut |_| {}) else {
+            first_new_enqueue = state.enqueues.called;
+            let Some(removed) = state.remove_by_unknown_dequeue(lanes, &mut |_| {}) else {
                 break;
             };
-            if after_takes.out_from > deadline {
+            if state.last_dequeue_point > deadline {
                 break;
             }
 
             // A dequeue that wants the removed value could have taken it itself.
-            next_dequeues.retain(|&at| lanes.dequeues[at as usize].value != taken.value);
-            takes += 1;
-            last_taken_end = Some(taken.end);
+            next_dequeues.retain(|&at| lanes.dequeues[at as usize].value != removed.value);
+            removals += 1;
+            last_removed_end = Some(removed.end);
         }
+    }
+
+    /// The linearization point that `dequeue` would get if it came next, paired with the enqueue
+    /// `from`.
+    fn dequeue_point(&self, dequeue: u32, from: From, lanes: &Lanes) -> u32 {
+        let mut after_pair = self.clone();
+        after_pair.apply(
+            DequeueMove {
+                removals: 0,
+                dequeue,
+                from,
+            },
+            lanes,
+            &mut |_| {},
+        );
+        after_pair.last_dequeue_point
     }
 
     /// The enqueues of a value that can be next. After an unknown dequeue has removed a value, only
@@ -360,12 +384,14 @@ impl PairState {
         let first = lanes.first_spare[value as usize];
         let spares = &lanes.spares[value as usize];
         let spare = self
-            .unused(first, spares.len())
+            .first_unused(first, spares.len())
             .map(|at| spares[at - first]);
         if let Some(spare) = spare
             && since.is_none_or(|since| spare.call > since)
             && spare.call <= self.enqueues.deadline(lane)
-            && !self.enqueues.dominates(spare, lane, self.in_from)
+            && !self
+                .enqueues
+                .dominates(spare, lane, self.last_enqueue_point)
         {
             matching_enqueues.push(From::Spare);
         }
@@ -376,23 +402,23 @@ impl PairState {
     /// have removed the values that must be gone.
     fn list_empty(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
-        let from = self.in_from.max(self.out_from);
+        let from = self.last_enqueue_point.max(self.last_dequeue_point);
         for dequeue in self.dequeues.undominated(&lanes.dequeues, from) {
             let empty_dequeue = lanes.dequeues[dequeue as usize];
             if empty_dequeue.value != EMPTY {
                 continue;
             }
             let mut then = self.clone();
-            let mut takes = 0;
+            let mut removals = 0;
             while then.enqueues.deadline(&lanes.enqueues) < then.empty_from(empty_dequeue)
-                && then.take(lanes, &mut |_| {}).is_some()
+                && then.remove_by_unknown_dequeue(lanes, &mut |_| {}).is_some()
             {
-                takes += 1;
+                removals += 1;
             }
             let place = then.empty_from(empty_dequeue);
             if place <= deadline && place <= then.enqueues.deadline(&lanes.enqueues) {
                 moves.push(DequeueMove {
-                    takes,
+                    removals,
                     dequeue,
                     from: From::Nowhere,
                 });
@@ -402,8 +428,12 @@ impl PairState {
 }
 
 impl Progress {
+    fn has_happened(&self, index: u32) -> bool {
+        index < self.called && !self.waiting.contains(&index)
+    }
+
     /// How many operations on a value have happened.
-    fn happened(&self, of_value: &[u32], lane: &[LaneOp], value: u32) -> usize {
+    fn count_happened(&self, of_value: &[u32], lane: &[LaneOp], value: u32) -> usize {
         let called = of_value.partition_point(|&at| at < self.called);
         let waits = |at: &&u32| lane[**at as usize].value == value;
         called - self.waiting.iter().filter(waits).count()

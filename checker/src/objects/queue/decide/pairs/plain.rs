@@ -13,9 +13,9 @@ impl PairState {
     /// operation could then no longer happen before its return.
     pub(super) fn every_move(&self, lanes: &Lanes) -> Vec<DequeueMove> {
         let mut moves = Vec::new();
-        let mut list = |dequeue, from| {
+        let mut push_move = |dequeue, from| {
             moves.push(DequeueMove {
-                takes: 0,
+                removals: 0,
                 dequeue,
                 from,
             });
@@ -25,23 +25,24 @@ impl PairState {
         for &dequeue in &self.dequeues.waiting {
             let value = lanes.dequeues[dequeue as usize].value;
             if value == EMPTY {
-                list(dequeue, From::Nowhere);
+                push_move(dequeue, From::Nowhere);
                 continue;
             }
-            for &at in &self.enqueues.waiting {
-                if lanes.enqueues[at as usize].value == value {
-                    list(dequeue, From::Lane(at));
+            for &enqueue in &self.enqueues.waiting {
+                if lanes.enqueues[enqueue as usize].value == value {
+                    push_move(dequeue, From::Lane(enqueue));
                 }
             }
             if self.has_spare(value, lanes) {
-                list(dequeue, From::Spare);
+                push_move(dequeue, From::Spare);
             }
         }
 
         // A dequeue of unknown outcome can take any value.
-        if self.unused(0, lanes.unknown_dequeues.len()).is_some() {
-            for &at in &self.enqueues.waiting {
-                list(NONE, From::Lane(at));
+        let has_unknown_dequeue = self.first_unused(0, lanes.unknown_dequeues.len()).is_some();
+        if has_unknown_dequeue {
+            for &enqueue in &self.enqueues.waiting {
+                push_move(NONE, From::Lane(enqueue));
             }
         }
 
@@ -53,13 +54,13 @@ impl PairState {
     fn has_spare(&self, value: u32, lanes: &Lanes) -> bool {
         let first = lanes.first_spare[value as usize];
         let count = lanes.spares[value as usize].len();
-        self.unused(first, count).is_some()
+        self.first_unused(first, count).is_some()
     }
 
     fn is_in_time(&self, next: DequeueMove, lanes: &Lanes) -> bool {
         let mut after = self.clone();
-        after.make(next, lanes, &mut |_| {});
-        after.in_from <= self.enqueues.deadline(&lanes.enqueues)
-            && after.out_from <= self.dequeues.deadline(&lanes.dequeues)
+        after.apply(next, lanes, &mut |_| {});
+        after.last_enqueue_point <= self.enqueues.deadline(&lanes.enqueues)
+            && after.last_dequeue_point <= self.dequeues.deadline(&lanes.dequeues)
     }
 }

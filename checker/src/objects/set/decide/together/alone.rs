@@ -50,7 +50,7 @@ impl<'a> Alone<'a> {
         };
         let mut all: Vec<LoneElement<'a>> = elements.from_start.iter().map(element).collect();
         for (number, op) in (0..).zip(ops) {
-            if let Some(element) = elements.about(number) {
+            if let Some(element) = elements.element_of(number) {
                 let element = &mut all[element as usize];
                 element.members.push(number);
                 element.value = op.input.element();
@@ -65,9 +65,9 @@ impl<'a> Alone<'a> {
         }
     }
 
-    /// Builds a full order, given the moments of the whole reads. Of consecutive reads that agree
-    /// on an element and have none of its events between them, only the first and last are
-    /// searched.
+    /// Builds an order of all of a set's operations, given when each read of the whole set takes
+    /// effect. Searches each element separately, and merges the results by their linearization
+    /// points.
     pub(super) fn order(&self, whole_reads: &[WholeRead]) -> SearchAnswer {
         let (event_times, read_times) = moments(self.timeline, whole_reads);
         let moment_of = |place: u32| event_times.get(place as usize).copied().unwrap_or(NEVER);
@@ -98,7 +98,8 @@ impl<'a> Alone<'a> {
             let mut now = 0;
             for span in order.into_iter().map(|op| spans[op as usize]) {
                 now = span.from.max(now);
-                if self.reads.seen(span.op).is_none() {
+                let is_whole_read = self.reads.seen(span.op).is_some();
+                if !is_whole_read {
                     points.push((now, span.op));
                 }
             }
@@ -202,7 +203,9 @@ impl<'a> Alone<'a> {
             .is_some_and(|seen| seen[element as usize])
     }
 
-    /// Searches one element. Also returns the sorted spans, to which the result's numbers refer.
+    /// Searches for an order of the operations on one element of a set, together with the `reads`
+    /// of the whole set. A span is an operation with the interval in which it must take effect.
+    /// Also returns the sorted spans, to which the result's numbers refer.
     fn search(
         &self,
         number: u32,
@@ -220,7 +223,8 @@ impl<'a> Alone<'a> {
         let mut ops: Vec<SetOp> = Vec::with_capacity(spans.len());
         for span in &spans {
             // For one element, a whole read only tells whether that element was there.
-            let (input, seen) = if self.reads.seen(span.op).is_some() {
+            let is_whole_read = self.reads.seen(span.op).is_some();
+            let (input, seen) = if is_whole_read {
                 let was = SetOutput::Was(self.saw(span.op, number));
                 (SetInput::Contains(value.clone()), Some(was))
             } else {
@@ -237,8 +241,8 @@ impl<'a> Alone<'a> {
             });
         }
 
-        let start = element.from_start.then(|| value.clone());
-        let found = search(&Set::new(start), &ops, Prunings::ALL, self.limits);
+        let initial_element = element.from_start.then(|| value.clone());
+        let found = search(&Set::new(initial_element), &ops, Prunings::ALL, self.limits);
         (spans, found)
     }
 }

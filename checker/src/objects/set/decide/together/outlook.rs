@@ -60,11 +60,11 @@ struct OpenOnElement {
 pub(super) struct Outlooks {
     known: Interner<Outlook>,
     /// For each element, the open operations before its first event and after each event.
-    moments: Vec<Vec<OpenAfterEvent>>,
+    open_by_event: Vec<Vec<OpenAfterEvent>>,
     /// For each element, the places of the calls that can remove it, and of those that can add it.
-    makers: Vec<[Vec<u32>; 2]>,
-    after: FxHashMap<u32, u32>,
-    seen: FxHashMap<(u32, bool), u32>,
+    update_calls: Vec<[Vec<u32>; 2]>,
+    next_outlook_cache: FxHashMap<u32, u32>,
+    narrowing_cache: FxHashMap<(u32, bool), u32>,
     /// How many states of elements were computed. It counts against the step budget.
     pub(super) looked: u64,
     /// Whether an element exceeded the limit of states, so that a failed search proves nothing.
@@ -78,10 +78,10 @@ impl Outlooks {
     pub(super) fn new(ops: &[SetOp], elements: &Elements<'_>, timeline: &Timeline) -> Option<Self> {
         let mut outlooks = Outlooks {
             known: Interner::new(),
-            moments: vec![vec![OpenAfterEvent::default()]; elements.count()],
-            makers: vec![Default::default(); elements.count()],
-            after: FxHashMap::default(),
-            seen: FxHashMap::default(),
+            open_by_event: vec![vec![OpenAfterEvent::default()]; elements.count()],
+            update_calls: vec![Default::default(); elements.count()],
+            next_outlook_cache: FxHashMap::default(),
+            narrowing_cache: FxHashMap::default(),
             looked: 0,
             too_many: false,
         };
@@ -89,7 +89,7 @@ impl Outlooks {
         let mut slots = vec![NONE; ops.len()];
         for (place, &event) in (0..).zip(&timeline.events) {
             let (Event::Call(op) | Event::Return(op)) = event;
-            let Some(element) = elements.about(op) else {
+            let Some(element) = elements.element_of(op) else {
                 continue;
             };
             let effect = elements::effect(&ops[op as usize]);
@@ -99,45 +99,30 @@ impl Outlooks {
                 | SetEffect::Made(leaves_present)
                 | SetEffect::MayHaveMade(leaves_present) = effect
             {
-                outlooks.makers[element as usize][usize::from(leaves_present)].push(place);
+                let [remove_calls, add_calls] = &mut outlooks.update_calls[element as usize];
+                if leaves_present {
+                    add_calls.push(place);
+                } else {
+                    remove_calls.push(place);
+                }
             }
 
             // Derive the operations that are open after this event from those before it.
-            let moments = &mut outlooks.moments[element as usize];
-            let mut after_event = moments[moments.len() - 1].clone();
+            let open_by_event = &mut outlooks.open_by_event[element as usize];
+            let mut after_event = open_by_event[open_by_event.len() - 1].clone();
             after_event.returned = None;
             match (event, effect) {
                 (_, SetEffect::Nothing | SetEffect::Nonsense) => {}
                 (Event::Call(_), SetEffect::MayHaveMade(leaves_present)) => {
-                    // Unknown updates never return and are interchangeable, so a count is enough.
-                    after_event.unknown[usize::from(leaves_present)] =
-                        after_event.unknown[usize::from(leaves_present)].checked_add(1)?;
+                    after_event.count_unknown_update(leaves_present)?;
                 }
                 (Event::Call(op), _) => {
-                    // A required operation holds the lowest free slot until it returns.
-                    let taken = after_event
-                        .open
-                        .iter()
-                        .fold(0_u64, |taken, open| taken | 1 << open.slot);
-                    let slot = taken.trailing_ones();
-                    slots[op as usize] = slot;
-                    if slot == u64::BITS {
-                        return None;
-                    }
-
                     let end = timeline.returns[op as usize];
-                    let at = after_event.open.partition_point(|other| other.end < end);
-                    after_event
-                        .open
-                        .insert(at, OpenOnElement { slot, effect, end });
+                    slots[op as usize] = after_event.open_in_free_slot(effect, end)?;
                 }
-                (Event::Return(op), _) => {
-                    let slot = slots[op as usize];
-                    after_event.open.retain(|other| other.slot != slot);
-                    after_event.returned = Some(slot);
-                }
+                (Event::Return(op), _) => after_event.close(slots[op as usize]),
             }
-            moments.push(after_event);
+            open_by_event.push(after_event);
         }
         Some(outlooks)
     }
@@ -154,7 +139,7 @@ impl Outlooks {
 
     /// The possible states after the element's next event; `None` if there are none.
     pub(super) fn after(&mut self, outlook: u32) -> Option<u32> {
-        if let Some(&after) = self.after.get(&outlook) {
+        if let Some(&after) = self.next_outlook_cache.get(&outlook) {
             return Some(after).filter(|&after| after != NONE);
         }
         let Outlook {
@@ -164,7 +149,7 @@ impl Outlooks {
         } = self.known.get(outlook);
         let element = *element;
         let events = events + 1;
-        let returned = self.moments[element as usize][events as usize].returned;
+        let returned = self.open_by_event[element as usize][events as usize].returned;
         let bit = returned.map_or(0, |slot| 1 << slot);
         let paths = paths
             .iter()
@@ -175,14 +160,14 @@ impl Outlooks {
             });
         let paths = paths.collect();
         let after = self.intern(element, events, paths);
-        self.after.insert(outlook, after);
+        self.next_outlook_cache.insert(outlook, after);
         Some(after).filter(|&after| after != NONE)
     }
 
     /// Narrows an element's possible states to those in which it is present (`there`) or absent;
     /// `None` if none is left.
     pub(super) fn seen(&mut self, outlook: u32, there: bool) -> Option<u32> {
-        if let Some(&seen) = self.seen.get(&(outlook, there)) {
+        if let Some(&seen) = self.narrowing_cache.get(&(outlook, there)) {
             return Some(seen).filter(|&seen| seen != NONE);
         }
         let Outlook {
@@ -198,7 +183,7 @@ impl Outlooks {
             .copied()
             .collect();
         let seen = self.intern(element, events, paths);
-        self.seen.insert((outlook, there), seen);
+        self.narrowing_cache.insert((outlook, there), seen);
         Some(seen).filter(|&seen| seen != NONE)
     }
 
@@ -207,9 +192,9 @@ impl Outlooks {
     pub(super) fn can_be(&self, outlook: u32, there: bool, now: u32, by: u32) -> bool {
         let Outlook { element, paths, .. } = self.known.get(outlook);
         paths.iter().any(|path| path.there == there) || {
-            let makers = &self.makers[*element as usize][usize::from(there)];
-            let next = makers.partition_point(|&call| call <= now);
-            makers.get(next).is_some_and(|&call| call <= by)
+            let update_calls = &self.update_calls[*element as usize][usize::from(there)];
+            let next = update_calls.partition_point(|&call| call <= now);
+            update_calls.get(next).is_some_and(|&call| call <= by)
         }
     }
 
@@ -229,7 +214,7 @@ impl Outlooks {
         if paths.is_empty() {
             return NONE;
         }
-        let moment = &self.moments[element as usize][events as usize];
+        let moment = &self.open_by_event[element as usize][events as usize];
         let paths: Box<[ElementPath]> = moment.closure(paths).into();
         self.looked += paths.len() as u64;
         self.too_many |= paths.len() >= MOST_PATHS;
@@ -244,6 +229,37 @@ impl Outlooks {
 }
 
 impl OpenAfterEvent {
+    /// Counts the call of an add or remove of unknown outcome. These never return and are
+    /// interchangeable, so a count is enough. `None` if it overflows.
+    fn count_unknown_update(&mut self, is_add: bool) -> Option<()> {
+        let [removes, adds] = &mut self.unknown;
+        let count = if is_add { adds } else { removes };
+        *count = count.checked_add(1)?;
+        Some(())
+    }
+
+    /// Opens a required operation in the lowest free slot, and returns that. `None` if all are
+    /// taken.
+    fn open_in_free_slot(&mut self, effect: SetEffect, end: u32) -> Option<u32> {
+        let taken = self
+            .open
+            .iter()
+            .fold(0_u64, |taken, open| taken | 1 << open.slot);
+        let slot = taken.trailing_ones();
+        if slot == u64::BITS {
+            return None;
+        }
+
+        let index = self.open.partition_point(|other| other.end < end);
+        self.open.insert(index, OpenOnElement { slot, effect, end });
+        Some(slot)
+    }
+
+    fn close(&mut self, slot: u32) {
+        self.open.retain(|other| other.slot != slot);
+        self.returned = Some(slot);
+    }
+
     /// All states that the open operations can lead to from `open`, sorted, up to the limit.
     fn closure(&self, mut open: Vec<ElementPath>) -> Vec<ElementPath> {
         let mut all: FxHashMap<(bool, u64), Vec<[u16; 2]>> = FxHashMap::default();
