@@ -43,7 +43,7 @@ fn session_pattern(promise: Promise) -> Option<SessionPattern> {
 }
 
 /// How many operations of these histories could have broken a promise about sessions.
-pub(super) fn occasions(
+pub(super) fn count_testing_operations(
     attempt: &Attempt<'_>,
     promise: Promise,
     parts: &[&RecordedHistory],
@@ -75,7 +75,7 @@ pub(super) fn occasions(
 /// Says why the `parts` of a history could not have broken a promise about sessions, as when no
 /// process reads a key twice under monotonic reads. `None` if one of them tests the promise, or if
 /// the promise is not about sessions.
-pub(super) fn gap<H: Deref<Target = RecordedHistory>>(
+pub(super) fn why_untested<H: Deref<Target = RecordedHistory>>(
     attempt: &Attempt<'_>,
     promise: Promise,
     mut parts: impl Iterator<Item = H> + Clone,
@@ -83,13 +83,14 @@ pub(super) fn gap<H: Deref<Target = RecordedHistory>>(
     let pattern = session_pattern(promise)?;
     if parts
         .clone()
-        .all(|part| occasions(attempt, promise, &[&part]) == 0)
+        .all(|part| count_testing_operations(attempt, promise, &[&part]) == 0)
     {
         let what = pattern.description;
         return Some(format!("no process {what}, so nothing tests \"{promise}\""));
     }
 
-    if pattern.later != SessionRole::Update {
+    let is_about_update_order = pattern.later == SessionRole::Update;
+    if !is_about_update_order {
         return None;
     }
 

@@ -28,39 +28,21 @@ pub(super) fn shortest(
     if all.len() > OPERATIONS_MAX || !(needs_total_order || promise == Promise::Causal) {
         return None;
     }
-    let sees = seen(promise, all, facts);
-
-    // An operation must come before each update that it missed, because that is newer than the
-    // state that it observed. That state is one of the writes `bases`, or the initial value,
-    // followed by the appends in `tail`.
-    let mut all_edges = sees.clone();
-    for (op, ending) in endings(all, facts) {
-        for &update in ending.among.iter() {
-            if update as usize == op || ending.tail.contains(&update) {
-                continue;
-            }
-            let is_newer = match ending.bases[..] {
-                // Every update is newer than the initial value.
-                [] => ending.from_start,
-                [base] if !ending.from_start => {
-                    base != update && path(&sees, base as usize, update as usize).is_some()
-                }
-                // The answer does not tell which write it saw.
-                _ => false,
-            };
-            if is_newer {
-                all_edges[op][update as usize].get_or_insert(Why::Missed);
-            }
-        }
-    }
+    let certain = certain_edges(promise, all, facts);
+    let mut all_edges = certain.clone();
+    add_missed_updates(&mut all_edges, &certain, all, facts);
 
     // A cycle is an edge with a path back. Causal consistency lets two operations miss each other,
     // so there the path may not have another miss.
-    let edges_back = if needs_total_order { &all_edges } else { &sees };
+    let edges_back = if needs_total_order {
+        &all_edges
+    } else {
+        &certain
+    };
     let pairs = (0..all.len()).flat_map(|a| (0..all.len()).map(move |b| (a, b)));
     let cycle = pairs
         .filter(|&(a, b)| all_edges[a][b].is_some())
-        .filter_map(|(a, b)| path(edges_back, b, a))
+        .filter_map(|(a, b)| shortest_path(edges_back, b, a))
         .min_by_key(Vec::len)?;
 
     let mut edges = Vec::new();
@@ -73,6 +55,38 @@ pub(super) fn shortest(
         });
     }
     Some(edges)
+}
+
+/// Adds an edge from each operation to each update that it missed: one that, by the `certain`
+/// edges, is newer than the state that the operation observed.
+fn add_missed_updates(
+    all_edges: &mut Reasons,
+    certain: &Reasons,
+    all: &[Recorded],
+    facts: &[OperationFacts],
+) {
+    // The observed state is one of the writes `bases`, or the initial value, followed by the
+    // appends in `tail`.
+    for (op, ending) in endings(all, facts) {
+        for &update in ending.among.iter() {
+            if update as usize == op || ending.tail.contains(&update) {
+                continue;
+            }
+            let is_newer = match ending.bases[..] {
+                // Every update is newer than the initial value.
+                [] => ending.from_start,
+                [base] if !ending.from_start => {
+                    base != update
+                        && shortest_path(certain, base as usize, update as usize).is_some()
+                }
+                // The answer does not tell which write it saw.
+                _ => false,
+            };
+            if is_newer {
+                all_edges[op][update as usize].get_or_insert(Why::Missed);
+            }
+        }
+    }
 }
 
 /// Each completed operation with its conditions on which updates it must have seen last.
@@ -92,7 +106,7 @@ fn endings<'a>(
 
 /// The edges of session order, of real time if the promise heeds it, and from each update to the
 /// answers that certainly show it.
-fn seen(promise: Promise, all: &[Recorded], facts: &[OperationFacts]) -> Reasons {
+fn certain_edges(promise: Promise, all: &[Recorded], facts: &[OperationFacts]) -> Reasons {
     let mut reasons = vec![vec![None; all.len()]; all.len()];
     for (op, before) in predecessors(all).into_iter().enumerate() {
         for first in
@@ -114,7 +128,7 @@ fn seen(promise: Promise, all: &[Recorded], facts: &[OperationFacts]) -> Reasons
 
 /// The shortest path from one operation to another, with both ends. The breadth-first search runs
 /// backwards from `to`.
-fn path(reasons: &Reasons, from: usize, to: usize) -> Option<Vec<usize>> {
+fn shortest_path(reasons: &Reasons, from: usize, to: usize) -> Option<Vec<usize>> {
     let mut onward = vec![None; reasons.len()];
     let mut open = VecDeque::from([to]);
     while let Some(op) = open.pop_front() {

@@ -31,7 +31,7 @@ pub(super) struct Decider<'a> {
     pub(super) promise: Promise,
     pub(super) moments: &'a Moments,
     /// Whether to find the operations behind a violation even if that needs a run of the shrinker.
-    pub(super) explains: bool,
+    pub(super) wants_explanation: bool,
 }
 
 impl Decider<'_> {
@@ -143,17 +143,17 @@ impl Decider<'_> {
         self.in_one_order(attempt, all, &witness, &pairs)
     }
 
-    /// Looks for a linearization of `moved`, which is `history` with the times of its calls
-    /// adjusted to the promise. If there is none, the failure names the operations of the
-    /// counterexample by their numbers in `history`, provided that this decider `explains`.
+    /// Looks for a linearization of `retimed`, which is `history` with the times of its calls
+    /// adjusted to the promise. If there is none and an explanation is wanted, the failure names
+    /// the operations of the counterexample by their numbers in `history`.
     fn linearize(
         self,
         attempt: &Attempt<'_>,
         history: &RecordedHistory,
-        moved: &RecordedHistory,
+        retimed: &RecordedHistory,
     ) -> Result<Witness, Failure> {
-        let decision = attempt.linearize(moved);
-        if decision.is_illegal() && !self.explains {
+        let decision = attempt.linearize(retimed);
+        if decision.is_illegal() && !self.wants_explanation {
             return Err(Failure::Broken(Suspects::default()));
         }
         let counterexample = match decision.conclude().verdict {

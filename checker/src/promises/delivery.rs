@@ -58,11 +58,11 @@ pub(super) fn count(
     for key in keys {
         let queue = QueueOperations::gather(history, initial, promise, key).ok()?;
         let missing = queue.missing() as u64;
-        let unknown = queue.unknown.len() as u64;
+        let unknown = queue.unknown_dequeues.len() as u64;
         sum.acknowledged += queue
-            .fates
+            .tallies
             .iter()
-            .map(|fate| u64::from(fate.owed))
+            .map(|tally| u64::from(tally.acknowledged))
             .sum::<u64>();
         sum.missing += missing;
         sum.unknown_dequeues += if missing > 0 { unknown } else { 0 };
@@ -104,19 +104,19 @@ impl fmt::Display for Undelivered {
 
 /// The enqueues and deliveries of one value.
 #[derive(Clone, Default)]
-struct ValueFate {
+struct ValueTally {
     value: Value,
-    initially: u32,
+    initial_copies: u32,
     /// How many copies of the value must be delivered: the initial ones, and those whose enqueue
     /// completed.
-    owed: u32,
+    acknowledged: u32,
     delivered: u32,
     first_enqueue: Option<u32>,
 }
 
-impl ValueFate {
+impl ValueTally {
     fn missing(&self) -> usize {
-        self.owed.saturating_sub(self.delivered) as usize
+        self.acknowledged.saturating_sub(self.delivered) as usize
     }
 }
 
@@ -124,20 +124,20 @@ impl ValueFate {
 #[derive(Clone, Copy)]
 struct ElementMove {
     op: u32,
-    /// The index of the element's [`ValueFate`].
-    place: u32,
+    /// The index of the element's [`ValueTally`].
+    value_index: u32,
 }
 
 /// The operations on one queue, sorted by what they did.
 struct QueueOperations<'a> {
     history: &'a CompactHistory,
-    fates: Vec<ValueFate>,
+    tallies: Vec<ValueTally>,
     /// The enqueues that did not fail and the dequeues of an element, in the order of their calls.
     moves: Vec<ElementMove>,
     /// The dequeues of unknown outcome, if they may have taken an element.
-    unknown: Vec<u32>,
+    unknown_dequeues: Vec<u32>,
     /// The dequeues that found nothing, and after which no dequeue found anything.
-    empty: Vec<u32>,
+    empty_dequeues: Vec<u32>,
 }
 
 impl<'a> QueueOperations<'a> {
@@ -150,28 +150,27 @@ impl<'a> QueueOperations<'a> {
         promise: Promise,
         numbers: &[u32],
     ) -> Result<Self, String> {
-        let mut fates = Vec::<ValueFate>::new();
-        let mut place_of_value: FxHashMap<ValueId, usize> = FxHashMap::default();
+        let mut tallies = Vec::<ValueTally>::new();
+        let mut index_of_value: FxHashMap<ValueId, usize> = FxHashMap::default();
 
-        // The initial elements are owed, that is, must be delivered, like those of completed
-        // enqueues.
+        // The initial elements must be delivered, like those of acknowledged enqueues.
         let mut elements = starting_elements(initial)?;
         elements.sort_unstable();
         for copies in elements.chunk_by(|a, b| a == b) {
             if let Some(id) = history.values().find(&copies[0]) {
-                place_of_value.insert(id, fates.len());
+                index_of_value.insert(id, tallies.len());
             }
-            fates.push(ValueFate {
+            tallies.push(ValueTally {
                 value: copies[0].clone(),
-                initially: narrow(copies.len()),
-                owed: narrow(copies.len()),
-                ..ValueFate::default()
+                initial_copies: narrow(copies.len()),
+                acknowledged: narrow(copies.len()),
+                ..ValueTally::default()
             });
         }
 
         let mut moves = Vec::new();
-        let mut unknown = Vec::new();
-        let mut empty = Vec::new();
+        let mut unknown_dequeues = Vec::new();
+        let mut empty_dequeues = Vec::new();
         for &op in numbers {
             let row = &history.rows()[op as usize];
             let is_enqueue = row.action == Action::Enqueue;
@@ -182,28 +181,30 @@ impl<'a> QueueOperations<'a> {
                 // A dequeue without an answer may have taken an element, unless the promise says
                 // that it takes none.
                 (_, ValueId::ABSENT) if promise == Promise::AtLeastOnceAcked => {}
-                (_, ValueId::ABSENT) => unknown.push(op),
-                (_, ValueId::NULL) if !is_enqueue => empty.push(op),
+                (_, ValueId::ABSENT) => unknown_dequeues.push(op),
+                (_, ValueId::NULL) if !is_enqueue => empty_dequeues.push(op),
                 (fate, id) => {
-                    let place = *place_of_value.entry(id).or_insert(fates.len());
-                    if place == fates.len() {
-                        fates.push(ValueFate {
+                    let value_index = *index_of_value.entry(id).or_insert(tallies.len());
+                    if value_index == tallies.len() {
+                        tallies.push(ValueTally {
                             value: history.values().get(id),
-                            ..ValueFate::default()
+                            ..ValueTally::default()
                         });
                     }
                     moves.push(ElementMove {
                         op,
-                        place: narrow(place),
+                        value_index: narrow(value_index),
                     });
 
                     if is_enqueue {
-                        fates[place].owed += u32::from(fate.happened());
-                        fates[place].first_enqueue.get_or_insert(op);
+                        if fate.happened() {
+                            tallies[value_index].acknowledged += 1;
+                        }
+                        tallies[value_index].first_enqueue.get_or_insert(op);
                     } else {
-                        fates[place].delivered += 1;
+                        tallies[value_index].delivered += 1;
                         // A queue that hides elements until it redelivers them only seemed empty.
-                        empty.retain(|&dequeue| !history.precedes(dequeue, op));
+                        empty_dequeues.retain(|&dequeue| !history.precedes(dequeue, op));
                     }
                 }
             }
@@ -211,15 +212,15 @@ impl<'a> QueueOperations<'a> {
 
         Ok(QueueOperations {
             history,
-            fates,
+            tallies,
             moves,
-            unknown,
-            empty,
+            unknown_dequeues,
+            empty_dequeues,
         })
     }
 
     fn missing(&self) -> usize {
-        self.fates.iter().map(ValueFate::missing).sum()
+        self.tallies.iter().map(ValueTally::missing).sum()
     }
 
     fn is_enqueue(&self, op: u32) -> bool {
@@ -229,12 +230,33 @@ impl<'a> QueueOperations<'a> {
     /// Decides whether the queue invented an element or lost one. If more are missing than dequeues
     /// of unknown outcome explain, but no empty dequeue proves them gone, it stays undecided.
     fn decide(&self) -> Result<(), Failure> {
+        self.check_no_invented_value()?;
+
+        // Each dequeue of unknown outcome may have taken one of the missing elements.
+        let missing = self.missing();
+        if missing <= self.unknown_dequeues.len() {
+            return Ok(());
+        }
+
+        // With equal times, the last call need not be the one that most enqueues precede.
+        for &empty_dequeue in self.empty_dequeues.iter().rev().take(EMPTY_DEQUEUES_TRIED) {
+            self.check_no_loss(empty_dequeue)?;
+        }
+        Err(Failure::Undecided(Reason::Untested(format!(
+            "no dequeue returned {missing} of the elements, which may be lost or still queued. End \
+             the test with dequeues until one finds the queue empty; a `drain` does not say that \
+             it was"
+        ))))
+    }
+
+    /// Fails if a dequeue returned a value that cannot have been in the queue by then.
+    fn check_no_invented_value(&self) -> Result<(), Failure> {
         let history = self.history;
 
         // A dequeued value must be an initial one, or have an enqueue that can have come before.
-        for (at, &ElementMove { op, place }) in self.moves.iter().enumerate() {
-            let fate = &self.fates[place as usize];
-            if fate.initially > 0 || fate.first_enqueue.is_some_and(|first| first <= op) {
+        for (at, &ElementMove { op, value_index }) in self.moves.iter().enumerate() {
+            let tally = &self.tallies[value_index as usize];
+            if tally.initial_copies > 0 || tally.first_enqueue.is_some_and(|first| first <= op) {
                 continue;
             }
 
@@ -244,84 +266,63 @@ impl<'a> QueueOperations<'a> {
                 .iter()
                 .take_while(|other| history.rows()[other.op as usize].called <= returned)
                 .any(|other| {
-                    other.place == place
+                    other.value_index == value_index
                         && self.is_enqueue(other.op)
                         && !history.precedes(op, other.op)
                 });
             if !is_added_meanwhile {
                 let process = history.client(op);
-                let value = short(&fate.value);
+                let value = short(&tally.value);
                 let how = format!(
                     "p{process} dequeued {value}, but no enqueue can have added it by then"
                 );
                 return Err(broken(vec![op], how));
             }
         }
-
-        // Each dequeue of unknown outcome may have taken one of the missing elements.
-        let missing = self.missing();
-        if missing <= self.unknown.len() {
-            return Ok(());
-        }
-
-        // With equal times, the last call need not be the one that most enqueues precede.
-        for &empty_dequeue in self.empty.iter().rev().take(ENDS_MAX) {
-            self.loss(empty_dequeue)?;
-        }
-        Err(Failure::Undecided(Reason::Untested(format!(
-            "no dequeue returned {missing} of the elements, which may be lost or still queued. End \
-             the test with dequeues until one finds the queue empty; a `drain` does not say that \
-             it was"
-        ))))
+        Ok(())
     }
 
     /// Fails if `empty_dequeue`, which found the queue empty in the end, proves a loss: more of the
     /// elements enqueued before it were never delivered than the dequeues of unknown outcome can
     /// have taken, at one each.
-    fn loss(&self, empty_dequeue: u32) -> Result<(), Failure> {
+    fn check_no_loss(&self, empty_dequeue: u32) -> Result<(), Failure> {
         let history = self.history;
-        let unknown_dequeues = self.unknown.len();
+        let unknown_dequeues = self.unknown_dequeues.len();
 
         // Only the copies that were in the queue before the empty dequeue can be lost by then.
-        let mut owed: Vec<u32> = self.fates.iter().map(|fate| fate.initially).collect();
-        for &ElementMove { op, place } in &self.moves {
-            owed[place as usize] +=
-                u32::from(self.is_enqueue(op) && history.precedes(op, empty_dequeue));
+        let mut enqueued_copies: Vec<u32> = self
+            .tallies
+            .iter()
+            .map(|tally| tally.initial_copies)
+            .collect();
+        for &ElementMove { op, value_index } in &self.moves {
+            if self.is_enqueue(op) && history.precedes(op, empty_dequeue) {
+                enqueued_copies[value_index as usize] += 1;
+            }
         }
 
-        let lost_copies =
-            |place: usize| owed[place].saturating_sub(self.fates[place].delivered) as usize;
-        let lost_places = (0..owed.len()).filter(|&place| lost_copies(place) > 0);
-        let is_proven = lost_places.clone().map(lost_copies).sum::<usize>() > unknown_dequeues;
+        let lost_copies = |value_index: usize| {
+            enqueued_copies[value_index].saturating_sub(self.tallies[value_index].delivered)
+                as usize
+        };
+        let lost_values =
+            (0..enqueued_copies.len()).filter(|&value_index| lost_copies(value_index) > 0);
+        let is_proven = lost_values.clone().map(lost_copies).sum::<usize>() > unknown_dequeues;
         if !is_proven {
             return Ok(());
         }
-        let Some(first_lost) = lost_places.min_by_key(|&place| &self.fates[place].value) else {
+        let Some(first_lost) =
+            lost_values.min_by_key(|&value_index| &self.tallies[value_index].value)
+        else {
             return Ok(());
         };
 
-        // Show the first lost element and the initial ones. If there are dequeues of unknown
-        // outcome, the headline counts all missing elements, so show them all.
-        let mut shown = Vec::new();
-        for moved in &self.moves {
-            let place = moved.place as usize;
-            let fate = &self.fates[place];
-            if place == first_lost
-                || fate.initially > 0
-                || (unknown_dequeues > 0 && fate.missing() > 0)
-            {
-                shown.push(moved.op);
-            }
-        }
-        shown.push(empty_dequeue);
-        shown.extend(&self.unknown);
-
-        let value = short(&self.fates[first_lost].value);
-        let what = match (unknown_dequeues, self.fates[first_lost].delivered) {
+        let value = short(&self.tallies[first_lost].value);
+        let what = match (unknown_dequeues, self.tallies[first_lost].delivered) {
             (0, 0) => format!("{value} was enqueued and never delivered"),
             (0, delivered) => format!(
                 "{value} was enqueued {} and delivered only {}",
-                times(owed[first_lost] as usize),
+                times(enqueued_copies[first_lost] as usize),
                 times(delivered as usize)
             ),
             _ => format!(
@@ -332,12 +333,35 @@ impl<'a> QueueOperations<'a> {
         };
         let process = history.client(empty_dequeue);
         let headline = format!("{what}, yet p{process} found the queue empty in the end");
-        Err(broken(shown, headline))
+        Err(broken(
+            self.evidence_of_loss(first_lost, empty_dequeue),
+            headline,
+        ))
+    }
+
+    /// Lists the operations that show the loss of the value with the index `lost_value`.
+    fn evidence_of_loss(&self, lost_value: usize, empty_dequeue: u32) -> Vec<u32> {
+        // With dequeues of unknown outcome, the headline counts all missing elements.
+        let shows_all_missing = !self.unknown_dequeues.is_empty();
+
+        let mut evidence = Vec::new();
+        for &ElementMove { op, value_index } in &self.moves {
+            let tally = &self.tallies[value_index as usize];
+            if value_index as usize == lost_value
+                || tally.initial_copies > 0
+                || (shows_all_missing && tally.missing() > 0)
+            {
+                evidence.push(op);
+            }
+        }
+        evidence.push(empty_dequeue);
+        evidence.extend(&self.unknown_dequeues);
+        evidence
     }
 }
 
 /// How many of the last empty dequeues are tried as the proof of a loss.
-const ENDS_MAX: usize = 16;
+const EMPTY_DEQUEUES_TRIED: usize = 16;
 
 /// Decides delivery for one queue. If the promise is broken, the suspects are a sound
 /// counterexample without further shrinking.

@@ -44,31 +44,34 @@ pub(super) fn in_real_time(
     all: &[Recorded],
     members: impl Iterator<Item = u32>,
 ) -> Result<Vec<Pair>, Reason> {
-    let op = |number: u32| &all[number as usize];
+    let precedes = |earlier: u32, later: u32| {
+        let called = all[later as usize].called;
+        all[earlier as usize]
+            .returned
+            .is_some_and(|returned| returned < called)
+    };
 
     // The completed members that may directly precede a later one.
     let mut recent = Vec::<u32>::new();
     let mut pairs = Vec::new();
     for member in members {
-        let precedes_member = |earlier: &&u32| op(**earlier).returned < Some(op(member).called);
-
         // Take the member's predecessor that was called last. Whatever returned before that call
         // precedes this member and all later ones by transitivity, and can be forgotten.
-        let latest_call = recent
-            .iter()
-            .rfind(precedes_member)
-            .map(|&earlier| op(earlier).called);
-        recent.retain(|&earlier| op(earlier).returned >= latest_call);
+        if let Some(&latest) = recent.iter().rfind(|&&earlier| precedes(earlier, member)) {
+            recent.retain(|&earlier| !precedes(earlier, latest));
+        }
 
         let pairs_before = pairs.len();
-        for &earlier in recent.iter().filter(precedes_member) {
-            pairs.push((earlier, member));
+        for &earlier in &recent {
+            if precedes(earlier, member) {
+                pairs.push((earlier, member));
+            }
         }
         attempt.store(BYTES_PER_PAIR * (pairs.len() - pairs_before));
         attempt.visit(recent.len());
         attempt.may_go_on()?;
 
-        if op(member).returned.is_some() {
+        if all[member as usize].returned.is_some() {
             recent.push(member);
         }
     }

@@ -80,11 +80,11 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
 /// A history that is ready to be judged by any promise.
 pub struct Inquiry<'a> {
     /// Counts the steps of all attempts.
-    total: Attempt<'a>,
+    total_work: Attempt<'a>,
     source: HistorySource<'a>,
     /// How many operations were recorded, failed ones included.
     operations: usize,
-    whole: RecordedHistory,
+    whole_history: RecordedHistory,
     keys: Vec<KeyPart>,
     witness: Witness,
     moments: Moments,
@@ -121,7 +121,7 @@ struct KeyPart {
 
 /// Keeps the operations that have an answer or may have an effect, and replaces each one's process
 /// by its client.
-fn by_clients(history: RecordedHistory) -> RecordedHistory {
+fn with_clients_as_processes(history: RecordedHistory) -> RecordedHistory {
     let clients = Vec::from_iter(
         history
             .operations()
@@ -148,6 +148,31 @@ fn stronger(promise: Promise) -> Option<Promise> {
 /// The result of deciding a promise. A failure comes with its key, or with `None` if it concerns
 /// the whole history.
 type Attempted<'h> = Result<(), (Failure, Option<&'h KeyPart>)>;
+
+/// Lets each operation of `likely_order` take effect as early as its call and its predecessors
+/// allow. Both maps are keyed by the index of an operation's invocation.
+fn assign_earliest_moments(
+    likely_order: &Witness,
+    calls: &FxHashMap<u64, Position>,
+    moments: &mut FxHashMap<u64, LikelyMoment>,
+) {
+    let order = likely_order
+        .partitions
+        .iter()
+        .flat_map(|partition| &partition.order);
+    let mut position = 0;
+    for (rank, index) in (0..).zip(order) {
+        position = calls[index].max(position);
+        moments.insert(*index, LikelyMoment { position, rank });
+    }
+}
+
+/// How many steps each part of a history gets in one round of attempts.
+#[derive(Clone, Copy)]
+enum RoundBudget {
+    Brief,
+    Full,
+}
 
 impl<'a> Inquiry<'a> {
     /// Finds the linearizable keys. Each key starts as `initial`.
@@ -210,8 +235,8 @@ impl<'a> Inquiry<'a> {
         let history = source.operations().into_owned();
         let operations = history.operations().len();
         let problem = malformed(&history);
-        let whole = match problem {
-            None => by_clients(history),
+        let whole_history = match problem {
+            None => with_clients_as_processes(history),
             Some(_) => excerpt(Vec::new()),
         };
 
@@ -220,10 +245,10 @@ impl<'a> Inquiry<'a> {
             ..budget.clone()
         };
         let mut inquiry = Inquiry {
-            total: Attempt::new(model, initial, on_one_thread).with_clock_error(clock_error),
+            total_work: Attempt::new(model, initial, on_one_thread).with_clock_error(clock_error),
             source,
             operations,
-            whole,
+            whole_history,
             keys: Vec::new(),
             witness: Witness::default(),
             moments: Moments::default(),
@@ -232,7 +257,7 @@ impl<'a> Inquiry<'a> {
             is_stopped: false,
         };
 
-        for key in by_key(inquiry.whole.operations()) {
+        for key in by_key(inquiry.whole_history.operations()) {
             if budget.stopped() {
                 inquiry.is_stopped = true;
                 break;
@@ -252,11 +277,11 @@ impl<'a> Inquiry<'a> {
     /// Lets all further work heed another stop flag, as for [`others`](Self::others) after a
     /// verdict.
     pub fn stop_with(&mut self, budget: &Budget) {
-        self.total.stop_with(budget);
+        self.total_work.stop_with(budget);
     }
 
     fn select(&self, numbers: &[u32]) -> Vec<Recorded> {
-        let all = self.whole.operations();
+        let all = self.whole_history.operations();
         numbers.iter().map(|&op| all[op as usize].clone()).collect()
     }
 
@@ -264,7 +289,7 @@ impl<'a> Inquiry<'a> {
     fn part(&self, key: Option<&KeyPart>) -> Cow<'_, RecordedHistory> {
         match key {
             Some(key) => Cow::Owned(excerpt(self.select(&key.numbers))),
-            None => Cow::Borrowed(&self.whole),
+            None => Cow::Borrowed(&self.whole_history),
         }
     }
 
@@ -289,26 +314,16 @@ impl<'a> Inquiry<'a> {
         let key = excerpt(operations);
 
         // The mutex model has no renewals, so a key with a lease renewal cannot be linearized.
-        let is_plain = !key.operations().iter().any(timed::is_renewal);
-        let witness = if is_plain { self.linearize(&key) } else { None };
+        let has_renewals = key.operations().iter().any(timed::is_renewal);
+        let witness = if has_renewals {
+            None
+        } else {
+            self.linearize(&key)
+        };
 
-        // In the likely order, each operation takes effect as early as its call and its
-        // predecessors allow.
         let likely_order = witness.clone().or_else(|| self.order_of_updates(&key));
-        let order = likely_order
-            .iter()
-            .flat_map(|witness| &witness.partitions)
-            .flat_map(|partition| &partition.order);
-        let mut now = 0;
-        for (rank, index) in (0..).zip(order) {
-            now = calls[index].max(now);
-            moments.insert(
-                *index,
-                LikelyMoment {
-                    position: now,
-                    rank,
-                },
-            );
+        if let Some(likely_order) = &likely_order {
+            assign_earliest_moments(likely_order, &calls, &mut moments);
         }
 
         self.moments.extend(moments);
@@ -324,18 +339,18 @@ impl<'a> Inquiry<'a> {
     /// A linearization of the updates alone of a counter or a log, to guide the search. Most weak
     /// systems still linearize their updates, and a search over sums hardly finds that order.
     fn order_of_updates(&mut self, key: &RecordedHistory) -> Option<Witness> {
-        Promise::Sequential.fitting(self.total.model).ok()?;
+        Promise::Sequential.fitting(self.total_work.model).ok()?;
         if !matches!(
-            self.total.model.contents(),
+            self.total_work.model.contents(),
             Contents::Number | Contents::Sequence
         ) {
             return None;
         }
-        let lagging = timed::backdated(&self.total, key, Duration::MAX).ok();
+        let lagging = timed::backdated(&self.total_work, key, Duration::MAX).ok();
         let all = key
             .operations()
             .iter()
-            .zip(self.total.updates(key.operations()));
+            .zip(self.total_work.updates(key.operations()));
         let updates = all.filter(|&(_, is_update)| is_update);
         let updates = excerpt(updates.map(|(op, _)| op.clone()).collect());
         let mut witness = lagging
@@ -352,8 +367,8 @@ impl<'a> Inquiry<'a> {
     }
 
     fn linearize(&mut self, key: &RecordedHistory) -> Option<Witness> {
-        let decision = self.total.briefly(key).linearize(key);
-        self.total.spend(decision.steps());
+        let decision = self.total_work.briefly(key).linearize(key);
+        self.total_work.spend(decision.steps());
         if decision.is_illegal() {
             return None;
         }
@@ -379,11 +394,11 @@ impl<'a> Inquiry<'a> {
     pub fn judge(&self, promise: Promise) -> Judgement {
         if one_pass::covers(promise) {
             let circumstances = Circumstances {
-                initial: self.total.initial,
-                clock_error: self.total.slack.unsigned_abs() / 2,
+                initial: self.total_work.initial,
+                clock_error: self.total_work.slack.unsigned_abs() / 2,
                 ..Circumstances::default()
             };
-            let history = CompactHistory::of(self.total.model, &self.source.operations());
+            let history = CompactHistory::of(self.total_work.model, &self.source.operations());
             let (judgement, _) = one_pass::judge(&history, promise, circumstances);
             return judgement;
         }
@@ -391,8 +406,11 @@ impl<'a> Inquiry<'a> {
             let across = self
                 .across_keys()
                 .filter(|judgement| matches!(judgement.verdict, Verdict::Illegal(_)));
-            return across
-                .unwrap_or_else(|| self.total.linearize(&self.source.operations()).conclude());
+            return across.unwrap_or_else(|| {
+                self.total_work
+                    .linearize(&self.source.operations())
+                    .conclude()
+            });
         }
         self.conclude(promise, self.find(promise, true))
     }
@@ -413,14 +431,18 @@ impl<'a> Inquiry<'a> {
             // This verdict only says that the promise is kept, so it has no order to show.
             Ok(()) => Verdict::Linearizable(Witness::default()),
             Err((Failure::Undecided(reason), _)) => Verdict::Undecided(Exhausted {
-                steps: self.total.steps(),
+                steps: self.total_work.steps(),
                 ..Exhausted::because(reason)
             }),
             Err((Failure::Broken(suspects), key)) => {
                 let part = &*self.part(key);
-                let shrunk =
-                    shrink::shrink(&self.total, self.decider(promise, false), part, suspects);
-                let counterexample = words::counterexample(&self.total, promise, shrunk, part);
+                let shrunk = shrink::shrink(
+                    &self.total_work,
+                    self.decider(promise, false),
+                    part,
+                    suspects,
+                );
+                let counterexample = words::counterexample(&self.total_work, promise, shrunk, part);
                 Verdict::Illegal(Box::new(counterexample))
             }
         };
@@ -429,7 +451,7 @@ impl<'a> Inquiry<'a> {
             verdict,
             operations: self.operations,
             partitions: self.keys.len(),
-            steps: self.total.steps(),
+            steps: self.total_work.steps(),
             stored: 0,
             algorithms: vec![Algorithm::Promise],
         }
@@ -439,10 +461,10 @@ impl<'a> Inquiry<'a> {
     /// staleness bounds 1 ms, 10 ms, ... 100 s it gives the last broken and the first kept.
     pub fn others(&self, asked: Promise) -> Vec<(Promise, Standing)> {
         // The search across all keys may take what time is left, so the cheap promises go first.
-        let mut cheap = Vec::from_iter(Promise::all_for(self.total.model));
+        let mut cheap = Vec::from_iter(Promise::all_for(self.total_work.model));
         cheap.retain(|&promise| !spans_keys(promise) && stronger(promise).is_none());
         self.standings(cheap, asked);
-        self.standings(Promise::all_for(self.total.model), asked)
+        self.standings(Promise::all_for(self.total_work.model), asked)
     }
 
     fn standings(
@@ -484,7 +506,7 @@ impl<'a> Inquiry<'a> {
             .copied();
         match known {
             Some((_, standing)) => standing,
-            None if self.follows(promise) => Standing::Holds,
+            None if self.stronger_promise_holds(promise) => Standing::Holds,
             None => self.note(promise, &self.find(promise, false)),
         }
     }
@@ -501,21 +523,21 @@ impl<'a> Inquiry<'a> {
     }
 
     /// Whether a stronger promise holds.
-    fn follows(&self, promise: Promise) -> bool {
+    fn stronger_promise_holds(&self, promise: Promise) -> bool {
         stronger(promise).is_some_and(|stronger| self.standing(stronger) == Standing::Holds)
     }
 
-    fn decider(&self, promise: Promise, explains: bool) -> Decider<'_> {
+    fn decider(&self, promise: Promise, wants_explanation: bool) -> Decider<'_> {
         Decider {
             promise,
             moments: &self.moments,
-            explains,
+            wants_explanation,
         }
     }
 
     /// Whether the orders of the linearizable keys show that the promise is kept.
-    fn is_implied(&self, promise: Promise) -> bool {
-        let all = self.whole.operations();
+    fn follows_from_linearizable_keys(&self, promise: Promise) -> bool {
+        let all = self.whole_history.operations();
         self.is_linearizable()
             && match promise {
                 Promise::Linearizable => !joint::links_keys(all),
@@ -528,12 +550,9 @@ impl<'a> Inquiry<'a> {
     }
 
     /// Decides a promise. One that the user asked for gets the whole budget, any other only a brief
-    /// attempt.
-    ///
-    /// A brief round over the parts of the history comes first, lest a hard key hide a plainly
-    /// broken one. A second round gives the whole budget to the parts that are still undecided.
+    /// attempt. A failure comes with its key, or with `None` if it concerns the whole history.
     fn find(&self, promise: Promise, is_asked: bool) -> Attempted<'_> {
-        if let Err(problem) = promise.fitting(self.total.model) {
+        if let Err(problem) = promise.fitting(self.total_work.model) {
             return Err((problem.into(), None));
         }
         if let Some(problem) = &self.problem {
@@ -542,73 +561,89 @@ impl<'a> Inquiry<'a> {
         if self.is_stopped {
             return Err((Reason::Stopped.into(), None));
         }
-        if self.is_implied(promise) {
+        if self.follows_from_linearizable_keys(promise) {
             return Ok(());
         }
 
-        // If each key is linearizable, it only remains to find one order across the keys.
-        let is_across_keys = promise == Promise::Linearizable && self.is_linearizable();
+        // A linearizable key keeps every promise but those of delivery.
+        let mut undecided = self.parts_to_judge(promise);
+        if !promise.is_of_delivery() {
+            undecided.retain(|part| !matches!(part, Some(key) if key.is_linearizable));
+        }
 
-        // A part is a key, or `None` for the whole history. A linearizable key keeps every promise
-        // but those of delivery.
-        let parts = |with_linearizable: bool| {
-            if spans_keys(promise) || is_across_keys {
-                return vec![None];
-            }
-            self.keys
-                .iter()
-                .filter(|key| with_linearizable || !key.is_linearizable)
-                .map(Some)
-                .collect()
-        };
-
-        let mut undecided_parts = parts(promise.is_of_delivery());
-        let mut result = Ok(());
-        for is_brief in [true, false] {
-            result = Ok(());
-            for key in std::mem::take(&mut undecided_parts) {
-                if !is_asked && self.total.is_stopped() {
-                    return Err((Reason::Stopped.into(), None));
-                }
-
-                let part = &*self.part(key);
-                let attempt = if is_across_keys {
-                    self.total.within(ACROSS_KEYS_STEPS)
-                } else if is_brief {
-                    self.total.briefly(part)
-                } else {
-                    self.total.within(u64::MAX)
-                };
-                let decided = self.decider(promise, is_asked).decide(&attempt, part);
-                self.total.spend(attempt.steps());
-
-                match decided {
-                    Ok(()) => continue,
-                    Err(broken @ Failure::Broken(_)) => return Err((broken, key)),
-                    Err(undecided) => result = Err((undecided, key)),
-                }
-                undecided_parts.push(key);
-                if !is_asked && undecided_parts.len() >= HARD_KEYS_MAX {
-                    break;
-                }
-            }
-
-            if !is_asked {
-                break;
-            }
-            // A stronger promise that holds saves the long attempt.
-            if is_brief && result.is_err() && self.follows(promise) {
+        // A brief round comes first, so that a hard key cannot hide a plainly broken one.
+        let mut result =
+            self.decide_parts(promise, is_asked, RoundBudget::Brief, &mut undecided)?;
+        if is_asked && result.is_err() {
+            if self.stronger_promise_holds(promise) {
                 return Ok(());
             }
+            result = self.decide_parts(promise, is_asked, RoundBudget::Full, &mut undecided)?;
         }
 
         // A history that could not have broken the promise does not show that it is kept.
-        let all_parts = parts(true).into_iter().map(|key| self.part(key));
-        if let Some(gap) = coverage::gap(&self.total, promise, all_parts)
-            && !(is_asked && self.follows(promise))
+        let all_parts = self
+            .parts_to_judge(promise)
+            .into_iter()
+            .map(|key| self.part(key));
+        if let Some(gap) = coverage::why_untested(&self.total_work, promise, all_parts)
+            && !(is_asked && self.stronger_promise_holds(promise))
         {
             return Err((Reason::Untested(gap).into(), None));
         }
         result
+    }
+
+    /// Whether each key is linearizable, so that it only remains to find one order across the keys.
+    fn needs_order_across_keys(&self, promise: Promise) -> bool {
+        promise == Promise::Linearizable && self.is_linearizable()
+    }
+
+    /// Lists the parts that are judged separately: each key, or `None` for the whole history.
+    fn parts_to_judge(&self, promise: Promise) -> Vec<Option<&KeyPart>> {
+        if spans_keys(promise) || self.needs_order_across_keys(promise) {
+            return vec![None];
+        }
+        self.keys.iter().map(Some).collect()
+    }
+
+    /// Makes one attempt at each of the `undecided` parts, and removes those that keep the promise.
+    ///
+    /// The outer error is final: a part breaks the promise, or the check was stopped. The inner one
+    /// says why a part is still undecided, which a larger budget may change.
+    fn decide_parts<'h>(
+        &self,
+        promise: Promise,
+        is_asked: bool,
+        budget: RoundBudget,
+        undecided: &mut Vec<Option<&'h KeyPart>>,
+    ) -> Result<Attempted<'h>, (Failure, Option<&'h KeyPart>)> {
+        let is_across_keys = self.needs_order_across_keys(promise);
+        let mut result = Ok(());
+        for key in std::mem::take(undecided) {
+            if !is_asked && self.total_work.is_stopped() {
+                return Err((Reason::Stopped.into(), None));
+            }
+
+            let part = &*self.part(key);
+            let attempt = match budget {
+                _ if is_across_keys => self.total_work.within(ACROSS_KEYS_STEPS),
+                RoundBudget::Brief => self.total_work.briefly(part),
+                RoundBudget::Full => self.total_work.within(u64::MAX),
+            };
+            let decided = self.decider(promise, is_asked).decide(&attempt, part);
+            self.total_work.spend(attempt.steps());
+
+            match decided {
+                Ok(()) => continue,
+                Err(broken @ Failure::Broken(_)) => return Err((broken, key)),
+                Err(gave_up) => result = Err((gave_up, key)),
+            }
+            undecided.push(key);
+            if !is_asked && undecided.len() >= HARD_KEYS_MAX {
+                break;
+            }
+        }
+        Ok(result)
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct OperationFacts {
     pub(super) amount: i128,
     /// The sum or length that the operation observed, if its key only grows. The box saves 24 bytes
     /// on every other key.
-    pub(super) height: Option<Box<i128>>,
+    pub(super) observed_size: Option<Box<i128>>,
 }
 
 /// The operations and updates of one key, shared by the facts of all its operations.
@@ -61,7 +61,7 @@ pub(super) fn facts(
     all: &[Recorded],
     is_wanted: &dyn Fn(u32) -> bool,
 ) -> Result<Vec<OperationFacts>, Failure> {
-    let make_reader = for_object!(attempt.model, B => B::NEEDS)
+    let make_interpreter = for_object!(attempt.model, B => B::NEEDS)
         .ok_or_else(|| format!("the model {} has no views", attempt.model))?;
     let is_update = attempt.updates(all);
 
@@ -72,9 +72,9 @@ pub(super) fn facts(
             .copied()
             .filter(|&op| is_update[op as usize])
             .collect();
-        let reader = make_reader(attempt.initial, all, &updates)?;
+        let interpreter = make_interpreter(attempt.initial, all, &updates)?;
         for &op in updates.iter() {
-            facts[op as usize].amount = reader.amount(&all[op as usize])?;
+            facts[op as usize].amount = interpreter.amount(&all[op as usize])?;
         }
         let only_grows =
             !updates.is_empty() && updates.iter().all(|&op| facts[op as usize].amount > 0);
@@ -85,36 +85,43 @@ pub(super) fn facts(
         });
 
         for &op in key.operations.iter().filter(|&&op| is_wanted(op)) {
-            let of_op = &mut facts[op as usize];
-            of_op.key = Rc::clone(&key);
-            of_op.needs = reader.needs(&all[op as usize])?.into();
+            let op_facts = &mut facts[op as usize];
+            op_facts.key = Rc::clone(&key);
+            op_facts.needs = interpreter.needs(&all[op as usize])?.into();
 
-            // On a key that only grows, an exact sum or a whole list shows how far it had grown.
-            let first_need = of_op.needs.first().map(Rc::as_ref);
             if only_grows {
-                of_op.height = match first_need {
-                    Some(Need::Sum(Sum {
-                        total,
-                        or_less: false,
-                        until: None,
-                    })) => Some(Box::new(*total)),
-                    Some(Need::Ending(ending)) if ending.from_start => {
-                        Some(Box::new(ending.tail.len() as i128))
-                    }
-                    _ => None,
-                };
+                op_facts.observed_size = exact_size(&op_facts.needs).map(Box::new);
             }
-
-            // Charge the budget for the memory. Operations may share a need, which is charged only
-            // at its first use: when just the reader and this operation hold it.
-            if let Some(Need::Ending(ending)) = first_need
-                && Rc::strong_count(&of_op.needs[0]) <= 2
-            {
-                attempt.store(size_of::<u32>() * (ending.bases.len() + ending.tail.len()));
-            }
-            attempt.store(4 * size_of::<OperationFacts>() + 8 * of_op.needs.len());
+            charge_memory(attempt, &op_facts.needs);
             attempt.may_go_on()?;
         }
     }
     Ok(facts)
+}
+
+/// Returns the exact sum, or the length of the whole list, if an answer with these `needs` shows
+/// it.
+fn exact_size(needs: &[Rc<Need>]) -> Option<i128> {
+    match needs.first()?.as_ref() {
+        Need::Sum(Sum {
+            total,
+            or_less: false,
+            until: None,
+        }) => Some(*total),
+        Need::Ending(ending) if ending.from_start => Some(ending.tail.len() as i128),
+        _ => None,
+    }
+}
+
+/// Charges the budget for the memory of one operation with these `needs`.
+fn charge_memory(attempt: &Attempt<'_>, needs: &[Rc<Need>]) {
+    // Operations may share a need, which is charged only at its first use: when just the
+    // interpreter and this operation hold it.
+    if let Some(first) = needs.first()
+        && let Need::Ending(ending) = first.as_ref()
+        && Rc::strong_count(first) <= 2
+    {
+        attempt.store(size_of::<u32>() * (ending.bases.len() + ending.tail.len()));
+    }
+    attempt.store(4 * size_of::<OperationFacts>() + 8 * needs.len());
 }

@@ -9,7 +9,7 @@ use testimony_core::{Function, Promise, RecordedHistory};
 use super::attempt::{Attempt, Failure, Suspects, blind, excerpt};
 use super::decide::Decider;
 use super::needs::{OperationFacts, facts};
-use super::timed::{holds, is_refusal, is_renewal};
+use super::timed::{is_refusal, is_renewal, matching_acquires};
 use super::views::rules::heeds_real_time;
 use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
@@ -54,7 +54,7 @@ pub(super) fn shrink(
             all,
             facts,
         };
-        if let Some(shrunk) = cutter.least(core) {
+        if let Some(shrunk) = cutter.minimize(core) {
             return shrunk;
         }
     }
@@ -62,12 +62,12 @@ pub(super) fn shrink(
     // The violation stands even if it cannot be shrunk.
     BrokenPromise {
         history: history.clone(),
-        core: indices(all, &suspects.operations),
+        core: call_indices(all, &suspects.operations),
         suspects,
     }
 }
 
-fn indices(all: &[Recorded], numbers: &[u32]) -> Vec<u64> {
+fn call_indices(all: &[Recorded], numbers: &[u32]) -> Vec<u64> {
     numbers
         .iter()
         .map(|&op| all[op as usize].call.index)
@@ -84,7 +84,7 @@ struct Cutter<'a> {
 impl Cutter<'_> {
     /// Shrinks `core` by dropping ever shorter runs of it, as long as the promise stays broken.
     /// `None` if `core` does not break it to begin with.
-    fn least(&self, mut core: Vec<u32>) -> Option<BrokenPromise> {
+    fn minimize(&self, mut core: Vec<u32>) -> Option<BrokenPromise> {
         let total = self.attempt.within(STEPS_MAX);
         let mut least = self.judge(&core, false, &total)?;
 
@@ -111,11 +111,16 @@ impl Cutter<'_> {
 
     /// The history around `core`, if a brief attempt shows that it breaks the promise. The work is
     /// charged to `total`.
-    fn judge(&self, core: &[u32], explains: bool, total: &Attempt<'_>) -> Option<BrokenPromise> {
+    fn judge(
+        &self,
+        core: &[u32],
+        wants_explanation: bool,
+        total: &Attempt<'_>,
+    ) -> Option<BrokenPromise> {
         let history = self.around(core);
         let attempt = self.attempt.briefly(&history);
         let decider = Decider {
-            explains,
+            wants_explanation,
             ..self.decider
         };
         let decided = decider.decide(&attempt, &history);
@@ -127,7 +132,7 @@ impl Cutter<'_> {
         };
         Some(BrokenPromise {
             history,
-            core: indices(self.all, core),
+            core: call_indices(self.all, core),
             suspects,
         })
     }
@@ -136,25 +141,10 @@ impl Cutter<'_> {
     /// A hold, which is an acquire with its renewals and its release, stays or goes as a whole. It
     /// stays if it has an operation of the core, or may explain a refused acquire in the core.
     fn whole_holds(&self, core: &[u32]) -> Vec<bool> {
-        let refusals = core
-            .iter()
-            .map(|&op| &self.all[op as usize])
-            .filter(|op| is_refusal(op));
-        let refusals_start = refusals.clone().map(|op| op.called).min();
-        let refusals_end = refusals.filter_map(|op| op.returned).max();
+        // A hold goes by the number of its acquire.
+        let holds = matching_acquires(self.all);
 
-        // A hold goes by the number of its acquire. It may explain a refusal if it began before the
-        // last refusal returned, and was not released before the first one was called.
-        let holds = holds(self.all);
-        let mut is_kept = vec![false; self.all.len()];
-        for (number, op) in self.all.iter().enumerate() {
-            let begins_hold = holds[number] as usize == number;
-            if begins_hold {
-                is_kept[number] = !is_refusal(op) && Some(op.called) <= refusals_end;
-            } else if op.returned.is_some() && op.returned < refusals_start && !is_renewal(op) {
-                is_kept[holds[number] as usize] = false;
-            }
-        }
+        let mut is_kept = self.holds_overlapping_refusals(core, &holds);
         for &op in core {
             is_kept[holds[op as usize] as usize] = true;
         }
@@ -169,7 +159,7 @@ impl Cutter<'_> {
         for (op, &hold) in self.all.iter().zip(&holds) {
             if op.input.f == Function::Release {
                 holders.remove(&op.process);
-            } else if !is_refusal(op) && Some(op.called) < core_end {
+            } else if !is_refusal(op) && core_end.is_some_and(|end| op.called < end) {
                 is_kept[hold as usize] |= holders.contains(&op.process);
                 if is_kept[hold as usize] {
                     holders.insert(op.process);
@@ -178,6 +168,32 @@ impl Cutter<'_> {
         }
 
         holds.iter().map(|&hold| is_kept[hold as usize]).collect()
+    }
+
+    /// Marks the acquire of each hold that may explain a refusal in `core`: it began before the
+    /// last refusal returned, and was not released before the first one was called. `holds` has the
+    /// acquire that each operation belongs to.
+    fn holds_overlapping_refusals(&self, core: &[u32], holds: &[u32]) -> Vec<bool> {
+        let mut overlaps = vec![false; self.all.len()];
+        let refusals = core
+            .iter()
+            .map(|&op| &self.all[op as usize])
+            .filter(|op| is_refusal(op));
+        let first_call = refusals.clone().map(|op| op.called).min();
+        let last_return = refusals.filter_map(|op| op.returned).max();
+        let (Some(first_call), Some(last_return)) = (first_call, last_return) else {
+            return overlaps;
+        };
+
+        for (number, op) in self.all.iter().enumerate() {
+            let acquire = holds[number] as usize;
+            if acquire == number {
+                overlaps[acquire] = !is_refusal(op) && op.called <= last_return;
+            } else if !is_renewal(op) && op.returned.is_some_and(|returned| returned < first_call) {
+                overlaps[acquire] = false;
+            }
+        }
+        overlaps
     }
 
     /// The history of the operations `core`, with the updates or holds that their answers rest on.

@@ -19,7 +19,7 @@ use crate::spec::partition::narrow;
 struct MovedCall {
     op: Recorded,
     /// The new time of the call; `None` if it stays where it was.
-    to: Option<Moment>,
+    new_time: Option<Moment>,
 }
 
 /// A call or a return. The order of the fields is the order of the events.
@@ -27,7 +27,7 @@ struct MovedCall {
 struct RetimedEvent {
     moment: Moment,
     /// The recorded position; `None` for a moved call.
-    recorded: Option<Position>,
+    recorded_position: Option<Position>,
     is_return: bool,
     number: usize,
 }
@@ -75,10 +75,19 @@ pub(super) fn backdated(
             op.after = moved[read as usize].op.after;
         }
         let (called, _) = spans[number];
-        let to = (!is_update[number]).then(|| called - nanoseconds(lag));
-        moved.push(MovedCall { op, to });
+        let new_time = (!is_update[number]).then(|| called - nanoseconds(lag));
+        moved.push(MovedCall { op, new_time });
     }
     Ok(retimed(moved, &spans))
+}
+
+/// The operations of one client that its later ones may have to follow.
+#[derive(Default)]
+struct ClientOperations {
+    /// The completed updates.
+    updates: Vec<u32>,
+    /// The reads since the last completed update.
+    reads: Vec<u32>,
 }
 
 /// The order that bounded staleness imposes on each client of one key: an update follows all that
@@ -88,13 +97,12 @@ pub(super) fn in_stale_sessions(
     all: &[Recorded],
     lag: Duration,
 ) -> Vec<Pair> {
-    // By client: its completed updates, and its reads since the last of them.
-    let mut clients: FxHashMap<u64, (Vec<u32>, Vec<u32>)> = FxHashMap::default();
+    let mut clients: FxHashMap<u64, ClientOperations> = FxHashMap::default();
     let mut pairs = Vec::new();
     let lag = nanoseconds(lag).unsigned_abs();
 
     for ((number, op), is_update) in (0..).zip(all).zip(attempt.updates(all)) {
-        let (updates, reads) = clients.entry(op.process).or_default();
+        let ClientOperations { updates, reads } = clients.entry(op.process).or_default();
         if is_update {
             for &earlier in reads.iter().chain(updates.last()) {
                 pairs.push((earlier, number));
@@ -109,7 +117,10 @@ pub(super) fn in_stale_sessions(
                 let visible_from = all[update as usize]
                     .end
                     .and_then(|end| end.time?.checked_add(lag));
-                visible_from.is_some() && visible_from < op.call.time
+                match (visible_from, op.call.time) {
+                    (Some(visible_from), Some(called)) => visible_from < called,
+                    _ => false,
+                }
             });
             if let Some(&update) = updates[..old_enough].last() {
                 pairs.push((update, number));
@@ -134,7 +145,7 @@ pub(super) fn has_renewed(op: &Recorded) -> bool {
 }
 
 /// For each operation on a lock, the acquire whose hold it ends or renews; or else its own number.
-pub(super) fn holds(all: &[Recorded]) -> Vec<u32> {
+pub(super) fn matching_acquires(all: &[Recorded]) -> Vec<u32> {
     let mut held: FxHashMap<u64, u32> = FxHashMap::default();
     let hold = |(number, op): (u32, &Recorded)| {
         if op.input.f == Function::Release {
@@ -160,26 +171,28 @@ pub(super) fn expiring(
     history: &RecordedHistory,
     lease: Duration,
 ) -> Result<RecordedHistory, String> {
-    let (history, renewed) = without_renewals(history, &times(attempt, history)?);
+    let (history, last_renewals) = without_renewals(history, &times(attempt, history)?);
     let all = history.operations();
     let spans = times(attempt, &history)?;
     let expiry = |hold: usize| {
         let (acquired, _) = spans[hold];
-        let start = renewed.get(&all[hold].call.index).unwrap_or(&acquired);
+        let start = last_renewals
+            .get(&all[hold].call.index)
+            .unwrap_or(&acquired);
         start.saturating_add(nanoseconds(lease))
     };
 
     // Give each hold its own process, and move a release that came too late back to the expiry.
     let mut is_unreleased = vec![false; all.len()];
     let mut moved: Vec<MovedCall> = Vec::with_capacity(all.len());
-    for (number, hold) in holds(all).into_iter().enumerate() {
+    for (number, hold) in matching_acquires(all).into_iter().enumerate() {
         let mut op = all[number].clone();
-        let end = expiry(hold as usize);
+        let expires_at = expiry(hold as usize);
         op.process = hold.into();
         is_unreleased[hold as usize] = op.input.f == Function::Acquire && !is_refusal(&op);
         let (called, _) = spans[number];
-        let to = (end <= called).then_some(end);
-        moved.push(MovedCall { op, to });
+        let new_time = (expires_at <= called).then_some(expires_at);
+        moved.push(MovedCall { op, new_time });
     }
 
     // A hold that was never released gets a release of unknown outcome at its expiry.
@@ -195,7 +208,7 @@ pub(super) fn expiring(
         release.call.index = index;
         moved.push(MovedCall {
             op: release,
-            to: Some(expiry(hold)),
+            new_time: Some(expiry(hold)),
         });
     }
 
@@ -209,15 +222,15 @@ fn without_renewals(
     spans: &[Span],
 ) -> (RecordedHistory, FxHashMap<u64, Moment>) {
     let all = history.operations();
-    let mut renewed = FxHashMap::default();
+    let mut last_renewals = FxHashMap::default();
     if !all.iter().any(is_renewal) {
-        return (history.clone(), renewed);
+        return (history.clone(), last_renewals);
     }
 
-    let mut others: Vec<Recorded> = Vec::new();
-    for ((number, op), hold) in all.iter().enumerate().zip(holds(all)) {
+    let mut remaining: Vec<Recorded> = Vec::new();
+    for ((number, op), hold) in all.iter().enumerate().zip(matching_acquires(all)) {
         if !is_renewal(op) {
-            others.push(op.clone());
+            remaining.push(op.clone());
             continue;
         }
         if !has_renewed(op) {
@@ -230,24 +243,24 @@ fn without_renewals(
         if !has_hold {
             let mut release = op.clone();
             release.input.f = Function::Release;
-            others.push(release);
+            remaining.push(release);
             continue;
         }
 
         let acquire = &all[hold as usize];
         let (called, _) = spans[number];
-        renewed.insert(acquire.call.index, called);
+        last_renewals.insert(acquire.call.index, called);
 
         // The renewal shows that its acquire had been granted by then.
-        let place = others.partition_point(|other| other.called < acquire.called);
-        let kept = &mut others[place];
-        if kept.outcome == Outcome::Unknown {
-            kept.outcome = Outcome::Completed(Answer::default());
-            kept.returned = op.returned;
-            kept.end = op.end;
+        let acquire_index = remaining.partition_point(|other| other.called < acquire.called);
+        let kept_acquire = &mut remaining[acquire_index];
+        if kept_acquire.outcome == Outcome::Unknown {
+            kept_acquire.outcome = Outcome::Completed(Answer::default());
+            kept_acquire.returned = op.returned;
+            kept_acquire.end = op.end;
         }
     }
-    (excerpt(others), renewed)
+    (excerpt(remaining), last_renewals)
 }
 
 /// A lock's history without the processes that use it again after an unknown outcome, whose
@@ -283,33 +296,7 @@ pub(super) fn untangled(history: &RecordedHistory) -> Option<RecordedHistory> {
 /// recorded times of each call and return. All events are sorted and get new positions; a moved
 /// call precedes all other events of its new moment.
 fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
-    let mut events = Vec::new();
-    for (number, MovedCall { op, to }) in moved.iter().enumerate() {
-        let (moment, recorded) = match *to {
-            Some(moment) => (moment, None),
-            None => {
-                let (called, _) = spans[number];
-                (called, Some(op.called))
-            }
-        };
-        events.push(RetimedEvent {
-            moment,
-            recorded,
-            is_return: false,
-            number,
-        });
-        if answer(op).is_some()
-            && let (_, Some(moment)) = spans[number]
-        {
-            events.push(RetimedEvent {
-                moment,
-                recorded: op.returned,
-                is_return: true,
-                number,
-            });
-        }
-    }
-    events.order_by_key(|&event| event);
+    let events = sorted_events(&moved, spans);
 
     // List the operations in the new order of their calls.
     let mut new_numbers = vec![0; moved.len()];
@@ -324,13 +311,47 @@ fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
         let op = &mut moved[number].op;
         op.called = position;
         // A moved call no longer follows its client's previous one.
-        op.after = if event.recorded.is_some() {
-            op.after.map(|before| new_numbers[before as usize])
-        } else {
+        let was_moved = event.recorded_position.is_none();
+        op.after = if was_moved {
             None
+        } else {
+            op.after.map(|before| new_numbers[before as usize])
         };
         new_numbers[number] = narrow(operations.len());
         operations.push(op.clone());
     }
     History::from_operations(operations)
+}
+
+/// Lists the calls and returns of the operations, sorted by time. A call that was moved has its new
+/// time, and every other event the one that `spans` records.
+fn sorted_events(moved: &[MovedCall], spans: &[Span]) -> Vec<RetimedEvent> {
+    let mut events = Vec::new();
+    for (number, MovedCall { op, new_time }) in moved.iter().enumerate() {
+        let (moment, recorded_position) = match *new_time {
+            Some(moment) => (moment, None),
+            None => {
+                let (called, _) = spans[number];
+                (called, Some(op.called))
+            }
+        };
+        events.push(RetimedEvent {
+            moment,
+            recorded_position,
+            is_return: false,
+            number,
+        });
+        if answer(op).is_some()
+            && let (_, Some(moment)) = spans[number]
+        {
+            events.push(RetimedEvent {
+                moment,
+                recorded_position: op.returned,
+                is_return: true,
+                number,
+            });
+        }
+    }
+    events.order_by_key(|&event| event);
+    events
 }

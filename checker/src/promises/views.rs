@@ -63,40 +63,49 @@ pub(super) fn decide(
         facts,
     };
     let order = rules.with_sources_first(order);
-    let is_judged = |&op: &u32| {
+    let has_answer_to_check = |&op: &u32| {
         answer(&all[op as usize]).is_some() && !rules.facts[op as usize].needs.is_empty()
     };
-    let judged: Vec<u32> = order.iter().copied().filter(is_judged).collect();
+    let to_check: Vec<u32> = order.iter().copied().filter(has_answer_to_check).collect();
     let mut search = ViewSearch {
         graph: rules.graph(attempt, order, pairs),
         replay: for_object!(attempt.model, B => replay::<B>(attempt.initial, all)?),
         rules,
         choices: ViewChoices::default(),
-        has_flaws: true,
+        has_wrong_answers: true,
     };
 
     // If a register's values repeat, a read has too many possible writers to guess among. A search
     // that interleaves the sessions may find an order sooner.
     let has_sessions = promise == Promise::Sequential && pairs.is_none();
-    if has_sessions && attempt.model.contents() == Contents::Value && search.interleaves(&judged)? {
+    if has_sessions
+        && attempt.model.contents() == Contents::Value
+        && search.finds_interleaving(&to_check)?
+    {
         return Ok(());
     }
 
     // The forced repairs find most violations, so they all come before the first guess.
     for may_guess in [false, true] {
-        while search.has_flaws && search.sweep(&judged, may_guess)? {}
+        while search.has_wrong_answers {
+            let has_changed = search.repair_all(&to_check, may_guess)?;
+            if !has_changed {
+                break;
+            }
+        }
     }
     Ok(search.verify()?)
 }
 
 /// Makes the function that tests a view on the model `B`: whether the updates in `view`, applied in
-/// order, give the answer of `op`. Unless `is_whole`, they are only the end of the view, and must
-/// give the answer whatever came before them.
+/// order, give the answer of `op`. Unless `is_whole_view`, they are only the end of the view, and
+/// must give the answer whatever came before them.
 fn replay<'a, B: Decode>(
     initial: Option<&Value>,
     all: &'a [Recorded],
 ) -> Result<ViewReplay<'a>, String> {
     let object = B::starting_as(initial)?;
+    // The effect of an operation is its call, without regard to its answer.
     let decode_effect = |op: &Recorded| B::decode_call(op.process, &blind(op).input);
 
     // Only effects that accumulate are cached. A replay may need many of them, but only one write
@@ -109,7 +118,7 @@ fn replay<'a, B: Decode>(
         cached_effects.push(accumulates.then(|| Box::new(effect)));
     }
 
-    Ok(Box::new(move |view, is_whole, op| {
+    Ok(Box::new(move |view, is_whole_view, op| {
         let effect = |update: u32| match &cached_effects[update as usize] {
             Some(effect) => Some(Cow::Borrowed(&**effect)),
             None => decode_effect(&all[update as usize]).ok().map(Cow::Owned),
@@ -119,10 +128,11 @@ fn replay<'a, B: Decode>(
         let last_overwrite = view.iter().rposition(|&update| {
             effect(update).is_some_and(|effect| object.overwrites(&effect, None))
         });
-        let Ok((input, seen)) = &decode_visible::<B>(&all[op as usize]) else {
+        let Ok((input, output)) = &decode_visible::<B>(&all[op as usize]) else {
             return false;
         };
-        if !is_whole && last_overwrite.is_none() && !object.overwrites(input, seen.as_ref()) {
+        if !is_whole_view && last_overwrite.is_none() && !object.overwrites(input, output.as_ref())
+        {
             return false;
         }
 
@@ -135,7 +145,7 @@ fn replay<'a, B: Decode>(
                 return false;
             }
         }
-        object.advance(&mut state, input, seen.as_ref())
+        object.advance(&mut state, input, output.as_ref())
     }))
 }
 
@@ -158,13 +168,21 @@ struct ViewSearch<'a> {
     choices: ViewChoices,
     replay: ViewReplay<'a>,
     /// Whether the last sweep met a wrong answer. If not, there is nothing left to guess.
-    has_flaws: bool,
+    has_wrong_answers: bool,
+}
+
+/// The edges that may make a wrong answer right.
+struct ViewRepairs {
+    /// For each mismatch a choice of edges, one of which must be added.
+    clauses: Vec<Clause>,
+    /// For a wrong sum, the edges that are likely to make it right at once.
+    likely_edges: Vec<ViewEdge>,
 }
 
 impl ViewSearch<'_> {
     /// Whether values repeat, and the search for an [`interleaving`] finds an order. That search
     /// refutes nothing, so the cheap forced repairs come first.
-    fn interleaves(&mut self, judged: &[u32]) -> Result<bool, Failure> {
+    fn finds_interleaving(&mut self, judged: &[u32]) -> Result<bool, Failure> {
         let most = judged.iter().map(|&op| self.sources(op)).max().unwrap_or(0);
         if most <= 1 {
             return Ok(false);
@@ -174,10 +192,10 @@ impl ViewSearch<'_> {
         if most > FEW_SOURCES {
             cheap.retain(|&op| self.sources(op) <= 1);
         }
-        while self.sweep(&cheap, false)? {}
-        self.has_flaws |= cheap.len() < judged.len();
+        while self.repair_all(&cheap, false)? {}
+        self.has_wrong_answers |= cheap.len() < judged.len();
 
-        Ok(self.has_flaws && interleaving::is_found(self.graph.attempt, self.rules.all)?)
+        Ok(self.has_wrong_answers && interleaving::is_found(self.graph.attempt, self.rules.all)?)
     }
 
     /// From how many updates, or the start, an operation may have its value.
@@ -191,10 +209,10 @@ impl ViewSearch<'_> {
 
     /// Adds ordering edges until each operation in `judged` sees the updates that its answer needs,
     /// or needs a guess that is not allowed. Returns whether the graph changed.
-    fn sweep(&mut self, judged: &[u32], may_guess: bool) -> Result<bool, Failure> {
+    fn repair_all(&mut self, judged: &[u32], may_guess: bool) -> Result<bool, Failure> {
         let mut open: Vec<u32> = judged.iter().rev().copied().collect();
         let mut has_changed = false;
-        self.has_flaws = false;
+        self.has_wrong_answers = false;
         while let Some(op) = open.pop() {
             self.graph.attempt.may_go_on()?;
             match self.repair(op, may_guess)? {
@@ -213,17 +231,23 @@ impl ViewSearch<'_> {
     /// Adds ordering edges so that `op` sees the updates that its answer needs, or retracts a
     /// guessed edge that prevents it. Unless `may_guess`, it adds only forced edges.
     fn repair(&mut self, op: u32, may_guess: bool) -> Result<ClauseStep, Failure> {
-        let (clauses, shortcut) = self.flaws(op);
-        self.has_flaws |= !clauses.is_empty() || !shortcut.is_empty();
-        let ventured = shortcut
+        let ViewRepairs {
+            clauses,
+            likely_edges,
+        } = self.find_repairs(op);
+        self.has_wrong_answers |= !clauses.is_empty() || !likely_edges.is_empty();
+        let ventured = likely_edges
             .into_iter()
-            .take_while(|&edge| may_guess && self.choices.venture(&mut self.graph, edge, op));
+            .take_while(|&edge| may_guess && self.choices.try_guess(&mut self.graph, edge, op));
         if ventured.count() > 0 {
             return Ok(ClauseStep::Added);
         }
         let mut step = ClauseStep::Nothing;
         for clause in clauses {
-            match self.choices.settle(&mut self.graph, clause, may_guess)? {
+            match self
+                .choices
+                .satisfy_clause(&mut self.graph, clause, may_guess)?
+            {
                 ClauseStep::Nothing => {}
                 ClauseStep::Added => step = ClauseStep::Added,
                 // Stop here, because the remaining clauses may depend on the retracted guess.
@@ -233,45 +257,46 @@ impl ViewSearch<'_> {
         Ok(step)
     }
 
-    /// Finds what is wrong with the updates that `op` sees now. Each flaw becomes a clause: a
-    /// choice of edges, one of which must be added to repair it. No clause means that the answer is
-    /// right. For a wrong sum, the second result has edges that are likely to make it right at
-    /// once.
+    /// Checks whether the updates that `op` sees now give its answer, and returns the ways to
+    /// repair each mismatch. The result has no clause if the answer is right.
     ///
     /// If the answer rests on a compare-and-set of unknown outcome, that must have matched too, so
     /// it is examined next.
-    fn flaws(&mut self, mut op: u32) -> (Vec<Clause>, Vec<ViewEdge>) {
+    fn find_repairs(&mut self, mut op: u32) -> ViewRepairs {
         let mut hide_the_cas = Clause::default();
         loop {
             let sight = Sight::of(&self.rules, &mut self.graph, op);
             // On a key that only grows, the operation may not see one that found a larger value.
-            if let Some(repairs) = sight.descent() {
-                return (vec![sight.clause(repairs, &hide_the_cas)], Vec::new());
+            if let Some(repairs) = sight.repairs_for_shrunk_value() {
+                return ViewRepairs {
+                    clauses: vec![sight.clause(repairs, &hide_the_cas)],
+                    likely_edges: Vec::new(),
+                };
             }
 
             // Gather the repairs for each need that is not met, and the write that the answer rests
             // on.
-            let mut flaws = Vec::new();
-            let mut shortcut = Vec::new();
+            let mut mismatches = Vec::new();
+            let mut likely_edges = Vec::new();
             let mut source_write = None;
             let function = |op: u32| &self.rules.all[op as usize].input.f;
             for need in &self.rules.facts[op as usize].needs {
                 match &**need {
                     Need::Ending(ending) => {
-                        flaws.extend(sight.ending(ending));
-                        source_write = sight.base(ending);
+                        mismatches.extend(sight.repairs_for_ending(ending));
+                        source_write = sight.last_seen_base(ending);
                     }
                     Need::Sum(sum) => {
-                        if let Some(repairs) = sight.sum(sum) {
-                            shortcut = sight.shortcut(sum);
-                            flaws.push(repairs);
+                        if let Some(repairs) = sight.repairs_for_sum(sum) {
+                            likely_edges = sight.likely_edges_for_sum(sum);
+                            mismatches.push(repairs);
                         }
                     }
                     Need::Replay => {
                         let view = sight.seen_updates();
                         let is_right = (self.replay)(&view, true, op);
                         if !is_right {
-                            flaws.push(sight.all_repairs());
+                            mismatches.push(sight.all_repairs());
                         }
                         source_write = view.into_iter().rfind(|&update| {
                             !matches!(function(update), Function::Append | Function::Add)
@@ -282,7 +307,7 @@ impl ViewSearch<'_> {
 
             // Go on with an unknown compare-and-set behind a right answer. Hiding it from this
             // operation is one more way to repair its flaws.
-            if flaws.is_empty()
+            if mismatches.is_empty()
                 && let Some(cas) = source_write
                 && *function(cas) == Function::Cas
                 && answer(&self.rules.all[cas as usize]).is_none()
@@ -292,11 +317,14 @@ impl ViewSearch<'_> {
                 continue;
             }
 
-            let clauses = flaws
+            let clauses = mismatches
                 .into_iter()
                 .map(|repairs| sight.clause(repairs, &hide_the_cas))
                 .collect();
-            return (clauses, shortcut);
+            return ViewRepairs {
+                clauses,
+                likely_edges,
+            };
         }
     }
 
@@ -314,7 +342,7 @@ impl ViewSearch<'_> {
                 |sight: Sight<'_>| (self.replay)(&sight.seen_updates(), sight.is_whole(), op);
             if answer(recorded).is_some_and(|answer| *answer != Answer::default())
                 && !gives(Sight::of(&self.rules, &mut self.graph, op))
-                && !gives(Sight::above(&self.rules, &mut self.graph, op, 0))
+                && !gives(Sight::starting_at(&self.rules, &mut self.graph, op, 0))
             {
                 let index = recorded.call.index;
                 return Err(Reason::EvidenceFailed(format!(

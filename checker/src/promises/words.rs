@@ -23,7 +23,7 @@ use crate::spec::verdict::{ConfirmedBy, Counterexample};
 /// In a counterexample of at most this many operations, the sentences name every one.
 const FEW: usize = 8;
 /// The most operations that sentences name.
-const TOLD_MAX: usize = 12;
+const NAMED_MAX: usize = 12;
 
 /// The definition of a promise, in one sentence.
 pub fn meaning(promise: Promise) -> String {
@@ -110,33 +110,19 @@ pub(super) fn counterexample(
         original,
     );
 
-    // Choose the operations that the sentences name. Those of a miss or a cycle are always among
-    // them.
     let missed = suspects.missed;
-    let core = sorted_once(core);
-    let mut chosen: Vec<usize> = (0..all.len())
-        .rev()
-        .filter(|&op| all.len() <= FEW || core.binary_search(&all[op].call.index).is_ok())
-        .take(TOLD_MAX)
-        .collect();
-    if let Some(miss) = missed {
-        chosen.extend([miss.observer as usize, miss.missed as usize]);
-    }
-    for edge in cycle.iter().flatten() {
-        chosen.extend((0..all.len()).filter(|&op| all[op].call.index == edge.from));
-    }
-    let named = sorted_once(chosen);
+    let named = operations_to_name(all, core, missed, cycle.as_deref().unwrap_or_default());
 
     // Take the most specific headline that applies.
-    let unwritten = unwritten(attempt, &words, &facts, &named);
-    let depends_on_promise = unwritten.is_none();
+    let impossible_swap = impossible_swap_headline(attempt, &words, &facts, &named);
+    let depends_on_promise = impossible_swap.is_none();
     let headline = suspects
         .headline
-        .or(unwritten)
+        .or(impossible_swap)
         .or_else(|| lease_headline(promise, &words, &named))
         .or_else(|| cycle_headline(cycle.as_deref()?, all, &words))
-        .unwrap_or_else(|| headline(promise, &words, &named, missed));
-    let mut sentences = by_process(all, &words, &named);
+        .unwrap_or_else(|| fallback_headline(promise, &words, &named, missed));
+    let mut sentences = sentences_by_process(all, &words, &named);
     sentences.push(if depends_on_promise {
         meaning(promise)
     } else {
@@ -170,11 +156,34 @@ pub(super) fn counterexample(
     }
 }
 
+/// Chooses the operations that the sentences name: all of a short history, or else the last ones of
+/// its `core`. Those of a miss or a cycle are always among them.
+fn operations_to_name(
+    all: &[Recorded],
+    core: Vec<u64>,
+    missed: Option<MissedOperation>,
+    cycle: &[CycleEdge],
+) -> Vec<usize> {
+    let core = sorted_once(core);
+    let mut chosen: Vec<usize> = (0..all.len())
+        .rev()
+        .filter(|&op| all.len() <= FEW || core.binary_search(&all[op].call.index).is_ok())
+        .take(NAMED_MAX)
+        .collect();
+    if let Some(miss) = missed {
+        chosen.extend([miss.observer as usize, miss.missed as usize]);
+    }
+    for edge in cycle {
+        chosen.extend((0..all.len()).filter(|&op| all[op].call.index == edge.from));
+    }
+    sorted_once(chosen)
+}
+
 /// A sentence for each process.
-fn by_process(all: &[Recorded], words: &Words<'_>, told: &[usize]) -> Vec<String> {
+fn sentences_by_process(all: &[Recorded], words: &Words<'_>, named: &[usize]) -> Vec<String> {
     let mut sentences = Vec::new();
-    for process in sorted_once(told.iter().map(|&op| all[op].process)) {
-        let own = told.iter().filter(|&&op| all[op].process == process);
+    for process in sorted_once(named.iter().map(|&op| all[op].process)) {
+        let own = named.iter().filter(|&&op| all[op].process == process);
         let deeds: Vec<String> = own.map(|&op| words.sentence(op)).collect();
         sentences.push(deeds.join(", then ") + ".");
     }
@@ -210,7 +219,7 @@ fn cycle_headline(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> O
 /// The headline for an answer that rests on a compare-and-set of unknown outcome which cannot have
 /// matched: a read of 2, say, where only a swap from 1 to 2 writes it and the value was never 1.
 /// `None` if none of the `named` operations has such an answer.
-fn unwritten(
+fn impossible_swap_headline(
     attempt: &Attempt<'_>,
     words: &Words<'_>,
     excerpt_facts: &[OperationFacts],
@@ -223,23 +232,23 @@ fn unwritten(
             [only] if excerpt_facts[only as usize].is_impossible() => Some((op, only as usize)),
             _ => None,
         })?;
-    let recorded = words.relaxed(cas);
-    if recorded.input.f != Function::Cas {
+    let cas_operation = words.relaxed(cas);
+    if cas_operation.input.f != Function::Cas {
         return None;
     }
-    let expected = items(recorded.input.value.as_ref()?).first()?;
+    let expected = items(cas_operation.input.value.as_ref()?).first()?;
 
     // The excerpt lacks the writes that came too late, so only the whole history tells whether the
     // expected value was ever written.
-    let whole = words.original();
-    let number = whole
+    let whole_history = words.original();
+    let cas_in_whole = whole_history
         .iter()
-        .position(|other| other.call.index == recorded.call.index)?;
-    let whole_facts = facts(&attempt.within(u64::MAX), whole, &|other| {
-        other as usize == number
+        .position(|other| other.call.index == cas_operation.call.index)?;
+    let whole_facts = facts(&attempt.within(u64::MAX), whole_history, &|other| {
+        other as usize == cas_in_whole
     })
     .ok()?;
-    let when = if whole_facts[number].is_impossible() {
+    let when = if whole_facts[cas_in_whole].is_impossible() {
         "never"
     } else {
         "not yet"
@@ -260,23 +269,25 @@ fn lease_headline(promise: Promise, words: &Words<'_>, named: &[usize]) -> Optio
     let Promise::Lease(lease) = promise else {
         return None;
     };
-    let [first, then] = acquires(words, named)[..] else {
+    let [first, second] = acquires(words, named)[..] else {
         return None;
     };
-    let [earlier, later] = [first, then].map(|op| words.relaxed(op));
+    let [earlier, later] = [first, second].map(|op| words.relaxed(op));
     if is_refusal(earlier) || is_refusal(later) {
         return None;
     }
 
     // Overlapping grants may get their tokens in either order, but never the same one.
-    if let (Some(Value::Int(old)), Some(Value::Int(new))) = (result(earlier), result(later))
-        && (new == old || new < old && words.ends_before(earlier, later))
+    if let (Some(Value::Int(first_token)), Some(Value::Int(second_token))) =
+        (result(earlier), result(later))
+        && (second_token == first_token
+            || second_token < first_token && words.ends_before(earlier, later))
     {
-        let deed = words.deed(first);
+        let first_grant = words.deed(first);
         let returned = words.returned(first);
         return Some(format!(
-            "{}, but {deed} {returned}: the token did not increase",
-            words.deed_at(then)
+            "{}, but {first_grant} {returned}: the token did not increase",
+            words.deed_at(second)
         ));
     }
 
@@ -292,50 +303,53 @@ fn lease_headline(promise: Promise, words: &Words<'_>, named: &[usize]) -> Optio
         })
     };
     let one = proof_of_grant(first)?;
-    let other = proof_of_grant(then)?;
+    let other = proof_of_grant(second)?;
     takeover_headline(lease, words, named, [one.min(other), one.max(other)])
 }
 
-fn acquires(words: &Words<'_>, told: &[usize]) -> Vec<usize> {
-    told.iter()
+fn acquires(words: &Words<'_>, named: &[usize]) -> Vec<usize> {
+    named
+        .iter()
         .copied()
         .filter(|&op| words.relaxed(op).input.f == Function::Acquire)
         .collect()
 }
 
-/// The headline for a lock that passed from one process to another, as the operations `first` and
-/// `then` show. Either it was taken before the holder's lease expired, or the holder still renewed
-/// its lease afterwards. `None` if the `named` operations show neither.
+/// The headline for a lock that passed from one process to another, as the operations `old_grant`
+/// and `new_grant` show. Either it was taken before the holder's lease expired, or the holder still
+/// renewed its lease afterwards. `None` if the `named` operations show neither.
 fn takeover_headline(
     lease: Duration,
     words: &Words<'_>,
     named: &[usize],
-    [first, then]: [usize; 2],
+    [old_grant, new_grant]: [usize; 2],
 ) -> Option<String> {
-    let [hold, takeover] = [first, then].map(|op| words.relaxed(op));
+    let [hold, takeover] = [old_grant, new_grant].map(|op| words.relaxed(op));
+
+    let taken_by = takeover.returned?;
 
     // The lease runs from the holder's last renewal before the takeover, or from its acquire.
     let (late_renewals, timely_renewals): (Vec<&Recorded>, Vec<&Recorded>) = named
         .iter()
         .map(|&op| words.relaxed(op))
         .filter(|op| op.process == hold.process && has_renewed(op))
-        .partition(|op| takeover.returned < Some(op.called));
+        .partition(|op| op.called > taken_by);
     let mut expiry = timely_renewals.last().unwrap_or(&hold).call;
     let lease_nanos = u64::try_from(lease.as_nanos()).ok()?;
     expiry.time = Some(expiry.time?.checked_add(lease_nanos)?);
 
     let release = named
         .iter()
-        .filter(|&&op| op > first)
+        .filter(|&&op| op > old_grant)
         .map(|&op| words.relaxed(op))
         .find(|op| op.input.f == Function::Release && op.process == hold.process);
-    let is_held = release.is_none_or(|release| release.called > takeover.returned.unwrap_or(0));
+    let is_released = release.is_some_and(|release| release.called <= taken_by);
 
-    let taker = words.process(then);
-    let lock = words.it(then);
-    let holder = words.process(first);
+    let taker = words.process(new_grant);
+    let lock = words.it(new_grant);
+    let holder = words.process(old_grant);
     let had_it = words.moment(&takeover.end?);
-    if is_held && takeover.end?.time < expiry.time {
+    if !is_released && takeover.end?.time < expiry.time {
         return Some(format!(
             "{taker} had {lock} by {had_it}, but the lease of {holder} lasted until {}, and \
              {holder} had not released it",
@@ -344,7 +358,10 @@ fn takeover_headline(
     }
 
     // The takeover itself was allowed, but the old holder may not renew its lease after it.
-    if hold.returned >= Some(takeover.called) {
+    if hold
+        .returned
+        .is_some_and(|returned| returned >= takeover.called)
+    {
         return None;
     }
     let renewal = late_renewals.first()?;
@@ -356,7 +373,7 @@ fn takeover_headline(
 
 /// The headline if no more specific one applies. It blames an operation that `missed` an update, or
 /// a needless refusal of a lock, and otherwise just lists the `named` operations.
-fn headline(
+fn fallback_headline(
     promise: Promise,
     words: &Words<'_>,
     named: &[usize],

@@ -129,7 +129,7 @@ impl BriefCheck<'_> {
             if is_implied {
                 continue;
             }
-            let is_kept = self.keeps(promise, &self.keys[at], &mut attempts);
+            let is_kept = self.judge_part(promise, &self.keys[at], &mut attempts);
             if is_kept && spans_keys(promise) {
                 self.is_sequential[at] = true;
             }
@@ -138,9 +138,9 @@ impl BriefCheck<'_> {
         // Keys that each keep the promise may still break it together.
         let is_each_kept = attempts.example.is_none() && !attempts.is_undecided;
         let may_clash = spans_keys(promise) && inquiry.keys.len() > 1;
-        if is_each_kept && may_clash && !inquiry.is_implied(promise) {
+        if is_each_kept && may_clash && !inquiry.follows_from_linearizable_keys(promise) {
             attempts.steps = 0;
-            self.keeps(promise, &inquiry.whole, &mut attempts);
+            self.judge_part(promise, &inquiry.whole_history, &mut attempts);
         }
 
         // The next promise gets at most half of the steps that are left.
@@ -155,14 +155,15 @@ impl BriefCheck<'_> {
 
         // Nothing is broken, but that counts only if the history could have broken the promise.
         let parts = if spans_keys(promise) {
-            vec![&inquiry.whole]
+            vec![&inquiry.whole_history]
         } else {
             self.keys.iter().collect()
         };
-        let tested = coverage::occasions(&inquiry.total, promise, &parts);
+        let tested = coverage::count_testing_operations(&inquiry.total_work, promise, &parts);
         let follows_from_sequential = self.follows_from_sequential && !heeds_real_time(promise);
         let is_meaningful = follows_from_sequential
-            || coverage::gap(&inquiry.total, promise, parts.iter().copied()).is_none();
+            || coverage::why_untested(&inquiry.total_work, promise, parts.iter().copied())
+                .is_none();
         let why = if !self.is_whole {
             Doubt::TooLong
         } else if tested == 0 || !is_meaningful {
@@ -175,11 +176,17 @@ impl BriefCheck<'_> {
         Answer::Unknown { why, tested }
     }
 
-    /// Whether a part of the history is shown to keep the promise. A hard part gets only half of
-    /// the steps that are left, lest it hide a plainly broken one.
+    /// Judges one part of the history, and returns true if it is shown to keep the promise. Records
+    /// the steps spent, a lack of a result, and any violation in `attempts`.
     ///
-    /// The steps, a lack of a result, and any violation are noted in `attempts`.
-    fn keeps(&self, promise: Promise, part: &RecordedHistory, attempts: &mut Attempts) -> bool {
+    /// A hard part gets only half of the steps that are left, so that it cannot hide a plainly
+    /// broken one.
+    fn judge_part(
+        &self,
+        promise: Promise,
+        part: &RecordedHistory,
+        attempts: &mut Attempts,
+    ) -> bool {
         let inquiry = self.inquiry;
         let steps_left = self.steps.saturating_sub(attempts.steps);
         if steps_left == 0 {
@@ -187,8 +194,8 @@ impl BriefCheck<'_> {
             return false;
         }
 
-        let is_only_part = part.operations().len() == inquiry.whole.operations().len();
-        let attempt = inquiry.total.within(if is_only_part {
+        let is_only_part = part.operations().len() == inquiry.whole_history.operations().len();
+        let attempt = inquiry.total_work.within(if is_only_part {
             steps_left
         } else {
             steps_left / 2
@@ -208,7 +215,8 @@ impl BriefCheck<'_> {
         // Shrink only the first few broken keys. The best example is a direct one, of just two
         // calls by one process, or else the shortest.
         let best = attempts.example.as_ref();
-        if best.is_none_or(|best| !best.direct) && attempts.broken_keys <= EXAMPLES_MAX {
+        let has_direct_example = best.is_some_and(|best| best.direct);
+        if !has_direct_example && attempts.broken_keys <= EXAMPLES_MAX {
             let example = self.example(promise, part, suspects);
             let is_shorter =
                 best.is_none_or(|best| example.operations.len() < best.operations.len());
@@ -228,24 +236,9 @@ impl BriefCheck<'_> {
             history: shrunk,
             core,
             ..
-        } = shrink(&self.inquiry.total, decider, part, suspects);
+        } = shrink(&self.inquiry.total_work, decider, part, suspects);
 
-        // Shrinking strips the answers from updates, so look up each kept operation as it was
-        // recorded.
-        let kept_processes: FxHashMap<u64, u64> = shrunk
-            .operations()
-            .iter()
-            .map(|op| (op.call.index, op.process))
-            .collect();
-        let mut operations = Vec::new();
-        for op in self.history.operations() {
-            if let Some(&process) = kept_processes.get(&op.call.index) {
-                operations.push(Recorded {
-                    process,
-                    ..op.clone()
-                });
-            }
-        }
+        let mut operations = self.with_recorded_answers(&shrunk);
         let key = match by_key(&operations)[..] {
             [_] => key_of(&operations[0].input),
             _ => None,
@@ -259,11 +252,11 @@ impl BriefCheck<'_> {
         // version. If the promise ignores real time, only the initial value is known to be older.
         let knows_older = heeds_real_time(promise) || (spans_keys(promise) && sources.is_empty());
         let direct = match &violating[..] {
-            [first, then] => {
+            [first, second] => {
                 knows_older
-                    && first.process == then.process
-                    && first.input.key == then.input.key
-                    && answer(then).is_some_and(|answer| *answer != Default::default())
+                    && first.process == second.process
+                    && first.input.key == second.input.key
+                    && answer(second).is_some_and(|answer| *answer != Default::default())
             }
             _ => false,
         };
@@ -278,5 +271,25 @@ impl BriefCheck<'_> {
             operations,
             direct,
         }
+    }
+
+    /// Looks up each operation of `shrunk` as it was recorded, since shrinking strips the answers
+    /// from updates.
+    fn with_recorded_answers(&self, shrunk: &RecordedHistory) -> Vec<Recorded> {
+        let kept_processes: FxHashMap<u64, u64> = shrunk
+            .operations()
+            .iter()
+            .map(|op| (op.call.index, op.process))
+            .collect();
+        let mut operations = Vec::new();
+        for op in self.history.operations() {
+            if let Some(&process) = kept_processes.get(&op.call.index) {
+                operations.push(Recorded {
+                    process,
+                    ..op.clone()
+                });
+            }
+        }
+        operations
     }
 }

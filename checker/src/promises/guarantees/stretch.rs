@@ -12,6 +12,9 @@ use crate::spec::operations::Recorded;
 /// violates linearizability.
 const REACH: usize = 1_000;
 
+/// The most operations of a key whose answers may depend on all its updates.
+const OPERATIONS_WITH_SUMS_MAX: usize = 10 * REACH;
+
 /// Cuts from a long history a part that is short enough to judge: the operations on the suspects'
 /// key that are near the suspects, with the updates that their answers may rest on. If the history
 /// keeps a promise, so does this part. It is empty if it would be too long.
@@ -25,7 +28,7 @@ pub(super) fn around(
     let Some(first) = suspects.first() else {
         return excerpt(Vec::new());
     };
-    let of_key: Vec<Recorded> = history
+    let key_operations: Vec<Recorded> = history
         .operations()
         .iter()
         .filter(|op| op.input.key == first.input.key && counts(op))
@@ -35,31 +38,34 @@ pub(super) fn around(
         })
         .collect();
 
-    let suspect_places: Vec<usize> = suspects
+    let suspect_indices: Vec<usize> = suspects
         .iter()
-        .map(|suspect| of_key.partition_point(|op| op.called < suspect.called))
+        .map(|suspect| key_operations.partition_point(|op| op.called < suspect.called))
         .collect();
     let is_near = |op: u32| {
-        suspect_places
+        suspect_indices
             .iter()
             .any(|suspect| suspect.abs_diff(op as usize) <= REACH)
     };
     let attempt = Attempt::new(model, initial, budget.clone());
-    let Ok(facts) = facts(&attempt, &of_key, &is_near) else {
+    let Ok(facts) = facts(&attempt, &key_operations, &is_near) else {
         return excerpt(Vec::new());
     };
 
     // An answer that is a sum depends on all updates of its key, so only a short history may have
     // such answers.
-    let is_short = of_key.len() <= 10 * REACH;
+    let is_short = key_operations.len() <= OPERATIONS_WITH_SUMS_MAX;
     let mut needs = facts.iter().flat_map(|facts| &facts.needs);
     if !is_short && needs.any(|need| need.as_ending().is_none()) {
         return excerpt(Vec::new());
     }
 
-    let near: Vec<u32> = (0..).take(of_key.len()).filter(|&op| is_near(op)).collect();
+    let near: Vec<u32> = (0..)
+        .take(key_operations.len())
+        .filter(|&op| is_near(op))
+        .collect();
     let heeds_real_time = false;
-    let stretch = with_sources(&of_key, &facts, &near, heeds_real_time);
+    let stretch = with_sources(&key_operations, &facts, &near, heeds_real_time);
     if stretch.operations().len() > super::OPERATIONS_MAX {
         return excerpt(Vec::new());
     }

@@ -26,7 +26,7 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
         .collect();
     let acknowledged = adds.iter().filter(|(row, _)| row.fate.happened());
     let mut tally = LossTally {
-        acknowledged: positive(acknowledged.map(|(_, amount)| *amount.max(&0)).sum()),
+        acknowledged: clamp_to_u64(acknowledged.map(|(_, amount)| *amount.max(&0)).sum()),
         ..LossTally::default()
     };
 
@@ -49,39 +49,39 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
         return tally;
     };
 
-    // The final reads must lie in `least..=most`. Decrements of unknown outcome can excuse a
-    // further shortfall of `excusable`.
-    let mut least = initial;
-    let mut most = initial;
+    // The final reads must lie in `min_expected..=max_expected`. Decrements of unknown outcome can
+    // excuse a further shortfall of `excusable`.
+    let mut min_expected = initial;
+    let mut max_expected = initial;
     let mut checked = 0;
     let mut excusable = 0;
     let mut unknown_decrements = 0;
     for (row, amount) in adds {
         // An add that returned before the final reads is in all of them. Any other may or may not
         // be, and so moves only one bound.
-        if row.returned < reads.since {
-            least += amount;
-            most += amount;
+        if row.returned < reads.first_call {
+            min_expected += amount;
+            max_expected += amount;
             checked += amount.max(0);
         } else if amount >= 0 {
-            most += amount;
+            max_expected += amount;
         } else if row.fate == Fate::Unknown {
             excusable -= amount;
             unknown_decrements += 1;
         } else {
-            least += amount;
+            min_expected += amount;
         }
     }
 
-    tally.checked = positive(checked);
-    tally.lost = positive(least - excusable - highest_read);
-    tally.excused = positive(least - highest_read) - tally.lost;
+    tally.checked = clamp_to_u64(checked);
+    tally.lost = clamp_to_u64(min_expected - excusable - highest_read);
+    tally.excused = clamp_to_u64(min_expected - highest_read) - tally.lost;
     tally.unknown = if tally.excused > 0 {
         unknown_decrements
     } else {
         0
     };
-    tally.surplus = positive(lowest_read - most);
+    tally.surplus = clamp_to_u64(lowest_read - max_expected);
 
     // An amount that only early reads lack may have come back unread, so it is unchecked.
     if !reads.can_show_loss {
@@ -92,6 +92,6 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
 }
 
 /// Clamps an amount to the range of `u64`.
-fn positive(amount: i128) -> u64 {
+fn clamp_to_u64(amount: i128) -> u64 {
     u64::try_from(amount.max(0)).unwrap_or(u64::MAX)
 }

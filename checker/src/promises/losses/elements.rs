@@ -3,7 +3,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::compact::{Action, Fate, Row, ValueId};
 
-use super::key::{FinalReads, KeyOperations, LossTally, returned};
+use super::key::{FinalReads, KeyOperations, LossTally, returned_value};
 use crate::spec::values::{canonical, items};
 
 /// Counts the lost adds of one set. An add is lost if no final read has its element, and no remove
@@ -34,9 +34,11 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
 
     // The final reads have to show only the adds that had returned before them.
     let adds = key.completed(Action::Add);
-    for (number, add) in adds.filter(|(_, add)| add.returned < reads.since) {
+    for (number, add) in adds.filter(|(_, add)| add.returned < reads.first_call) {
         tally.checked += 1;
-        let may_be_removed = last_removes.get(&add.argument) >= Some(&add.called);
+        let may_be_removed = last_removes
+            .get(&add.argument)
+            .is_some_and(|&remove_returned| remove_returned >= add.called);
         if may_be_removed || final_elements.contains(&add.argument) {
             continue;
         }
@@ -46,7 +48,7 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
                 // These removes count once, however many adds they excuse.
                 tally.unknown += std::mem::take(removes);
             }
-            None => tally.lose(number, &reads),
+            None => tally.count_missing(number, &reads),
         }
     }
     tally
@@ -59,7 +61,7 @@ pub(super) fn count_log(key: &KeyOperations<'_>) -> LossTally {
         return tally;
     };
     let shown = reads.rows.iter().flat_map(|read| match offset(key, read) {
-        Some(offset) => vec![(offset, returned(read))],
+        Some(offset) => vec![(offset, returned_value(read))],
         None => elements(key, read),
     });
     let mut copies: FxHashMap<ValueId, u64> = FxHashMap::default();
@@ -67,11 +69,11 @@ pub(super) fn count_log(key: &KeyOperations<'_>) -> LossTally {
         *copies.entry(value).or_default() += 1;
     }
     let appends = key.completed(Action::Append);
-    for (number, append) in appends.filter(|(_, append)| append.returned < reads.since) {
+    for (number, append) in appends.filter(|(_, append)| append.returned < reads.first_call) {
         tally.checked += 1;
         match copies.get_mut(&append.argument) {
             Some(left @ 1..) => *left -= 1,
-            _ => tally.lose(number, &reads),
+            _ => tally.count_missing(number, &reads),
         }
     }
     tally
@@ -85,7 +87,7 @@ fn read_one_by_one<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
         .collect();
     let empty = reads
         .iter()
-        .filter(|(_, read)| returned(read) == ValueId::NULL);
+        .filter(|(_, read)| returned_value(read) == ValueId::NULL);
     let end = empty.filter_map(|(_, read)| offset(key, read)).min()?;
     let offsets: FxHashSet<usize> = reads
         .iter()
@@ -105,7 +107,7 @@ fn offset(key: &KeyOperations<'_>, read: &Row) -> Option<usize> {
 /// The elements of a whole read that any operation names, each with its offset.
 fn elements(key: &KeyOperations<'_>, read: &Row) -> Vec<(usize, ValueId)> {
     let values = key.history.values();
-    let list = values.get(returned(read));
+    let list = values.get(returned_value(read));
     let all = items(&list).iter().enumerate();
     all.filter_map(|(offset, element)| Some((offset, values.find(&canonical(element))?)))
         .collect()

@@ -37,7 +37,7 @@ pub(super) struct FinalReads<'a> {
     pub(super) rows: Vec<&'a Row>,
     /// When the first final read was called. All of them must show the updates that had returned by
     /// then.
-    pub(super) since: Position,
+    pub(super) first_call: Position,
     /// The operation number of the last final read.
     pub(super) last: u32,
     /// Whether that read came at the end of the history. An earlier one can show that an update
@@ -120,7 +120,7 @@ impl<'a> FinalReads<'a> {
     pub(super) fn of(key: &KeyOperations<'a>, reads: &[(u32, &'a Row)]) -> Option<Self> {
         let last = reads.iter().map(|(number, _)| *number).max()?;
         Some(FinalReads {
-            since: reads.iter().map(|(_, row)| row.called).min()?,
+            first_call: reads.iter().map(|(_, row)| row.called).min()?,
             last,
             can_show_loss: key.is_at_the_end(last),
             rows: reads.iter().map(|(_, row)| *row).collect(),
@@ -139,7 +139,7 @@ impl LossTally {
 
     /// Counts a checked update that the reads lack as lost, or as unchecked if they cannot show a
     /// loss. The first lost update becomes the example.
-    pub(super) fn lose(&mut self, update: u32, reads: &FinalReads<'_>) {
+    pub(super) fn count_missing(&mut self, update: u32, reads: &FinalReads<'_>) {
         if !reads.can_show_loss {
             self.checked -= 1;
             return;
@@ -162,7 +162,7 @@ impl LossTally {
 }
 
 /// The value that a read returned; a missing value is null.
-pub(super) fn returned(row: &Row) -> ValueId {
+pub(super) fn returned_value(row: &Row) -> ValueId {
     match row.answer {
         ValueId::ABSENT => ValueId::NULL,
         answer => answer,

@@ -3,7 +3,7 @@
 use testimony_core::Promise;
 use testimony_core::compact::{Action, ValueId};
 
-use super::key::{KeyOperations, LossTally, returned};
+use super::key::{KeyOperations, LossTally, returned_value};
 use crate::promises::delivery::undelivered;
 
 /// Only a queue that was found empty in the end has lost what it never delivered.
@@ -13,7 +13,7 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let last = key.completed(Action::Dequeue).next_back();
     let is_emptied = last.is_some_and(|(number, last)| {
         key.follows_faults(number)
-            && returned(last) == ValueId::NULL
+            && returned_value(last) == ValueId::NULL
             && enqueues().all(|(_, row)| row.returned < last.called)
     });
     if !is_emptied {

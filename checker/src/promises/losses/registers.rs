@@ -5,7 +5,7 @@ use rustc_hash::FxHashSet;
 use testimony_core::Value;
 use testimony_core::compact::{Action, Fate, Row, ValueId};
 
-use super::key::{FinalReads, KeyOperations, LossTally, returned};
+use super::key::{FinalReads, KeyOperations, LossTally, returned_value};
 use crate::spec::values::canonical;
 
 /// The most appends to one key that are checked for loss, because each takes a search of the whole
@@ -35,13 +35,17 @@ fn count_appends(key: &KeyOperations<'_>) -> LossTally {
         Value::Null => Some("".into()),
         _ => None,
     };
-    let shown: Option<Vec<_>> = reads.rows.iter().map(|read| text(returned(read))).collect();
+    let shown: Option<Vec<_>> = reads
+        .rows
+        .iter()
+        .map(|read| text(returned_value(read)))
+        .collect();
     let appends = key.completed(Action::Append);
-    for (number, append) in appends.filter(|(_, row)| row.returned < reads.since) {
+    for (number, append) in appends.filter(|(_, row)| row.returned < reads.first_call) {
         if let (Some(shown), Some(piece)) = (&shown, text(append.argument)) {
             tally.checked += 1;
             if !shown.iter().any(|whole| whole.contains(&*piece)) {
-                tally.lose(number, &reads);
+                tally.count_missing(number, &reads);
             }
         }
     }
@@ -56,7 +60,10 @@ fn final_reads<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
 /// before it. It is only excused if a write of unknown outcome has a final value, since that may
 /// have taken effect late and overwritten it.
 fn count_writes(key: &KeyOperations<'_>) -> LossTally {
-    let writes = || key.rows().filter(|(_, row)| written(key, row).is_some());
+    let writes = || {
+        key.rows()
+            .filter(|(_, row)| written_value(key, row).is_some())
+    };
     let acknowledged = || writes().filter(|(_, row)| row.fate.happened());
     let mut tally = LossTally::of(acknowledged().count());
     let Some(reads) = final_reads(key) else {
@@ -73,13 +80,20 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
 
     // Find the writes behind the final values. A value that neither they nor the initial value
     // explain says nothing about losses.
-    let final_values: FxHashSet<ValueId> = reads.rows.iter().map(|read| returned(read)).collect();
+    let final_values: FxHashSet<ValueId> =
+        reads.rows.iter().map(|read| returned_value(read)).collect();
     let final_writes: Vec<(u32, &Row)> = writes()
-        .filter(|(_, row)| written(key, row).is_some_and(|value| final_values.contains(&value)))
+        .filter(|(_, row)| {
+            written_value(key, row).is_some_and(|value| final_values.contains(&value))
+        })
         .collect();
     let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
-    let made = final_writes.iter().filter_map(|(_, row)| written(key, row));
-    let explained: FxHashSet<ValueId> = made.chain(key.history.values().find(&initial)).collect();
+    let written_values = final_writes
+        .iter()
+        .filter_map(|(_, row)| written_value(key, row));
+    let explained: FxHashSet<ValueId> = written_values
+        .chain(key.history.values().find(&initial))
+        .collect();
     if !final_values.is_subset(&explained) {
         return tally;
     }
@@ -90,24 +104,20 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
     let last_final_return = completed_final.iter().map(|(_, row)| row.returned).max();
 
     // A final value proves that its write of unknown outcome took effect. So that write counts like
-    // a completed one for as long as its client waited for it. A final null proves nothing: lost
-    // data looks the same.
-    let waited_until = unknown_final
-        .iter()
-        .filter(|(_, row)| written(key, row) != Some(ValueId::NULL))
-        .map(|(number, _)| key.history.operation(*number as usize).end)
-        .map(|end| end.map_or(u64::MAX, |end| end.index))
-        .max();
+    // a completed one for as long as its client waited for it.
+    let last_timeout = last_timeout_index(key, &unknown_final);
 
-    for (number, write) in acknowledged().filter(|(_, row)| row.returned < reads.since) {
+    for (number, write) in acknowledged().filter(|(_, row)| row.returned < reads.first_call) {
         tally.checked += 1;
-        let is_final_or_overwritten = last_final_return >= Some(write.called)
-            || waited_until > Some(key.history.index(number as usize));
+        let call_index = key.history.index(number as usize);
+        let is_final_or_overwritten = last_final_return
+            .is_some_and(|returned| returned >= write.called)
+            || last_timeout.is_some_and(|timeout| timeout > call_index);
         if is_final_or_overwritten {
             continue;
         }
         if unknown_final.is_empty() {
-            tally.lose(number, &reads);
+            tally.count_missing(number, &reads);
         } else {
             tally.excused += 1;
             tally.unknown = unknown_final.len() as u64;
@@ -116,8 +126,19 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
     tally
 }
 
+/// Returns the index of the last event at which a client stopped waiting for one of these writes,
+/// or `u64::MAX` if one never did. Writes of null do not count, since lost data looks the same.
+fn last_timeout_index(key: &KeyOperations<'_>, unknown_writes: &[(u32, &Row)]) -> Option<u64> {
+    unknown_writes
+        .iter()
+        .filter(|(_, row)| written_value(key, row) != Some(ValueId::NULL))
+        .map(|(number, _)| key.history.operation(*number as usize).end)
+        .map(|end| end.map_or(u64::MAX, |end| end.index))
+        .max()
+}
+
 /// The value that an operation leaves, if it changes any.
-pub(super) fn written(key: &KeyOperations<'_>, row: &Row) -> Option<ValueId> {
+pub(super) fn written_value(key: &KeyOperations<'_>, row: &Row) -> Option<ValueId> {
     match row.action {
         Action::Write if row.argument == ValueId::ABSENT => Some(ValueId::NULL),
         Action::Write => Some(row.argument),

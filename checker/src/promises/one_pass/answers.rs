@@ -14,6 +14,9 @@ const ANSWERED: &str = "answered";
 const REPEATED: &str = "repeated";
 const WRONG: &str = "wrong";
 
+/// The rank of every violation here, since each of these promises has a single rule.
+const ONLY_RULE: u8 = 0;
+
 fn require_an_answer(inspection: &Inspection<'_>) -> Result<(), Reason> {
     match inspection.census.number(ANSWERED) {
         0 => Err(Reason::Untested("no call has an answer".to_owned())),
@@ -28,14 +31,14 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
     inspection.census.begin("ids", &[ANSWERED, REPEATED]);
 
     // By key and id: the first operation that was given it.
-    let mut given: FxHashMap<(ValueId, ValueId), u32> = FxHashMap::default();
+    let mut first_recipients: FxHashMap<(ValueId, ValueId), u32> = FxHashMap::default();
     for (op, row) in (0..)
         .zip(history.rows())
         .filter(|(_, row)| row.fate.happened())
     {
         inspection.check_stop()?;
         inspection.census.count(ANSWERED, &|| None);
-        let first = match given.entry((row.key, row.answer)) {
+        let first = match first_recipients.entry((row.key, row.answer)) {
             Entry::Occupied(first) => *first.get(),
             Entry::Vacant(free) => {
                 free.insert(op);
@@ -45,13 +48,13 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
 
         let id = answer(history, op);
         inspection.census.count(REPEATED, &|| Some(id.clone()));
-        inspection.accuse(0, &|| {
+        inspection.accuse(ONLY_RULE, &|| {
             let excerpt = Excerpt::of(history, "source of ids", &[first, op]);
             let headline = format!(
                 "{} was given the id {} at {}, but {} was given the same id {}",
                 excerpt.process(op),
                 short(&id),
-                excerpt.began(op),
+                excerpt.call_time_text(op),
                 excerpt.process(first),
                 excerpt.returned(first)
             );
@@ -73,13 +76,13 @@ pub(super) fn inspect_echoes(inspection: &mut Inspection<'_>) -> Result<(), Reas
             continue;
         }
         inspection.census.count(WRONG, &|| None);
-        inspection.accuse(0, &|| {
+        inspection.accuse(ONLY_RULE, &|| {
             let excerpt = Excerpt::of(history, "service", &[op]);
             let headline = format!(
                 "{} asked for an echo of {} at {}, but was answered {}",
                 excerpt.process(op),
                 short(&history.values().get(row.argument)),
-                excerpt.began(op),
+                excerpt.call_time_text(op),
                 short(&answer(history, op))
             );
             excerpt.into_counterexample(headline)

@@ -66,7 +66,7 @@ impl Excerpt {
         self.words().it(self.place(op))
     }
 
-    pub(super) fn began(&self, op: u32) -> String {
+    pub(super) fn call_time_text(&self, op: u32) -> String {
         self.words().began(self.place(op))
     }
 

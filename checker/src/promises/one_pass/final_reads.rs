@@ -32,7 +32,7 @@ pub(super) struct FinalStretch {
     from: u32,
     updates: LastUpdates,
     /// A value that was read before this position has had the quiet time to spread.
-    pub(super) calm: Position,
+    pub(super) quiet_start: Position,
 }
 
 fn is_read(row: &Row) -> bool {
@@ -93,11 +93,12 @@ impl FinalStretch {
         FinalStretch {
             from: u32::MAX,
             updates: LastUpdates::default(),
-            calm: 0,
+            quiet_start: 0,
         }
     }
 
-    /// Finds the final reads, and counts them in the census.
+    /// Finds where the final reads begin: those that follow the last update and a quiet time, and
+    /// so must show the converged state. Counts them in the census.
     ///
     /// # Errors
     /// Says why there are none, and what helps.
@@ -105,52 +106,63 @@ impl FinalStretch {
         let history = inspection.history;
         let circumstances = inspection.circumstances;
         let updates = LastUpdates::find(history);
-        let late = updates.later_reads(history);
+        let reads_after_updates = updates.later_reads(history);
         let advice = "End the test with a quiet time, and then read every key at every node";
-        let none = || format!("no read completed after the last update. {advice}");
-        if late.is_empty() {
-            return Err(none());
+        let no_read_error = || format!("no read completed after the last update. {advice}");
+        if reads_after_updates.is_empty() {
+            return Err(no_read_error());
         }
 
         // An index that the caller names overrides the quiet time.
-        let (from, calm) = match circumstances.final_from {
+        let (from, quiet_start) = match circumstances.final_from {
             Some(index) => {
-                let first = *late
+                let first = *reads_after_updates
                     .iter()
                     .find(|&&op| history.index(op as usize) >= index)
-                    .ok_or_else(none)?;
+                    .ok_or_else(no_read_error)?;
                 (first, row(history, first).called)
             }
             None => {
-                let marked: Vec<u32> = late
+                let marked_final: Vec<u32> = reads_after_updates
                     .iter()
                     .copied()
                     .filter(|&op| is_marked_after_heal(inspection, op))
                     .collect();
 
                 // If no read came late enough, one that is marked as final is taken at its word.
-                let from = match after_quiet_time(inspection, &late, &marked) {
+                let from = match first_read_after_quiet_time(
+                    inspection,
+                    &reads_after_updates,
+                    &marked_final,
+                ) {
                     Ok(from) => from,
-                    Err(why) => *marked.first().ok_or(why)?,
+                    Err(why) => *marked_final.first().ok_or(why)?,
                 };
-                let calm = updates.end.unwrap_or(0).min(row(history, from).called);
-                (from, calm)
+                let quiet_start = updates.end.unwrap_or(0).min(row(history, from).called);
+                (from, quiet_start)
             }
         };
         let stretch = FinalStretch {
             from,
             updates,
-            calm,
+            quiet_start,
         };
 
+        stretch.count_reads(inspection);
+        Ok(stretch)
+    }
+
+    /// Notes in the census where the final reads begin, and how many were answered and unanswered.
+    fn count_reads(&self, inspection: &mut Inspection<'_>) {
+        let history = inspection.history;
         let reads = (0..)
             .zip(history.rows())
-            .skip(from as usize)
-            .filter(|&(op, row)| is_read(row) && stretch.has(history, op));
+            .skip(self.from as usize)
+            .filter(|&(op, row)| is_read(row) && self.has(history, op));
         let answered = reads.clone().filter(|(_, row)| row.fate.happened()).count() as u64;
-        inspection.census.final_reads = Some((answered, reads.count() as u64 - answered));
-        inspection.census.final_from = Some(history.index(from as usize));
-        Ok(stretch)
+        let unanswered = reads.count() as u64 - answered;
+        inspection.census.final_reads = Some((answered, unanswered));
+        inspection.census.final_from = Some(history.index(self.from as usize));
     }
 
     pub(super) fn has(&self, history: &CompactHistory, read: u32) -> bool {
@@ -170,11 +182,12 @@ fn is_marked_after_heal(inspection: &Inspection<'_>, read: u32) -> bool {
     is_healed && circumstances.marked.binary_search(&index).is_ok()
 }
 
-/// The first of the `late` reads that was invoked after the quiet time. For a `marked` one that
-/// time is the least that the promise allows.
-fn after_quiet_time(
+/// Finds the first read that was invoked after the quiet time, which replicas get to converge after
+/// the last update or heal. A read that is `marked` as final need wait only the least time that the
+/// promise allows. The error says why no read qualifies.
+fn first_read_after_quiet_time(
     inspection: &Inspection<'_>,
-    late: &[u32],
+    reads_after_updates: &[u32],
     marked: &[u32],
 ) -> Result<u32, String> {
     let history = inspection.history;
@@ -187,18 +200,18 @@ fn after_quiet_time(
         );
     }
 
-    let named = inspection.promise.quiet_time();
+    let promised_wait = inspection.promise.quiet_time();
     let called = |op: u32| call_time(history, op as usize);
 
     // Measure the wait up to the last read of a whole object. A `contains` counts only if there is
     // no such read.
-    let last = late
+    let last_read = reads_after_updates
         .iter()
         .rfind(|&&op| row(history, op).action != Action::Contains)
-        .or(late.last());
-    let Some(last) = last.and_then(|&op| called(op)) else {
-        return match named {
-            Some(Duration::ZERO) => Ok(late[0]),
+        .or(reads_after_updates.last());
+    let Some(last_call) = last_read.and_then(|&op| called(op)) else {
+        return match promised_wait {
+            Some(Duration::ZERO) => Ok(reads_after_updates[0]),
             _ => Err(
                 "the history has no times, which would show its final reads. If the reads \
                       after the last update are final, promise \"eventual 0s\""
@@ -207,31 +220,22 @@ fn after_quiet_time(
         };
     };
 
-    // If the promise demands no wait, ignore the updates' times: the reads in `late` already follow
-    // every update.
-    let ends = operations(history)
-        .filter(|(_, row)| is_update(row) && named != Some(Duration::ZERO))
-        .filter_map(|(op, _)| return_time(history, op as usize).or(called(op)));
-    let healed_at = Some(circumstances.healed_at).filter(|time| *time > 0);
-    let slack = circumstances.clock_error.saturating_mul(2);
-    let calm = ends
-        .chain(healed_at)
-        .max()
-        .map_or(0, |time| time.saturating_add(slack));
-    let longest = last.saturating_sub(calm);
-    let named = named.map(|quiet| u64::try_from(quiet.as_nanos()).unwrap_or(u64::MAX));
+    let quiet_start = quiet_start_time(inspection);
+    let longest = last_call.saturating_sub(quiet_start);
+    let promised_wait =
+        promised_wait.map(|quiet| u64::try_from(quiet.as_nanos()).unwrap_or(u64::MAX));
 
     // Unless the promise names a wait, the final reads are those in the second half of the time
     // after the last update or heal, and no earlier than `QUIET_MIN` into it.
-    let quiet = named.unwrap_or((longest / 2).max(QUIET_MIN));
+    let quiet = promised_wait.unwrap_or((longest / 2).max(QUIET_MIN));
     let first_after = |reads: &[u32], wait: u64| {
         reads
             .iter()
             .copied()
-            .find(|&op| called(op) >= Some(calm.saturating_add(wait)))
+            .find(|&op| called(op).is_some_and(|time| time >= quiet_start.saturating_add(wait)))
     };
-    let first_late = first_after(late, quiet);
-    let first_marked = first_after(marked, named.unwrap_or(QUIET_MIN));
+    let first_late = first_after(reads_after_updates, quiet);
+    let first_marked = first_after(marked, promised_wait.unwrap_or(QUIET_MIN));
 
     let first = first_late.into_iter().chain(first_marked).min();
     first.ok_or_else(|| {
@@ -243,4 +247,25 @@ fn after_quiet_time(
              shorter time, as in --promise \"eventual {longest}ms\""
         )
     })
+}
+
+/// Returns the time at which the last update ended or the last fault was healed, plus the error of
+/// two clocks; 0 if there is neither.
+fn quiet_start_time(inspection: &Inspection<'_>) -> u64 {
+    let history = inspection.history;
+    let circumstances = inspection.circumstances;
+
+    // If the promise demands no wait, it is enough that a read follows every update by position.
+    let demands_wait = inspection.promise.quiet_time() != Some(Duration::ZERO);
+    let update_ends = operations(history)
+        .filter(|(_, row)| is_update(row) && demands_wait)
+        .filter_map(|(op, _)| {
+            return_time(history, op as usize).or(call_time(history, op as usize))
+        });
+    let healed_at = Some(circumstances.healed_at).filter(|time| *time > 0);
+    let slack = circumstances.clock_error.saturating_mul(2);
+    update_ends
+        .chain(healed_at)
+        .max()
+        .map_or(0, |time| time.saturating_add(slack))
 }

@@ -50,7 +50,7 @@ pub(super) struct Inspection<'a> {
     pub(super) keys: usize,
     /// The best counterexample so far, with the rank of the rule that it breaks. The lowest rank
     /// wins, and then the first found.
-    pub(super) breach: Option<(u8, Counterexample)>,
+    pub(super) violation: Option<(u8, Counterexample)>,
 }
 
 impl<'a> Inspection<'a> {
@@ -65,7 +65,7 @@ impl<'a> Inspection<'a> {
             circumstances,
             census: Census::default(),
             keys: 1,
-            breach: None,
+            violation: None,
         }
     }
 
@@ -73,11 +73,11 @@ impl<'a> Inspection<'a> {
     /// it did. One bug breaks many rules, and the lowest rank is the one nearest to its cause.
     pub(super) fn accuse(&mut self, rank: u8, build: &dyn Fn() -> Counterexample) -> bool {
         let is_better = self
-            .breach
+            .violation
             .as_ref()
             .is_none_or(|&(lowest, _)| rank < lowest);
         if is_better {
-            self.breach = Some((rank, build()));
+            self.violation = Some((rank, build()));
             self.census.may_have_started_filled = false;
         }
         is_better

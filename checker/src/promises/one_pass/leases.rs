@@ -92,7 +92,7 @@ impl LeasedLock {
         let mut lock = LeasedLock::default();
         // By client: the index of its present hold.
         let mut current_holds = FxHashMap::default();
-        let mut had_unknown = FxHashSet::default();
+        let mut clients_with_unknown_outcome = FxHashSet::default();
 
         for &op in operations {
             let operation = row(history, op);
@@ -103,28 +103,28 @@ impl LeasedLock {
                 Some(end) if operation.fate.happened() => end.saturating_add(slack),
                 _ => u64::MAX,
             };
-            let span = TimeBounds {
+            let call_span = TimeBounds {
                 earliest: called,
                 latest,
             };
             let expiry = called.saturating_add(lease);
 
             // After an unknown outcome, a client's releases cannot be paired with its acquires.
-            if had_unknown.contains(&client) {
+            if clients_with_unknown_outcome.contains(&client) {
                 return None;
             }
             if operation.fate == Fate::Unknown {
-                had_unknown.insert(client);
+                clients_with_unknown_outcome.insert(client);
             }
 
             match (operation.action, operation.fate, answer(history, op)) {
                 (Action::Acquire, Fate::Unknown, _) => lock.unknown_acquires.push(called),
-                (Action::Acquire, _, Value::Bool(false)) => lock.refusals.push(span),
+                (Action::Acquire, _, Value::Bool(false)) => lock.refusals.push(call_span),
                 (Action::Acquire, _, Value::Null | Value::Bool(true) | Value::Int(_)) => {
                     current_holds.insert(client, lock.holds.len());
                     lock.holds.push(LeaseHold {
                         token: history.values().integer(operation.answer),
-                        granted: span,
+                        granted: call_span,
                         ended: TimeBounds {
                             earliest: expiry,
                             latest: u64::MAX,
@@ -133,12 +133,14 @@ impl LeasedLock {
                 }
                 (Action::Renew, Fate::Unknown, _) | (Action::Renew, _, Value::Bool(false)) => {}
                 (Action::Renew, ..) => {
-                    lock.holds[*current_holds.get(&client)?].ended.earliest = expiry;
+                    let hold = *current_holds.get(&client)?;
+                    lock.holds[hold].ended.earliest = expiry;
                 }
                 (Action::Release, _, Value::Null | Value::Bool(true)) => {
-                    let ended = &mut lock.holds[current_holds.remove(&client)?].ended;
+                    let hold = current_holds.remove(&client)?;
+                    let ended = &mut lock.holds[hold].ended;
                     ended.earliest = ended.earliest.min(called);
-                    ended.latest = span.latest;
+                    ended.latest = call_span.latest;
                 }
                 _ => return None,
             }
@@ -173,23 +175,12 @@ impl LeasedLock {
             free_from = hold.ended.earliest.max(start);
         }
 
-        // Find the refusals that overlap no hold. For the gap before each hold, and the one after
-        // the last, keep the earliest return of such a refusal.
-        let mut refused_in_gap = vec![None; starts.len() + 1];
-        for refusal in self.refusals {
-            let called = refusal.earliest;
-            let returned = refusal.latest;
-            let next_hold = starts.partition_point(|&start| start <= returned);
-            if self.holds[..next_hold]
-                .last()
-                .is_none_or(|hold| hold.ended.latest < called)
-            {
-                refused_in_gap[next_hold] = Some(
-                    refused_in_gap[next_hold]
-                        .map_or(returned, |earliest: u64| earliest.min(returned)),
-                );
-            }
-        }
+        self.explains_refusals(&starts, lease)
+    }
+
+    /// Whether the lock can have been held during every refusal, if the holds begin at `starts`.
+    fn explains_refusals(self, starts: &[u64], lease: u64) -> bool {
+        let refused_in_gap = self.earliest_refusal_by_gap(starts);
 
         // If an acquire was refused between two known holds, an acquire of unknown outcome must
         // have held the lock, with a lease that expires before the next hold.
@@ -207,5 +198,23 @@ impl LeasedLock {
             }
         }
         true
+    }
+
+    /// Finds the refusals that overlap no hold. Returns the earliest return of such a refusal for
+    /// the gap before each hold, and for the gap after the last.
+    fn earliest_refusal_by_gap(&self, starts: &[u64]) -> Vec<Option<u64>> {
+        let mut by_gap = vec![None; starts.len() + 1];
+        for refusal in &self.refusals {
+            let returned = refusal.latest;
+            let next_hold = starts.partition_point(|&start| start <= returned);
+            let overlaps_hold = self.holds[..next_hold]
+                .last()
+                .is_some_and(|hold| hold.ended.latest >= refusal.earliest);
+            if !overlaps_hold {
+                let earliest = by_gap[next_hold].get_or_insert(returned);
+                *earliest = returned.min(*earliest);
+            }
+        }
+        by_gap
     }
 }

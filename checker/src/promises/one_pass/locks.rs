@@ -74,7 +74,7 @@ struct LockHolds<'a> {
 struct RefusedAcquire {
     op: u32,
     /// The permits that the refused process itself held at the time.
-    own: PermitCounts,
+    own_permits: PermitCounts,
 }
 
 /// A number of held permits, or a change of it.
@@ -129,9 +129,9 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
             possible: Vec::new(),
             refusals: Vec::new(),
         };
-        lock.pair(inspection);
-        lock.count_holders(permits, inspection)?;
-        lock.explain_refusals(permits, inspection)?;
+        lock.pair_acquires_with_releases(inspection);
+        lock.check_permit_limit(permits, inspection)?;
+        lock.check_refusals(permits, inspection)?;
     }
 
     if inspection.census.number(GRANTED) == 0 {
@@ -141,7 +141,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
 }
 
 /// The beginnings and ends of some spans, in order. A brief hold ends before it begins.
-fn edges(spans: &[HeldSpan]) -> Vec<SpanBoundary> {
+fn sorted_boundaries(spans: &[HeldSpan]) -> Vec<SpanBoundary> {
     let both = |(span, held): (usize, &HeldSpan)| {
         [
             SpanBoundary {
@@ -156,9 +156,9 @@ fn edges(spans: &[HeldSpan]) -> Vec<SpanBoundary> {
             },
         ]
     };
-    let mut edges: Vec<_> = spans.iter().enumerate().flat_map(both).collect();
-    edges.sort_unstable();
-    edges
+    let mut boundaries: Vec<_> = spans.iter().enumerate().flat_map(both).collect();
+    boundaries.sort_unstable();
+    boundaries
 }
 
 impl LockHolds<'_> {
@@ -175,7 +175,7 @@ impl LockHolds<'_> {
     /// Unknown outcomes leave open how many permits a process has, so this makes two lists. The
     /// `certain` holds can prove that too many were granted, and the `possible` ones can explain a
     /// refusal.
-    fn pair(&mut self, inspection: &mut Inspection<'_>) {
+    fn pair_acquires_with_releases(&mut self, inspection: &mut Inspection<'_>) {
         let history = self.history;
         let false_id = history.values().find(&Value::Bool(false));
         let mut holders: FxHashMap<u64, HolderState> = FxHashMap::default();
@@ -191,17 +191,7 @@ impl LockHolds<'_> {
             let is_refused = Some(operation.answer) == false_id;
             match (operation.action, operation.fate) {
                 (Action::Acquire, _) if is_refused => {
-                    let mut own = PermitCounts::default();
-                    if !self.is_reentrant {
-                        own.possible = holder.possible.len().cast_signed();
-                        own.granted = holder.granted.cast_signed();
-                    }
-                    self.refusals.push(RefusedAcquire { op, own });
-                    if self.is_reentrant && !holder.certain.is_empty() {
-                        inspection.accuse(LockRule::RefusedIfFull as u8, &|| {
-                            self.refused_holder(holder.first, op)
-                        });
-                    }
+                    self.record_refusal(holder, op, inspection);
                 }
                 (Action::Acquire, Fate::Unknown) => holder.possible.push(op),
                 (Action::Acquire, _) => {
@@ -228,20 +218,40 @@ impl LockHolds<'_> {
             if certainly_held > holder.certain.len() {
                 holder.certain.push(op);
             } else if certainly_held < holder.certain.len() {
-                self.end_certain(holder, Some(op));
+                self.end_certain_hold(holder, Some(op));
             }
         }
 
-        // A permit that was never released is held for ever.
+        self.end_unreleased_holds(holders);
+    }
+
+    /// Records each permit that was never released as held for ever.
+    fn end_unreleased_holds(&mut self, holders: FxHashMap<u64, HolderState>) {
         let mut holders: Vec<HolderState> = holders.into_values().collect();
         holders.sort_unstable_by_key(|holder| holder.first);
         for holder in &mut holders {
             while !holder.certain.is_empty() {
-                self.end_certain(holder, None);
+                self.end_certain_hold(holder, None);
             }
             while !holder.possible.is_empty() {
-                self.end_possible(holder, None);
+                self.end_possible_hold(holder, None);
             }
+        }
+    }
+
+    /// Records a refused acquire with the permits that its own process held. Accuses a reentrant
+    /// lock that refuses its holder.
+    fn record_refusal(&mut self, holder: &HolderState, op: u32, inspection: &mut Inspection<'_>) {
+        let mut own_permits = PermitCounts::default();
+        if !self.is_reentrant {
+            own_permits.possible = holder.possible.len().cast_signed();
+            own_permits.granted = holder.granted.cast_signed();
+        }
+        self.refusals.push(RefusedAcquire { op, own_permits });
+        if self.is_reentrant && !holder.certain.is_empty() {
+            inspection.accuse(LockRule::RefusedIfFull as u8, &|| {
+                self.refused_holder(holder.first, op)
+            });
         }
     }
 
@@ -258,7 +268,7 @@ impl LockHolds<'_> {
             self.hold_briefly(holder, acquire, op);
         }
         holder.granted = holder.granted.saturating_sub(1);
-        self.end_possible(holder, Some(op));
+        self.end_possible_hold(holder, Some(op));
     }
 
     /// Notes a hold at some moment between the call of an acquire and the return of its `proof`.
@@ -276,7 +286,7 @@ impl LockHolds<'_> {
     }
 
     /// Ends the holder's innermost certain hold at the call of `release`, or never if it is `None`.
-    fn end_certain(&mut self, holder: &mut HolderState, release: Option<u32>) {
+    fn end_certain_hold(&mut self, holder: &mut HolderState, release: Option<u32>) {
         let acquire = holder.certain.pop();
         let is_outermost = !self.is_reentrant || holder.certain.is_empty();
         if !is_outermost {
@@ -295,7 +305,7 @@ impl LockHolds<'_> {
 
     /// Ends the holder's innermost possible hold at the return of `release`, or never if it is
     /// `None`.
-    fn end_possible(&mut self, holder: &mut HolderState, release: Option<u32>) {
+    fn end_possible_hold(&mut self, holder: &mut HolderState, release: Option<u32>) {
         let acquire = holder.possible.pop();
         let is_outermost = !self.is_reentrant || holder.possible.is_empty();
         let until = release.map_or(NEVER, |release| row(self.history, release).returned);
@@ -322,44 +332,51 @@ impl LockHolds<'_> {
     /// A hold is certain `from` the return of its acquire `until` the call of its release. If
     /// `until` comes first, as with equal times, the hold is brief: it is only known to have
     /// existed at some moment between the two.
-    fn count_holders(&self, permits: usize, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+    fn check_permit_limit(
+        &self,
+        permits: usize,
+        inspection: &mut Inspection<'_>,
+    ) -> Result<(), Reason> {
         let client = |span: &HeldSpan| self.history.client(span.acquire);
         let mut ongoing: FxHashSet<usize> = FxHashSet::default();
 
-        for edge in edges(&self.certain) {
+        for boundary in sorted_boundaries(&self.certain) {
             inspection.check_stop()?;
-            let hold = self.certain[edge.span];
+            let hold = self.certain[boundary.span];
             let is_brief = hold.until < hold.from;
+
+            if !is_brief && boundary.is_end {
+                ongoing.remove(&boundary.span);
+                continue;
+            }
+            if is_brief && !boundary.is_end {
+                // A brief hold was judged at its end, which comes first.
+                continue;
+            }
 
             // A brief hold conflicts only with other processes' holds that last through all its
             // possible moments. Its `depth` counts the permits of its own process.
-            let others = || {
+            let conflicting_holds = || {
                 ongoing.iter().map(|&at| self.certain[at]).filter(|span| {
                     client(span) != client(&hold) && (!is_brief || span.until > hold.from)
                 })
             };
-            let is_excess = if is_brief {
-                ongoing.len() + hold.depth > permits && others().count() + hold.depth > permits
+            let exceeds_limit = if is_brief {
+                ongoing.len() + hold.depth > permits
+                    && conflicting_holds().count() + hold.depth > permits
             } else {
                 ongoing.len() >= permits
             };
 
-            // Each hold is judged at its first boundary, which for a brief one is its end.
-            let is_first_boundary = edge.is_end == is_brief;
-            if is_first_boundary && is_excess {
+            if exceeds_limit {
                 inspection.census.count(TOO_MANY, &|| None);
                 inspection.accuse(LockRule::WithinLimit as u8, &|| {
-                    self.too_many(hold, others().collect(), permits)
+                    self.too_many_holders(hold, conflicting_holds().collect(), permits)
                 });
             }
 
-            if is_brief {
-                continue;
-            }
-            if edge.is_end {
-                ongoing.remove(&edge.span);
-            } else {
-                ongoing.insert(edge.span);
+            if !is_brief {
+                ongoing.insert(boundary.span);
             }
         }
         Ok(())
@@ -370,55 +387,55 @@ impl LockHolds<'_> {
     ///
     /// One sweep over the starts and ends of the possible holds counts the permits in two ways: all
     /// that are `possible`, and only those that an acknowledged acquire was `granted`.
-    fn explain_refusals(
+    fn check_refusals(
         &self,
         permits: usize,
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
         let history = self.history;
-        let edges = edges(&self.possible);
-        let mut of_all_clients = PermitCounts::default();
+        let boundaries = sorted_boundaries(&self.possible);
+        let mut total = PermitCounts::default();
         let mut by_client = FxHashMap::<u64, PermitCounts>::default();
-        let mut next_edge = 0;
+        let mut next_boundary = 0;
 
-        for &RefusedAcquire { op, own } in &self.refusals {
+        for &RefusedAcquire { op, own_permits } in &self.refusals {
             inspection.check_stop()?;
             let refusal = row(history, op);
             let client = history.client(op);
 
             // Sweep on to the call of the refused acquire.
-            while let Some(edge) = edges
-                .get(next_edge)
-                .filter(|edge| edge.position < refusal.called)
+            while let Some(boundary) = boundaries
+                .get(next_boundary)
+                .filter(|boundary| boundary.position < refusal.called)
             {
-                let (holder, change) = self.change_at(edge);
-                of_all_clients.add(change);
+                let (holder, change) = self.change_at(boundary);
+                total.add(change);
                 by_client.entry(holder).or_default().add(change);
-                next_edge += 1;
+                next_boundary += 1;
             }
 
             // The client's own permits count by the order of its calls, and not by their positions.
             let own_by_position = by_client.get(&client).copied().unwrap_or_default();
-            let mut held = PermitCounts {
-                possible: of_all_clients.possible - own_by_position.possible + own.possible,
-                granted: of_all_clients.granted - own_by_position.granted + own.granted,
+            let mut held_permits = PermitCounts {
+                possible: total.possible - own_by_position.possible + own_permits.possible,
+                granted: total.granted - own_by_position.granted + own_permits.granted,
             };
 
             // Follow the other clients' holds until the refusal returns.
-            let is_full = |held: isize| held.cast_unsigned() >= permits;
-            let mut may_be_full = is_full(held.possible);
-            let mut is_full_by_grants = is_full(held.granted);
-            for edge in &edges[next_edge..] {
-                if is_full_by_grants || edge.position > refusal.returned {
+            let is_full = |held_permits: isize| held_permits.cast_unsigned() >= permits;
+            let mut may_be_full = is_full(held_permits.possible);
+            let mut is_full_by_grants = is_full(held_permits.granted);
+            for boundary in &boundaries[next_boundary..] {
+                if is_full_by_grants || boundary.position > refusal.returned {
                     break;
                 }
-                let (holder, change) = self.change_at(edge);
+                let (holder, change) = self.change_at(boundary);
                 if holder == client {
                     continue;
                 }
-                held.add(change);
-                may_be_full |= is_full(held.possible);
-                is_full_by_grants |= is_full(held.granted);
+                held_permits.add(change);
+                may_be_full |= is_full(held_permits.possible);
+                is_full_by_grants |= is_full(held_permits.granted);
             }
 
             inspection.census.count(REFUSED, &|| None);
@@ -433,9 +450,9 @@ impl LockHolds<'_> {
     }
 
     /// The client at a boundary of a possible hold, and how the boundary changes the held permits.
-    fn change_at(&self, edge: &SpanBoundary) -> (u64, PermitCounts) {
-        let acquire = self.possible[edge.span].acquire;
-        let sign = if edge.is_end { -1 } else { 1 };
+    fn change_at(&self, boundary: &SpanBoundary) -> (u64, PermitCounts) {
+        let acquire = self.possible[boundary.span].acquire;
+        let sign = if boundary.is_end { -1 } else { 1 };
         let is_granted = row(self.history, acquire).fate != Fate::Unknown;
         let by = PermitCounts {
             possible: sign,
@@ -465,7 +482,7 @@ impl LockHolds<'_> {
 
     /// The counterexample for a hold, `excess`, that began while all permits were held. `others`
     /// are the holds of other processes at that time.
-    fn too_many(
+    fn too_many_holders(
         &self,
         excess: HeldSpan,
         mut others: Vec<HeldSpan>,
@@ -517,7 +534,7 @@ impl LockHolds<'_> {
         let excerpt = self.excerpt(&[(first, op)], op);
         let process = excerpt.process(op);
         let lock = excerpt.object(op);
-        let when = excerpt.began(op);
+        let when = excerpt.call_time_text(op);
         let why = if self.is_reentrant {
             "did not hold it"
         } else {
@@ -530,7 +547,7 @@ impl LockHolds<'_> {
         let excerpt = self.excerpt(&[(first, op)], op);
         let process = excerpt.process(op);
         let lock = excerpt.object(op);
-        let when = excerpt.began(op);
+        let when = excerpt.call_time_text(op);
         excerpt.into_counterexample(format!(
             "{process} was refused {lock} at {when}, but held it itself"
         ))
@@ -554,7 +571,7 @@ impl LockHolds<'_> {
         };
         let process = excerpt.process(op);
         let lock = excerpt.object(op);
-        let when = excerpt.began(op);
+        let when = excerpt.call_time_text(op);
         excerpt.into_counterexample(format!("{process} was refused {lock} at {when}, but {why}"))
     }
 }

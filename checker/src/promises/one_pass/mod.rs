@@ -54,25 +54,10 @@ pub fn judge(
     let decided = inspect(&mut inspection);
 
     // A violation stands even if the inspection could not finish.
-    let verdict = match (inspection.breach.take(), decided) {
-        (Some((_, mut found)), _) => {
-            // If the excerpt has left out too much, the whole history takes its place.
-            if !stands_alone(&found, &inspection) {
-                let all: Vec<u32> = operations(history).map(|(op, _)| op).collect();
-                found.operations = excerpt::by_client(history, &all);
-                found.key = None;
-                found.notes.clear();
-            }
-
-            let key = found
-                .key
-                .as_ref()
-                .and_then(|key| history.values().find(key));
-            let of_key =
-                operations(history).filter(|(_, row)| key.is_none_or(|key| row.key == key));
-            found.original_operations = of_key.count();
-            found.explanation.sentences.push(meaning(promise));
-            Verdict::Illegal(Box::new(found))
+    let verdict = match (inspection.violation.take(), decided) {
+        (Some((_, mut counterexample)), _) => {
+            complete_counterexample(&mut counterexample, &inspection);
+            Verdict::Illegal(Box::new(counterexample))
         }
         (None, Err(reason)) => Verdict::Undecided(Exhausted::because(reason)),
         (None, Ok(())) => Verdict::Linearizable(Witness::default()),
@@ -87,6 +72,30 @@ pub fn judge(
         algorithms: vec![Algorithm::Promise],
     };
     (judgement, inspection.census)
+}
+
+/// Confirms a counterexample, and adds the size of its key's history and the promise's definition.
+fn complete_counterexample(counterexample: &mut Counterexample, inspection: &Inspection<'_>) {
+    let history = inspection.history;
+
+    // If the excerpt has left out too much, the whole history takes its place.
+    if !breaks_promise_alone(counterexample, inspection) {
+        let all: Vec<u32> = operations(history).map(|(op, _)| op).collect();
+        counterexample.operations = excerpt::by_client(history, &all);
+        counterexample.key = None;
+        counterexample.notes.clear();
+    }
+
+    let key = counterexample
+        .key
+        .as_ref()
+        .and_then(|key| history.values().find(key));
+    let of_key = operations(history).filter(|(_, row)| key.is_none_or(|key| row.key == key));
+    counterexample.original_operations = of_key.count();
+    counterexample
+        .explanation
+        .sentences
+        .push(meaning(inspection.promise));
 }
 
 fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
@@ -107,12 +116,12 @@ fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
 
 /// Whether a counterexample breaks the promise by itself. If it has left out too much for that, the
 /// whole history has to take its place.
-fn stands_alone(found: &Counterexample, whole: &Inspection<'_>) -> bool {
-    let history = CompactHistory::of(whole.history.model(), &found.operations);
+fn breaks_promise_alone(counterexample: &Counterexample, whole: &Inspection<'_>) -> bool {
+    let history = CompactHistory::of(whole.history.model(), &counterexample.operations);
     let circumstances = Circumstances {
         final_from: whole.census.final_from,
         ..whole.circumstances
     };
     let mut again = Inspection::of(&history, whole.promise, circumstances);
-    inspect(&mut again) == Err(Reason::Stopped) || again.breach.is_some()
+    inspect(&mut again) == Err(Reason::Stopped) || again.violation.is_some()
 }

@@ -172,7 +172,11 @@ impl HighestInvoked {
         }
     }
 
-    pub(super) fn by_the_end_of(&self, history: &CompactHistory, op: u32) -> Option<NumberedOp> {
+    pub(super) fn highest_before_return_of(
+        &self,
+        history: &CompactHistory,
+        op: u32,
+    ) -> Option<NumberedOp> {
         let records = &self.records;
         let returned = row(history, op).returned;
         let invoked =

@@ -49,12 +49,11 @@ pub fn shortcut(
     };
     let mut inspection = Inspection::of(history, promise, circumstances);
 
-    // The verdict stays `None` if the promise is kept.
-    let mut verdict = None;
+    let mut failing_verdict = None;
     let mut other_promises = Vec::new();
     let mut undelivered = None;
     if let Err(reason) = inspection.reserve(history.len(), BYTES_PER_OPERATION) {
-        verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
+        failing_verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
     } else if let Promise::Lease(lease) = promise {
         // This tries only one order of the holds. If that fails, the search has to decide.
         if !leases::are_kept(&mut inspection, lease) {
@@ -74,15 +73,15 @@ pub fn shortcut(
         }
         undelivered = delivery::count(history, initial, promise, &keys);
         if let Err(failure) = decide(promise) {
-            verdict = Some(failed(failure, &inspection));
+            failing_verdict = Some(verdict_for_failure(failure, &inspection));
         }
     }
 
-    let (standing, witness) = linearize(&inspection);
+    let (standing, witness) = linearize_briefly(&inspection);
     other_promises.insert(0, (Promise::Linearizable, standing));
 
     let judgement = Judgement {
-        verdict: verdict.unwrap_or(Verdict::Linearizable(witness)),
+        verdict: failing_verdict.unwrap_or(Verdict::Linearizable(witness)),
         operations: history.len(),
         partitions: inspection.keys,
         steps: history.len() as u64,
@@ -98,7 +97,7 @@ pub fn shortcut(
 
 /// The verdict for a failed check of delivery. Its suspects break the promise on their own, so an
 /// [`Inquiry`] into them alone yields the explained counterexample.
-fn failed(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
+fn verdict_for_failure(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
     let history = inspection.history;
     let Circumstances {
         initial, budget, ..
@@ -120,16 +119,17 @@ fn failed(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
     verdict
 }
 
-/// How linearizability stands after a brief attempt, and its witness if each key has one.
-fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
+/// Makes a brief attempt at linearizability. Returns whether it holds, is broken or is undecided,
+/// and a witness that is empty unless each key has an order.
+fn linearize_briefly(inspection: &Inspection<'_>) -> (Standing, Witness) {
     let history = inspection.history;
 
     // The mutex model has no renewals, so a history with a lease renewal cannot be linearized.
-    let has_no_renewals = operations(history).all(|(_, row)| row.action != Action::Renew);
+    let has_renewals = operations(history).any(|(_, row)| row.action == Action::Renew);
     let is_within_budget = inspection
         .reserve(history.len(), BYTES_PER_OPERATION)
         .is_ok();
-    if !has_no_renewals || !is_within_budget {
+    if has_renewals || !is_within_budget {
         return (Standing::Undecided, Witness::default());
     }
     let Some(budget) = inspection.circumstances.budget else {

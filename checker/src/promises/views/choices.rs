@@ -66,7 +66,7 @@ impl ViewChoices {
     /// fits the graph, whatever was guessed, it is added as proved. Otherwise the first that fits
     /// is added as a guess, if `may_guess`. If none fits, the latest guess in the way is taken
     /// back.
-    pub(super) fn settle(
+    pub(super) fn satisfy_clause(
         &mut self,
         graph: &mut ViewGraph<'_>,
         mut clause: Clause,
@@ -78,8 +78,8 @@ impl ViewChoices {
             if graph.has(edge) {
                 return Ok(ClauseStep::Nothing);
             }
-            match self.obstacle(graph, edge) {
-                Some(grounds) => clause.given.extend(grounds),
+            match self.reasons_against(graph, edge) {
+                Some(reasons) => clause.given.extend(reasons),
                 None => fitting.push(edge),
             }
             if fitting.len() > 1 {
@@ -87,7 +87,7 @@ impl ViewChoices {
             }
         }
 
-        let owner = clause.operations[0];
+        let wrong_answer = clause.operations[0];
         let missed = clause.missed;
         let rests_on_no_guess = !clause
             .given
@@ -95,14 +95,14 @@ impl ViewChoices {
             .any(|reason| matches!(reason, EdgeReason::Guessed(_)));
         match fitting[..] {
             [only] if rests_on_no_guess => {
-                graph.insert(only, EdgeReason::Proved(self.learn(graph, clause)));
+                graph.insert(only, EdgeReason::Proved(self.store_lemma(graph, clause)));
             }
-            [first, ..] if may_guess => self.guess(graph, first, owner),
+            [first, ..] if may_guess => self.guess(graph, first, wrong_answer),
             [_, ..] => return Ok(ClauseStep::Nothing),
             [] => {
                 // No edge fits. If no guess is to blame for that, the promise is broken.
-                let lemma = self.learn(graph, clause);
-                if let Some(step) = self.retract(graph, lemma) {
+                let lemma = self.store_lemma(graph, clause);
+                if let Some(step) = self.retract_latest_guess(graph, lemma) {
                     return Ok(step);
                 }
                 return Err(Failure::Broken(Suspects {
@@ -116,13 +116,13 @@ impl ViewChoices {
     }
 
     /// Guesses an edge that no clause demands, if it fits.
-    pub(super) fn venture(
+    pub(super) fn try_guess(
         &mut self,
         graph: &mut ViewGraph<'_>,
         edge: ViewEdge,
         owner: u32,
     ) -> bool {
-        let fits = !graph.has(edge) && self.obstacle(graph, edge).is_none();
+        let fits = !graph.has(edge) && self.reasons_against(graph, edge).is_none();
         if fits {
             self.guess(graph, edge, owner);
         }
@@ -132,10 +132,14 @@ impl ViewChoices {
     /// The reasons why `edge` cannot be added, or `None` if it can. It may close a cycle, or
     /// complete a lemma: a set of guesses that were found to be incompatible. Of several lemmas
     /// this takes the one with the oldest guesses, which backtracks furthest.
-    fn obstacle(&self, graph: &mut ViewGraph<'_>, edge: ViewEdge) -> Option<Vec<EdgeReason>> {
+    fn reasons_against(
+        &self,
+        graph: &mut ViewGraph<'_>,
+        edge: ViewEdge,
+    ) -> Option<Vec<EdgeReason>> {
         graph.attempt.visit(8);
         // An edge that was never guessed is in no lemma.
-        let Some(&own_guess) = self.numbers.get(&edge) else {
+        let Some(&this_guess) = self.numbers.get(&edge) else {
             return graph.cycle(edge);
         };
 
@@ -143,18 +147,14 @@ impl ViewChoices {
         // latest of them.
         let other_guesses = |lemma: u32| {
             let guesses = self.lemmas[lemma as usize].guesses.iter().copied();
-            guesses.filter(move |&guess| guess != own_guess)
+            guesses.filter(move |&guess| guess != this_guess)
         };
-        let oldest = self.guesses[own_guess as usize]
+        let oldest = self.guesses[this_guess as usize]
             .lemmas
             .iter()
             .filter_map(|&lemma| {
-                let mut latest = 0;
-                for guess in other_guesses(lemma) {
-                    graph.attempt.visit(1);
-                    latest = self.guesses[guess as usize].made?.time.max(latest);
-                }
-                Some((latest, lemma))
+                let time = self.latest_guess_time(graph, other_guesses(lemma))?;
+                Some((time, lemma))
             })
             .min();
         let Some((_, lemma)) = oldest else {
@@ -166,6 +166,22 @@ impl ViewChoices {
             .chain([EdgeReason::Proved(lemma)])
             .collect();
         Some(reasons)
+    }
+
+    /// Returns when the latest of some guesses was made, or `None` if one of them is not in the
+    /// graph.
+    fn latest_guess_time(
+        &self,
+        graph: &ViewGraph<'_>,
+        guesses: impl Iterator<Item = u32>,
+    ) -> Option<u64> {
+        let mut latest = 0;
+        for guess in guesses {
+            graph.attempt.visit(1);
+            let origin = self.guesses[guess as usize].made?;
+            latest = origin.time.max(latest);
+        }
+        Some(latest)
     }
 
     fn guess(&mut self, graph: &mut ViewGraph<'_>, edge: ViewEdge, owner: u32) {
@@ -187,7 +203,7 @@ impl ViewChoices {
     }
 
     /// Stores the reasons of a clause as a lemma, and returns its number.
-    fn learn(&mut self, graph: &ViewGraph<'_>, clause: Clause) -> u32 {
+    fn store_lemma(&mut self, graph: &ViewGraph<'_>, clause: Clause) -> u32 {
         let mut premises = Vec::new();
         let mut guesses = Vec::new();
         graph.attempt.visit(16 + 4 * clause.given.len());
@@ -214,7 +230,11 @@ impl ViewChoices {
     }
 
     /// Takes back the latest of a lemma's guesses, if it has any.
-    fn retract(&mut self, graph: &mut ViewGraph<'_>, lemma: u32) -> Option<ClauseStep> {
+    fn retract_latest_guess(
+        &mut self,
+        graph: &mut ViewGraph<'_>,
+        lemma: u32,
+    ) -> Option<ClauseStep> {
         let guesses = &self.lemmas[lemma as usize].guesses;
         for &guess in guesses {
             self.guesses[guess as usize].lemmas.push(lemma);

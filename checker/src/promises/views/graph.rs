@@ -28,6 +28,15 @@ pub(super) enum EdgeReason {
     Guessed(u32),
 }
 
+/// What a walk through the ancestors of a node is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum WalkGoal {
+    /// The walk follows every edge, and ends when it reaches the node at its lowest position.
+    ReachMinPosition,
+    /// The walk follows only the edges that make their source visible.
+    FindVisible,
+}
+
 /// The key of an update, and the update's rank among the updates of that key.
 #[derive(Clone, Copy)]
 struct UpdateRank {
@@ -39,12 +48,12 @@ pub(super) struct ViewGraph<'a> {
     pub(super) attempt: &'a Attempt<'a>,
     incoming: Vec<Vec<(ViewEdge, EdgeReason)>>,
     order: Vec<u32>,
-    places: Vec<u32>,
+    positions: Vec<u32>,
     /// By key: its updates, in the order. A read then need not look through those of other keys.
     updates: Vec<Vec<u32>>,
-    /// By key: the places of its updates. A binary search through `places` would miss the cache at
-    /// every step.
-    update_places: Vec<Vec<u32>>,
+    /// By key: the positions of its updates. A binary search through `positions` would miss the
+    /// cache at every step.
+    update_positions: Vec<Vec<u32>>,
     /// For each node that is an update, its key and its rank among that key's updates.
     ranks: Vec<Option<UpdateRank>>,
     /// By key: the rank that [`ViewGraph::reorder`] gives out next.
@@ -53,9 +62,9 @@ pub(super) struct ViewGraph<'a> {
     reached: Vec<u32>,
     /// For each node that the last walk reached, the next node on the way to the start, and the
     /// reason of that edge.
-    onward: Vec<Option<(u32, EdgeReason)>>,
+    next_towards_start: Vec<Option<(u32, EdgeReason)>>,
     /// The edges that a walk has yet to follow.
-    waiting: [VecDeque<(ViewEdge, EdgeReason)>; 3],
+    queues: [VecDeque<(ViewEdge, EdgeReason)>; 3],
 }
 
 impl<'a> ViewGraph<'a> {
@@ -66,12 +75,12 @@ impl<'a> ViewGraph<'a> {
         order: Vec<u32>,
         key_of: &dyn Fn(u32) -> Option<u32>,
     ) -> Self {
-        // Note each node's place in the order, and each update's rank among those of its key.
-        let mut places = vec![0; order.len()];
+        // Note each node's position in the order, and each update's rank among those of its key.
+        let mut positions = vec![0; order.len()];
         let mut ranks = vec![None; order.len()];
         let mut updates: Vec<Vec<u32>> = Vec::new();
-        for (place, &node) in (0..).zip(&order) {
-            places[node as usize] = place;
+        for (position, &node) in (0..).zip(&order) {
+            positions[node as usize] = position;
             if let Some(key) = key_of(node) {
                 updates.resize(updates.len().max(key as usize + 1), Vec::new());
                 ranks[node as usize] = Some(UpdateRank {
@@ -81,51 +90,51 @@ impl<'a> ViewGraph<'a> {
                 updates[key as usize].push(node);
             }
         }
-        let update_places = updates
+        let update_positions = updates
             .iter()
-            .map(|nodes| nodes.iter().map(|&node| places[node as usize]).collect())
+            .map(|nodes| nodes.iter().map(|&node| positions[node as usize]).collect())
             .collect();
 
         let incoming = vec![Vec::new(); order.len()];
-        let onward = vec![None; order.len()];
+        let next_towards_start = vec![None; order.len()];
         ViewGraph {
-            update_places,
+            update_positions,
             attempt,
             incoming,
             order,
-            places,
+            positions,
             next_ranks: vec![0; updates.len()],
             updates,
             ranks,
             reached: Vec::new(),
-            onward,
-            waiting: Default::default(),
+            next_towards_start,
+            queues: Default::default(),
         }
     }
 
-    pub(super) fn place(&self, node: u32) -> u32 {
-        self.places[node as usize]
+    pub(super) fn position(&self, node: u32) -> u32 {
+        self.positions[node as usize]
     }
 
     /// The updates of a key from one place up to another.
     pub(super) fn updates(&self, key: u32, from: u32, to: u32) -> &[u32] {
-        let Some(places) = self.update_places.get(key as usize) else {
+        let Some(positions) = self.update_positions.get(key as usize) else {
             return &[];
         };
         let start = match self.ranks[self.order[from as usize] as usize] {
             Some(update) if update.key == key => update.rank as usize,
-            _ => places.partition_point(|&place| place < from),
+            _ => positions.partition_point(|&position| position < from),
         };
         // Most ranges of updates are short or reach to the end, so scan a few before a binary
         // search.
-        let length = match places[start..]
+        let length = match positions[start..]
             .iter()
             .take(NEAR)
-            .position(|&place| place >= to)
+            .position(|&position| position >= to)
         {
             Some(length) => length,
-            None if to == u32::MAX => places.len() - start,
-            None => places[start..].partition_point(|&place| place < to),
+            None if to == u32::MAX => positions.len() - start,
+            None => positions[start..].partition_point(|&position| position < to),
         };
         &self.updates[key as usize][start..][..length]
     }
@@ -138,65 +147,66 @@ impl<'a> ViewGraph<'a> {
 
     pub(super) fn is_sorted(&self) -> bool {
         let mut edges = self.incoming.iter().flatten();
-        edges.all(|(edge, _)| self.place(edge.from) < self.place(edge.to))
+        edges.all(|(edge, _)| self.position(edge.from) < self.position(edge.to))
     }
 
-    /// Marks the ancestors of `start` that stand at the place `floor` of the order or later, each
-    /// with its path to `start`. Promised edges are followed first, then proved and then guessed
-    /// ones, so that a path rests on few guesses and its proof names few operations.
-    ///
-    /// With `only_shown` it finds what `start` sees: it follows only the edges that make their
-    /// source visible, and takes those into `start` itself even from below the floor. Without it,
-    /// the walk ends as soon as it reaches the node at the floor.
-    pub(super) fn walk(&mut self, start: u32, floor: u32, only_shown: bool) {
+    /// Marks the ancestors of `start` that stand at `min_position` or later in the topological
+    /// order, each with its path to `start`. Promised edges are followed first, then proved and
+    /// then guessed ones, so that a path rests on few guesses and its proof names few operations.
+    pub(super) fn mark_ancestors(&mut self, start: u32, min_position: u32, goal: WalkGoal) {
         // Forget the last walk, and enter the start by an edge from itself.
         for node in self.reached.drain(..) {
-            self.onward[node as usize] = None;
+            self.next_towards_start[node as usize] = None;
         }
         let first = ViewEdge {
             from: start,
             to: start,
             shows: true,
         };
-        self.waiting.iter_mut().for_each(VecDeque::clear);
-        self.waiting[0].push_back((first, EdgeReason::Promised));
+        self.queues.iter_mut().for_each(VecDeque::clear);
+        self.queues[0].push_back((first, EdgeReason::Promised));
 
         // The queues are in the order of their priorities.
-        while let Some((edge, reason)) = self.waiting.iter_mut().find_map(VecDeque::pop_front) {
+        while let Some((edge, reason)) = self.queues.iter_mut().find_map(VecDeque::pop_front) {
             let ViewEdge { from: node, to, .. } = edge;
             if self.has_reached(node) {
                 continue;
             }
-            self.onward[node as usize] = Some((to, reason));
+            self.next_towards_start[node as usize] = Some((to, reason));
             self.reached.push(node);
-            if !only_shown && self.place(node) == floor {
+            if goal == WalkGoal::ReachMinPosition && self.position(node) == min_position {
                 break;
             }
 
             self.attempt.visit(1 + self.incoming[node as usize].len());
             for &(edge, reason) in &self.incoming[node as usize] {
-                let is_in_range = self.place(edge.from) >= floor || (only_shown && node == start);
-                if is_in_range && !self.has_reached(edge.from) && (edge.shows || !only_shown) {
+                let is_in_range = self.position(edge.from) >= min_position;
+                let may_follow = match goal {
+                    WalkGoal::ReachMinPosition => is_in_range,
+                    // What `start` sees directly counts however far back it is.
+                    WalkGoal::FindVisible => edge.shows && (is_in_range || node == start),
+                };
+                if may_follow && !self.has_reached(edge.from) {
                     let priority = match reason {
                         EdgeReason::Promised => 0,
                         EdgeReason::Proved(_) => 1,
                         EdgeReason::Guessed(_) => 2,
                     };
-                    self.waiting[priority].push_back((edge, reason));
+                    self.queues[priority].push_back((edge, reason));
                 }
             }
         }
     }
 
     pub(super) fn has_reached(&self, node: u32) -> bool {
-        self.onward[node as usize].is_some()
+        self.next_towards_start[node as usize].is_some()
     }
 
     /// The proved and guessed edges by which the last walk reached a node.
-    pub(super) fn grounds(&self, mut node: u32) -> Vec<EdgeReason> {
+    pub(super) fn reasons_on_path(&self, mut node: u32) -> Vec<EdgeReason> {
         let mut grounds = Vec::new();
         while let Some((next, ground)) =
-            self.onward[node as usize].filter(|&(next, _)| next != node)
+            self.next_towards_start[node as usize].filter(|&(next, _)| next != node)
         {
             self.attempt.visit(1);
             if ground != EdgeReason::Promised {
@@ -209,20 +219,25 @@ impl<'a> ViewGraph<'a> {
 
     /// The grounds of a cycle that the edge would close.
     pub(super) fn cycle(&mut self, edge: ViewEdge) -> Option<Vec<EdgeReason>> {
-        if self.place(edge.from) < self.place(edge.to) {
+        if self.position(edge.from) < self.position(edge.to) {
             return None;
         }
-        self.walk(edge.from, self.place(edge.to), false);
-        self.has_reached(edge.to).then(|| self.grounds(edge.to))
+        self.mark_ancestors(
+            edge.from,
+            self.position(edge.to),
+            WalkGoal::ReachMinPosition,
+        );
+        self.has_reached(edge.to)
+            .then(|| self.reasons_on_path(edge.to))
     }
 
     /// Adds an edge that closes no cycle. Its source moves back with its ancestors, as a stale read
     /// should, and all other nodes keep their order.
     pub(super) fn insert(&mut self, edge: ViewEdge, ground: EdgeReason) {
-        let low = self.place(edge.to) as usize;
-        let high = self.place(edge.from) as usize;
+        let low = self.position(edge.to) as usize;
+        let high = self.position(edge.from) as usize;
         if low < high {
-            self.walk(edge.from, narrow(low), false);
+            self.mark_ancestors(edge.from, narrow(low), WalkGoal::ReachMinPosition);
             let between = self.order[low..=high].iter();
             let (moved, rest): (Vec<u32>, Vec<u32>) =
                 between.partition(|&&node| self.has_reached(node));
@@ -246,14 +261,14 @@ impl<'a> ViewGraph<'a> {
                 self.next_ranks[key as usize] = rank;
             }
         }
-        for (place, &node) in (narrow(low)..).zip(moved.iter().chain(rest)) {
-            self.order[place as usize] = node;
-            self.places[node as usize] = place;
+        for (position, &node) in (narrow(low)..).zip(moved.iter().chain(rest)) {
+            self.order[position as usize] = node;
+            self.positions[node as usize] = position;
             if let Some(UpdateRank { key, rank }) = &mut self.ranks[node as usize] {
                 *rank = self.next_ranks[*key as usize];
                 self.next_ranks[*key as usize] += 1;
                 self.updates[*key as usize][*rank as usize] = node;
-                self.update_places[*key as usize][*rank as usize] = place;
+                self.update_positions[*key as usize][*rank as usize] = position;
             }
         }
     }

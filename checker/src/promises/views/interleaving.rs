@@ -85,21 +85,21 @@ impl NumberedRegisters {
             let new_key = narrow(keys.len());
             let key = *keys.entry(key_of(&op.input)).or_insert(new_key);
             if key == new_key {
-                let first = registers.number(key, initial);
+                let first = registers.intern_value(key, initial);
                 registers.initial.push(first);
             }
 
-            let (input, seen) = decode_one::<Cell>(op).ok()?;
+            let (input, output) = decode_one::<Cell>(op).ok()?;
             let writes = match &input {
                 In::Write(new) => Some(new),
-                In::Cas(_, new) if !matches!(seen, Some(Out::NotSwapped(_))) => Some(new),
-                In::Remove if seen != Some(Out::Was(false)) => Some(&Value::Null),
+                In::Cas(_, new) if !matches!(output, Some(Out::NotSwapped(_))) => Some(new),
+                In::Remove if output != Some(Out::Was(false)) => Some(&Value::Null),
                 _ => None,
             };
             let access = InterleavedOp {
                 key,
-                demand: registers.demand(key, &input, seen.as_ref())?,
-                writes: writes.map(|value| registers.number(key, value)),
+                demand: registers.required_value(key, &input, output.as_ref())?,
+                writes: writes.map(|value| registers.intern_value(key, value)),
                 called: op.called,
                 returned: op.returned.unwrap_or(NEVER),
                 follows,
@@ -109,26 +109,31 @@ impl NumberedRegisters {
         Some(registers)
     }
 
-    fn number(&mut self, key: u32, value: &Value) -> u32 {
+    fn intern_value(&mut self, key: u32, value: &Value) -> u32 {
         let next = narrow(self.values.len());
         *self.values.entry((key, value.clone())).or_insert(next)
     }
 
-    fn demand(&mut self, key: u32, input: &In, seen: Option<&Out>) -> Option<ValueDemand> {
+    fn required_value(
+        &mut self,
+        key: u32,
+        input: &In,
+        output: Option<&Out>,
+    ) -> Option<ValueDemand> {
         use ValueDemand::{Any, Is, IsNot};
-        Some(match (input, seen) {
+        Some(match (input, output) {
             (In::Write(_) | In::Remove | In::Contains, None | Some(Out::Done)) => Any,
-            (In::Read, Some(Out::Value(found))) => Is(self.number(key, found)),
-            (In::Cas(old, _), None | Some(Out::Swapped)) => Is(self.number(key, old)),
-            (In::Cas(old, _), Some(Out::NotSwapped(None))) => IsNot(self.number(key, old)),
+            (In::Read, Some(Out::Value(found))) => Is(self.intern_value(key, found)),
+            (In::Cas(old, _), None | Some(Out::Swapped)) => Is(self.intern_value(key, old)),
+            (In::Cas(old, _), Some(Out::NotSwapped(None))) => IsNot(self.intern_value(key, old)),
             (In::Cas(old, _), Some(Out::NotSwapped(Some(found)))) if found != old => {
-                Is(self.number(key, found))
+                Is(self.intern_value(key, found))
             }
             (In::Contains | In::Remove, Some(Out::Was(false))) => {
-                Is(self.number(key, &Value::Null))
+                Is(self.intern_value(key, &Value::Null))
             }
             (In::Contains | In::Remove, Some(Out::Was(true))) => {
-                IsNot(self.number(key, &Value::Null))
+                IsNot(self.intern_value(key, &Value::Null))
             }
             _ => return None,
         })
@@ -165,12 +170,12 @@ fn verify(cell: &Cell, all: &[Recorded], order: &[u32]) -> Result<(), String> {
     for &number in order {
         let number = number as usize;
         let op = &all[number];
-        let (input, seen) = decode_one::<Cell>(op)?;
+        let (input, output) = decode_one::<Cell>(op)?;
         let value = values
             .entry(key_of(&op.input))
             .or_insert_with(|| cell.init());
         let is_next = before[number].is_none_or(|before| is_placed[before as usize]);
-        if is_placed[number] || !is_next || !cell.advance(value, &input, seen.as_ref()) {
+        if is_placed[number] || !is_next || !cell.advance(value, &input, output.as_ref()) {
             return Err(format!(
                 "operation {} cannot happen at its place",
                 op.call.index

@@ -41,13 +41,13 @@ pub(crate) fn heeds_real_time(promise: Promise) -> bool {
 
 impl PromiseRules<'_> {
     /// The node of an operation's view.
-    pub(super) fn view(&self, op: u32) -> u32 {
+    pub(super) fn view_node(&self, op: u32) -> u32 {
         op + u32::from(!spans_keys(self.promise)) * narrow(self.all.len())
     }
 
     /// The graph node that passes the effects or views of a session's earlier operations on to
     /// `op`.
-    fn session(&self, op: u32) -> u32 {
+    fn session_node(&self, op: u32) -> u32 {
         op + 2 * narrow(self.all.len())
     }
 
@@ -99,7 +99,7 @@ impl PromiseRules<'_> {
         if !spans_keys(self.promise) {
             order = order
                 .iter()
-                .flat_map(|&op| [self.session(op), self.view(op), op])
+                .flat_map(|&op| [self.session_node(op), self.view_node(op), op])
                 .collect();
         }
         let mut graph = ViewGraph::new(attempt, order, &|node| {
@@ -126,31 +126,31 @@ impl PromiseRules<'_> {
                 && !self.facts[op as usize].needs.is_empty()
                 && self.is_update(op)
             {
-                link(self.view(op), op, ONLY_FOLLOWS);
+                link(self.view_node(op), op, ONLY_FOLLOWS);
             }
 
             // The promise says what a session passes on from one operation to the next.
             let Some(previous) = previous else { continue };
             let (from, to) = match self.promise {
-                Promise::ReadYourWrites => (previous, self.view(op)),
-                Promise::MonotonicReads => (self.view(previous), self.view(op)),
+                Promise::ReadYourWrites => (previous, self.view_node(op)),
+                Promise::MonotonicReads => (self.view_node(previous), self.view_node(op)),
                 Promise::MonotonicWrites => (previous, op),
-                Promise::WritesFollowReads => (self.view(previous), op),
+                Promise::WritesFollowReads => (self.view_node(previous), op),
                 _ => {
                     link(previous, op, SEES);
                     continue;
                 }
             };
-            link(self.session(previous), self.session(op), SEES);
-            link(from, self.session(op), SEES);
-            link(self.session(op), to, SEES);
+            link(self.session_node(previous), self.session_node(op), SEES);
+            link(from, self.session_node(op), SEES);
+            link(self.session_node(op), to, SEES);
             if is_timed && matches!(attempt.model.contents(), Contents::Value | Contents::Set) {
                 link(previous, op, ONLY_FOLLOWS);
             }
         }
 
         if is_timed && attempt.model.contents() == Contents::Value {
-            self.order_versions(attempt, &mut link);
+            self.link_updates_in_real_time(attempt, &mut link);
         }
         graph
     }
@@ -164,7 +164,11 @@ impl PromiseRules<'_> {
     }
 
     /// Orders the updates of the only key by real time.
-    fn order_versions(&self, attempt: &Attempt<'_>, link: &mut dyn FnMut(u32, u32, bool)) {
+    fn link_updates_in_real_time(
+        &self,
+        attempt: &Attempt<'_>,
+        link: &mut dyn FnMut(u32, u32, bool),
+    ) {
         let updates = (0..narrow(self.all.len())).filter(|&op| self.is_update(op));
         // If the budget runs out here, the missing edges do no harm: the search gives up at its
         // first step.

@@ -7,7 +7,7 @@
 use testimony_core::Promise;
 
 use super::choices::Clause;
-use super::graph::{ViewEdge, ViewGraph};
+use super::graph::{ViewEdge, ViewGraph, WalkGoal};
 use super::rules::{PromiseRules, heeds_real_time};
 use crate::consistency::need::{Ending, Sum};
 use crate::promises::attempt::MissedOperation;
@@ -16,6 +16,15 @@ use crate::sorting::Sorting;
 
 /// What the budget is charged for sorting the writes that may explain an answer, for each of them.
 const VISITS_TO_SORT_A_BASE: usize = 16;
+
+/// How a repair departs from real time, the likeliest first. Real systems serve stale reads more
+/// often than they reorder updates, and never show future updates.
+enum RepairAnomaly {
+    None,
+    StaleRead,
+    ReorderedUpdates,
+    FutureRead,
+}
 
 /// A change to the updates that an operation sees, or to their order. A list of repairs is
 /// exhaustive: every solution makes one of them.
@@ -47,42 +56,39 @@ pub(super) struct Sight<'a> {
     facts: &'a OperationFacts,
     op: u32,
     /// The first place in the order that is examined; earlier updates are ignored.
-    floor: u32,
+    min_position: u32,
 }
 
 impl<'a> Sight<'a> {
     /// The updates that `op` sees, from the earliest one on which its answer can depend.
     pub(super) fn of(rules: &'a PromiseRules<'a>, graph: &'a mut ViewGraph<'_>, op: u32) -> Self {
-        let floor = match &rules.facts[op as usize].needs[..] {
-            [] => graph.place(rules.view(op)),
+        let min_position = match &rules.facts[op as usize].needs[..] {
+            [] => graph.position(rules.view_node(op)),
             [only] if let Some(ending) = only.as_ending().filter(|ending| !ending.from_start) => {
                 graph.attempt.visit(ending.bases.len() + ending.tail.len());
                 let sources = ending.bases.iter().chain(&ending.tail);
                 sources
-                    .map(|&source| graph.place(source))
+                    .map(|&source| graph.position(source))
                     .min()
                     .unwrap_or(0)
             }
             _ => 0,
         };
-        Sight::above(rules, graph, op, floor)
+        Sight::starting_at(rules, graph, op, min_position)
     }
 
-    /// Finds the updates that `op` sees in the graph as it is now. Those before the place `floor`
-    /// of the order are ignored, which keeps a fresh read cheap in a long history.
-    pub(super) fn above(
+    /// Finds the updates that `op` sees in the graph as it is now. Those before `min_position` in
+    /// the topological order are ignored, which keeps a fresh read cheap in a long history.
+    pub(super) fn starting_at(
         rules: &'a PromiseRules<'a>,
         graph: &'a mut ViewGraph<'_>,
         op: u32,
-        floor: u32,
+        min_position: u32,
     ) -> Self {
         let facts = &rules.facts[op as usize];
         // Charge the budget, and more so if all updates of the key will be looked at.
-        let visited = if floor == 0 {
-            facts.key.updates.len()
-        } else {
-            0
-        };
+        let is_whole = min_position == 0;
+        let visited = if is_whole { facts.key.updates.len() } else { 0 };
         graph.attempt.visit(16 + 2 * visited);
 
         // In a total order an operation sees all that is before it, so only the other promises need
@@ -90,13 +96,13 @@ impl<'a> Sight<'a> {
         if rules.promise != Promise::Sequential {
             // A write that the answer must show may be far back. If no edge shows it directly, it
             // is taken for unseen and gets one, which costs less than the walk to it.
-            let source = if floor > 0 { only_source(facts) } else { None };
-            let first_other_update = graph
-                .updates(facts.key.number, floor, u32::MAX)
+            let required_write = if is_whole { None } else { only_source(facts) };
+            let walk_back_to = graph
+                .updates(facts.key.number, min_position, u32::MAX)
                 .iter()
-                .find(|&&update| Some(update) != source)
-                .map_or(u32::MAX, |&update| graph.place(update));
-            graph.walk(rules.view(op), first_other_update, true);
+                .find(|&&update| Some(update) != required_write)
+                .map_or(u32::MAX, |&update| graph.position(update));
+            graph.mark_ancestors(rules.view_node(op), walk_back_to, WalkGoal::FindVisible);
         }
 
         Sight {
@@ -104,29 +110,31 @@ impl<'a> Sight<'a> {
             graph,
             facts,
             op,
-            floor,
+            min_position,
         }
     }
 
     pub(super) fn is_whole(&self) -> bool {
-        self.floor == 0
+        self.min_position == 0
     }
 
-    fn place(&self, node: u32) -> u32 {
-        self.graph.place(node)
+    fn position(&self, node: u32) -> u32 {
+        self.graph.position(node)
     }
 
     fn sees(&self, node: u32) -> bool {
         match self.rules.promise {
-            Promise::Sequential => self.place(node) < self.place(self.op),
-            _ => node != self.rules.view(self.op) && self.graph.has_reached(node),
+            Promise::Sequential => self.position(node) < self.position(self.op),
+            _ => node != self.rules.view_node(self.op) && self.graph.has_reached(node),
         }
     }
 
-    /// The updates of `among`, which is sorted, that the operation sees from the floor on.
+    /// The updates of `among`, which is sorted, that the operation sees from `min_position` on.
     fn seen(&self, among: &[u32]) -> Vec<u32> {
-        let end = self.place(self.rules.view(self.op));
-        let stretch = self.graph.updates(self.facts.key.number, self.floor, end);
+        let end = self.position(self.rules.view_node(self.op));
+        let stretch = self
+            .graph
+            .updates(self.facts.key.number, self.min_position, end);
         let visits = stretch.len().min(among.len());
         self.graph.attempt.visit(visits);
 
@@ -134,7 +142,7 @@ impl<'a> Sight<'a> {
         let mut seen = Vec::new();
         if among.len() <= stretch.len() {
             for &update in among {
-                if self.place(update) >= self.floor && self.sees(update) {
+                if self.position(update) >= self.min_position && self.sees(update) {
                     seen.push(update);
                 }
             }
@@ -163,14 +171,14 @@ impl<'a> Sight<'a> {
     fn others_in_order(&self, mut updates: Vec<u32>) -> Vec<u32> {
         updates.retain(|&update| update != self.op);
         self.graph.attempt.visit(4 * updates.len());
-        updates.order_by(|&update| self.place(update));
+        updates.order_by(|&update| self.position(update));
         updates
     }
 
     /// Of the writes on which the answer may be based, the last one that the operation sees.
-    pub(super) fn base(&self, need: &Ending) -> Option<u32> {
+    pub(super) fn last_seen_base(&self, need: &Ending) -> Option<u32> {
         let seen = need.bases.iter().copied().filter(|&base| self.sees(base));
-        seen.max_by_key(|&base| self.place(base))
+        seen.max_by_key(|&base| self.position(base))
     }
 
     /// Checks that the visible updates end as `need` demands. Returns a list of alternative repairs
@@ -179,27 +187,17 @@ impl<'a> Sight<'a> {
     /// Take a read of "abc", where "a" was written and "b" and "c" were appended. Every write of
     /// "a" is a possible *base*, and the two appends are the *tail*. The read must see a base and
     /// then exactly the tail. Any other visible update after the base is an *intruder*.
-    pub(super) fn ending(&self, need: &Ending) -> Vec<Vec<Repair>> {
+    pub(super) fn repairs_for_ending(&self, need: &Ending) -> Vec<Vec<Repair>> {
         // The whole tail must be visible, and in its order.
-        let mut flaws = Vec::new();
-        for &update in &need.tail {
-            if !self.sees(update) {
-                flaws.push(vec![Repair::Show(update)]);
-            }
-        }
-        for pair in need.tail.windows(2) {
-            if self.place(pair[0]) > self.place(pair[1]) {
-                flaws.push(vec![Repair::Before(pair[0], pair[1])]);
-            }
-        }
-        if !flaws.is_empty() {
-            return flaws;
+        let tail_repairs = self.repairs_for_tail(need);
+        if !tail_repairs.is_empty() {
+            return tail_repairs;
         }
 
         // An answer that only the initial state gives must see no update at all.
         let seen = self.seen(&need.among);
         if need.from_start && need.bases.is_empty() && need.tail.is_empty() {
-            return match self.nearest(&seen) {
+            return match self.best_to_hide(&seen) {
                 Some(update) => vec![vec![Repair::Hide(update)]],
                 None => Vec::new(),
             };
@@ -217,7 +215,7 @@ impl<'a> Sight<'a> {
         }
 
         // The tail must directly follow a base write, or the start if the answer allows that.
-        let base = self.base(need);
+        let base = self.last_seen_base(need);
         let has_base = need.from_start || base.is_some();
         let intruder = self.first_intruder(need, &seen, base);
         if has_base && intruder.is_none() {
@@ -239,14 +237,30 @@ impl<'a> Sight<'a> {
         vec![repairs]
     }
 
+    /// Lists the one repair for each update of the tail that is invisible or out of order.
+    fn repairs_for_tail(&self, need: &Ending) -> Vec<Vec<Repair>> {
+        let mut tail_repairs = Vec::new();
+        for &update in &need.tail {
+            if !self.sees(update) {
+                tail_repairs.push(vec![Repair::Show(update)]);
+            }
+        }
+        for pair in need.tail.windows(2) {
+            if self.position(pair[0]) > self.position(pair[1]) {
+                tail_repairs.push(vec![Repair::Before(pair[0], pair[1])]);
+            }
+        }
+        tail_repairs
+    }
+
     /// The writes on which the answer may be based, beginning with the one that changes the order
     /// least: the nearest after the last `seen` update or, if appends follow it, before those.
     fn nearest_bases(&self, need: &Ending, seen: &[u32]) -> Vec<u32> {
         let wanted_place = match need.tail.first() {
-            Some(&first) => self.place(first),
+            Some(&first) => self.position(first),
             None => seen
                 .iter()
-                .map(|&update| self.place(update))
+                .map(|&update| self.position(update))
                 .max()
                 .unwrap_or(0),
         };
@@ -256,8 +270,8 @@ impl<'a> Sight<'a> {
             .attempt
             .visit(VISITS_TO_SORT_A_BASE * bases.len());
         bases.order_by_key(|&base| {
-            let is_on_wrong_side = (self.place(base) < wanted_place) == need.tail.is_empty();
-            (is_on_wrong_side, self.place(base).abs_diff(wanted_place))
+            let is_on_wrong_side = (self.position(base) < wanted_place) == need.tail.is_empty();
+            (is_on_wrong_side, self.position(base).abs_diff(wanted_place))
         });
         bases
     }
@@ -265,13 +279,13 @@ impl<'a> Sight<'a> {
     /// The first of the `seen` updates after `after` that the answer does not show. The tail must
     /// be in its order.
     fn first_intruder(&self, need: &Ending, seen: &[u32], after: Option<u32>) -> Option<u32> {
-        let floor = after.map(|update| self.place(update));
+        let min_position = after.map(|update| self.position(update));
         seen.iter()
-            .map(|&update| (self.place(update), update))
-            .filter(|&(place, _)| Some(place) > floor)
-            .filter(|(place, _)| {
+            .map(|&update| (self.position(update), update))
+            .filter(|&(position, _)| Some(position) > min_position)
+            .filter(|(position, _)| {
                 need.tail
-                    .binary_search_by_key(place, |&update| self.place(update))
+                    .binary_search_by_key(position, |&update| self.position(update))
                     .is_err()
             })
             .min()
@@ -281,37 +295,37 @@ impl<'a> Sight<'a> {
     /// Picks one of several updates that must all be hidden. It prefers one of the operation's own
     /// process, which gives the shortest proof if hiding fails. A total order takes the earliest,
     /// since hiding it hides the later ones too.
-    fn nearest(&self, seen: &[u32]) -> Option<u32> {
+    fn best_to_hide(&self, seen: &[u32]) -> Option<u32> {
         let process = |op: u32| self.rules.all[op as usize].process;
         let is_total = self.rules.promise == Promise::Sequential;
         seen.iter().copied().max_by_key(|&update| {
-            let place = if is_total {
-                !self.place(update)
+            let position = if is_total {
+                !self.position(update)
             } else {
-                self.place(update)
+                self.position(update)
             };
-            (process(update) == process(self.op), place)
+            (process(update) == process(self.op), position)
         })
     }
 
     /// The repairs if the operation sees another one that found a larger value, which is impossible
     /// on a key that only grows. The search would learn that only by trying every subset of the
     /// updates.
-    pub(super) fn descent(&self) -> Option<Vec<Repair>> {
-        let height = **self.facts.height.as_ref()?;
+    pub(super) fn repairs_for_shrunk_value(&self) -> Option<Vec<Repair>> {
+        let observed_size = **self.facts.observed_size.as_ref()?;
         let is_higher = |&&other: &&u32| {
             let facts = &self.rules.facts[other as usize];
             let own = if self.sees(other) { facts.amount } else { 0 };
-            self.sees(self.rules.view(other))
+            self.sees(self.rules.view_node(other))
                 && facts
-                    .height
+                    .observed_size
                     .as_deref()
-                    .is_some_and(|found| found + own > height)
+                    .is_some_and(|found| found + own > observed_size)
         };
         let higher = self.facts.key.operations.iter().filter(is_higher);
-        let first = *higher.min_by_key(|&&other| self.place(other))?;
-        let mut repairs = vec![Repair::Hide(self.rules.view(first))];
-        if self.rules.view(first) != first && self.sees(first) {
+        let first = *higher.min_by_key(|&&other| self.position(other))?;
+        let mut repairs = vec![Repair::Hide(self.rules.view_node(first))];
+        if self.rules.view_node(first) != first && self.sees(first) {
             repairs.push(Repair::Hide(first));
         }
         Some(repairs)
@@ -321,9 +335,9 @@ impl<'a> Sight<'a> {
         self.rules.facts[op as usize].amount
     }
 
-    fn counts(&self, need: &Sum, op: u32) -> bool {
+    fn is_counted_in(&self, need: &Sum, op: u32) -> bool {
         need.until
-            .is_none_or(|end| self.place(op) < self.place(end))
+            .is_none_or(|end| self.position(op) < self.position(end))
     }
 
     fn shortfall(&self, need: &Sum) -> i128 {
@@ -332,7 +346,7 @@ impl<'a> Sight<'a> {
             .key
             .updates
             .iter()
-            .filter(|&&update| self.sees(update) && self.counts(need, update));
+            .filter(|&&update| self.sees(update) && self.is_counted_in(need, update));
         need.total - counted.map(|&update| self.amount(update)).sum::<i128>()
     }
 
@@ -341,17 +355,19 @@ impl<'a> Sight<'a> {
     ///
     /// If the need has an update `until`, that must be visible, and only the updates before it
     /// count. An update can then also enter or leave the sum by moving past that one.
-    pub(super) fn sum(&self, need: &Sum) -> Option<Vec<Repair>> {
-        if let Some(end) = need.until.filter(|&end| !self.sees(end)) {
+    pub(super) fn repairs_for_sum(&self, need: &Sum) -> Option<Vec<Repair>> {
+        if let Some(end) = need.until
+            && !self.sees(end)
+        {
             return Some(vec![Repair::Show(end)]);
         }
-        let sign = self.shortfall(need).signum();
-        if sign == 0 || (sign > 0 && need.or_less) {
+        let shortfall_sign = self.shortfall(need).signum();
+        if shortfall_sign == 0 || (shortfall_sign > 0 && need.or_less) {
             return None;
         }
 
         // An unseen update helps if its amount has the sign of the shortfall.
-        let helps = |op: u32| self.amount(op).signum() == sign;
+        let helps = |op: u32| self.amount(op).signum() == shortfall_sign;
         let mut repairs: Vec<Repair> = self
             .unseen_updates()
             .into_iter()
@@ -364,7 +380,7 @@ impl<'a> Sight<'a> {
             if Some(op) == need.until {
                 continue;
             }
-            let is_in_sum = self.counts(need, op);
+            let is_in_sum = self.is_counted_in(need, op);
             match (is_in_sum, helps(op)) {
                 (true, false) => {
                     repairs.extend(need.until.map(|end| Repair::Before(end, op)));
@@ -379,7 +395,7 @@ impl<'a> Sight<'a> {
 
     /// The edges that make a wrong sum right as a replica would have: by the next updates in order,
     /// or without the last ones.
-    pub(super) fn shortcut(&self, need: &Sum) -> Vec<ViewEdge> {
+    pub(super) fn likely_edges_for_sum(&self, need: &Sum) -> Vec<ViewEdge> {
         let run = |updates: &[u32], mut rest: i128| {
             updates.iter().position(|&update| {
                 rest -= self.amount(update);
@@ -389,7 +405,9 @@ impl<'a> Sight<'a> {
         let mut seen = self.seen_updates();
         let mut unseen = self.unseen_updates();
         seen.reverse();
-        unseen.retain(|&update| self.counts(need, update) && !self.rules.precedes(self.op, update));
+        unseen.retain(|&update| {
+            self.is_counted_in(need, update) && !self.rules.precedes(self.op, update)
+        });
         let shortfall = self.shortfall(need);
         if let Some(last) = run(&unseen, shortfall) {
             return unseen[..=last]
@@ -425,7 +443,7 @@ impl<'a> Sight<'a> {
             {
                 return None;
             }
-            Repair::Show(node) => (node, self.rules.view(self.op), true),
+            Repair::Show(node) => (node, self.rules.view_node(self.op), true),
             Repair::Hide(node) if is_total => (self.op, node, true),
             Repair::Hide(_) => return None,
             Repair::Before(first, then) => (first, then, is_total),
@@ -434,23 +452,14 @@ impl<'a> Sight<'a> {
     }
 
     /// Turns alternative `repairs` into a clause for the search: a list of edges, the most
-    /// plausible first, one of which must be added. The edges of `unless` are further ways out, and
-    /// come last.
-    pub(super) fn clause(&self, mut repairs: Vec<Repair>, unless: &Clause) -> Clause {
+    /// plausible first, one of which must be added. The edges of `fallback` are further ways out,
+    /// and come last.
+    pub(super) fn clause(&self, mut repairs: Vec<Repair>, fallback: &Clause) -> Clause {
         self.graph.attempt.visit(16 + 8 * repairs.len());
 
-        // Repairs that agree with real time get the rank 0. The others follow by likelihood: real
-        // systems serve stale reads (1) more often than they reorder updates (2), and never show
-        // future updates (3).
-        repairs.order_by(|repair| match *repair {
-            Repair::Hide(node) => {
-                u32::from(self.rules.precedes(self.rules.operation(node), self.op))
-            }
-            Repair::Before(first, then) => 2 * u32::from(self.rules.precedes(then, first)),
-            Repair::Show(node) => 3 * u32::from(self.rules.precedes(self.op, node)),
-        });
+        repairs.order_by(|&repair| self.anomaly_of(repair) as u32);
 
-        let mut clause = unless.clone();
+        let mut clause = fallback.clone();
         clause
             .edges
             .splice(..0, repairs.iter().filter_map(|&repair| self.edge(repair)));
@@ -462,7 +471,7 @@ impl<'a> Sight<'a> {
             let Repair::Hide(node) = repair else { continue };
             hidden.push(self.rules.operation(node));
             if self.rules.promise != Promise::Sequential {
-                clause.given.extend(self.graph.grounds(node));
+                clause.given.extend(self.graph.reasons_on_path(node));
             }
         }
 
@@ -477,5 +486,19 @@ impl<'a> Sight<'a> {
         clause.operations.push(self.op);
         clause.operations.extend(hidden);
         clause
+    }
+
+    fn anomaly_of(&self, repair: Repair) -> RepairAnomaly {
+        let rules = self.rules;
+        match repair {
+            Repair::Hide(node) if rules.precedes(rules.operation(node), self.op) => {
+                RepairAnomaly::StaleRead
+            }
+            Repair::Before(first, second) if rules.precedes(second, first) => {
+                RepairAnomaly::ReorderedUpdates
+            }
+            Repair::Show(node) if rules.precedes(self.op, node) => RepairAnomaly::FutureRead,
+            _ => RepairAnomaly::None,
+        }
     }
 }

@@ -31,7 +31,7 @@ const SUMS_MAX: i128 = 4_096;
 /// The values that a counter may end at.
 struct CounterEnds {
     /// The value if no addition of unknown outcome took effect.
-    sure: i128,
+    acknowledged_sum: i128,
     least: i128,
     most: i128,
     /// For each number from `least` on, whether it is a sum; empty if that is not known.
@@ -43,15 +43,15 @@ fn amount(history: &CompactHistory, op: u32) -> i128 {
     amount.unwrap_or(0).into()
 }
 
-fn seen(history: &CompactHistory, read: u32) -> i128 {
+fn value_read(history: &CompactHistory, read: u32) -> i128 {
     let seen = history.values().integer(row(history, read).answer);
     seen.unwrap_or(0).into()
 }
 
 impl CounterEnds {
-    fn compute(sure: i128, unknown: &[i128]) -> Self {
-        let least = sure + unknown.iter().filter(|amount| **amount < 0).sum::<i128>();
-        let most = sure + unknown.iter().filter(|amount| **amount > 0).sum::<i128>();
+    fn compute(acknowledged_sum: i128, unknown: &[i128]) -> Self {
+        let least = acknowledged_sum + unknown.iter().filter(|amount| **amount < 0).sum::<i128>();
+        let most = acknowledged_sum + unknown.iter().filter(|amount| **amount > 0).sum::<i128>();
         let mut is_sum = Vec::new();
         if most - least <= SUMS_MAX {
             // From the least sum on, leaving a negative addition out is like making a positive one.
@@ -67,7 +67,7 @@ impl CounterEnds {
             }
         }
         CounterEnds {
-            sure,
+            acknowledged_sum,
             least,
             most,
             is_sum,
@@ -98,14 +98,15 @@ impl RunningSums {
     }
 
     fn push(&mut self, history: &CompactHistory, op: u32) {
-        let [down, up] = self.sums[self.additions.len()];
+        let [negative, positive] = self.sums[self.additions.len()];
         let amount = amount(history, op);
         self.additions.push(op);
-        self.sums.push([down + amount.min(0), up + amount.max(0)]);
+        self.sums
+            .push([negative + amount.min(0), positive + amount.max(0)]);
     }
 
     /// The sums of the negative and of the positive amounts that were invoked up to `end`.
-    fn until(&self, history: &CompactHistory, end: Position) -> [i128; 2] {
+    fn invoked_until(&self, history: &CompactHistory, end: Position) -> [i128; 2] {
         let is_invoked = |op: &u32| row(history, *op).called <= end;
         self.sums[self.additions.partition_point(is_invoked)]
     }
@@ -113,7 +114,7 @@ impl RunningSums {
 
 /// An answer, and the least and the greatest sum of the additions that it can have seen.
 #[derive(Clone, Copy)]
-struct CounterSight {
+struct CounterObservation {
     op: u32,
     value: i128,
     least: i128,
@@ -123,114 +124,145 @@ struct CounterSight {
 /// The answers of all reads, and of the additions that return a value, each with the least and the
 /// greatest value that it can have seen. The least has only the negative additions that were
 /// invoked before the answer returned, and the greatest only the positive ones.
-fn sights(of_key: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
-    let history = of_key.history;
+fn observations_with_bounds(
+    key_history: &KeyHistory<'_>,
+    initial: i128,
+) -> Vec<CounterObservation> {
+    let history = key_history.history;
 
     // Sum up the additions, and also each client's own if positions do not show their order.
-    let mut all = RunningSums::new();
-    let mut own = FxHashMap::default();
-    for &op in &of_key.updates {
-        all.push(history, op);
+    let mut all_sums = RunningSums::new();
+    let mut client_sums = FxHashMap::default();
+    for &op in &key_history.updates {
+        all_sums.push(history, op);
         if !history.links().is_empty() {
-            let sums = own.entry(history.client(op));
+            let sums = client_sums.entry(history.client(op));
             sums.or_insert_with(RunningSums::new).push(history, op);
         }
     }
 
-    let mut sights = Vec::new();
-    for &op in of_key.reads.iter().chain(&of_key.updates) {
+    let mut observations = Vec::new();
+    for &op in key_history.reads.iter().chain(&key_history.updates) {
         let answered = row(history, op);
         let Some(value) = history.values().integer(answered.answer) else {
             continue;
         };
-        let [mut down, mut up] = all.until(history, answered.returned);
+        let [mut negative, mut positive] = all_sums.invoked_until(history, answered.returned);
 
         // With equal times, the client's own later additions only seem to overlap this call.
-        if let Some(own) = own.get(&history.client(op)) {
-            let [down_at_call, up_at_call] = own.until(history, answered.called);
-            let [down_at_return, up_at_return] = own.until(history, answered.returned);
-            down -= down_at_return - down_at_call;
-            up -= up_at_return - up_at_call;
+        if let Some(client_sums) = client_sums.get(&history.client(op)) {
+            let [negative_at_call, positive_at_call] =
+                client_sums.invoked_until(history, answered.called);
+            let [negative_at_return, positive_at_return] =
+                client_sums.invoked_until(history, answered.returned);
+            negative -= negative_at_return - negative_at_call;
+            positive -= positive_at_return - positive_at_call;
         }
 
-        sights.push(CounterSight {
+        observations.push(CounterObservation {
             op,
             value: value.into(),
-            least: initial + down,
-            most: initial + up,
+            least: initial + negative,
+            most: initial + positive,
         });
     }
-    sights
+    observations
 }
 
 /// Checks one counter for eventual consistency, and reports the first rule that it breaks to
 /// `inspection`. Fails only if the initial value is no integer.
 pub(super) fn inspect(
-    of_key: &KeyHistory<'_>,
+    key_history: &KeyHistory<'_>,
     inspection: &mut Inspection<'_>,
 ) -> Result<(), String> {
-    let history = of_key.history;
+    let history = key_history.history;
     let initial = match inspection.circumstances.initial {
         None | Some(Value::Null) => 0,
         Some(initial) => i128::from(integer(initial)?),
     };
-    let added: i128 = of_key.acknowledged().map(|op| amount(history, op)).sum();
-    let unknown: Vec<i128> = of_key.unknown().map(|op| amount(history, op)).collect();
-    let possible_ends = CounterEnds::compute(initial + added, &unknown);
-    let finals = &of_key.finals;
+    let added: i128 = key_history
+        .acknowledged()
+        .map(|op| amount(history, op))
+        .sum();
+    let unknown: Vec<i128> = key_history
+        .unknown()
+        .map(|op| amount(history, op))
+        .collect();
+    let possible_final_values = CounterEnds::compute(initial + added, &unknown);
+    let finals = &key_history.finals;
 
     // If even the first answer is out of reach, the counter may have had another initial value.
-    let sights = sights(of_key, initial);
-    let is_impossible = |sight: &&CounterSight| !(sight.least..=sight.most).contains(&sight.value);
-    let starts_elsewhere = sights.first().as_ref().is_some_and(is_impossible);
+    let observations = observations_with_bounds(key_history, initial);
+    let is_impossible = |observation: &&CounterObservation| {
+        !(observation.least..=observation.most).contains(&observation.value)
+    };
+    let is_first_answer_impossible = observations.first().as_ref().is_some_and(is_impossible);
 
     // Each final read must be the sum of the acknowledged additions and of some unknown ones.
     if let Some(&read) = finals
         .iter()
-        .find(|&&op| !possible_ends.allow(seen(history, op)))
+        .find(|&&op| !possible_final_values.allow(value_read(history, op)))
     {
-        let name = if seen(history, read) < possible_ends.least {
+        let category = if value_read(history, read) < possible_final_values.least {
             LOST
         } else {
             NEVER_SENT
         };
-        inspection.census.count(name, &|| key(history, read));
+        inspection.census.count(category, &|| key(history, read));
         let rank = CounterRule::FinalSum as u8;
-        if inspection.accuse(rank, &|| wrong_sum(of_key, read, &possible_ends)) {
-            inspection.census.may_have_started_filled = starts_elsewhere;
+        let is_reported = inspection.accuse(rank, &|| {
+            wrong_sum(key_history, read, &possible_final_values)
+        });
+        if is_reported {
+            inspection.census.may_have_started_filled = is_first_answer_impossible;
         }
         return Ok(());
     }
 
     // Each answer must be within reach of the additions that were invoked before it returned.
-    if let Some(&sight) = sights.iter().find(is_impossible) {
+    if let Some(&observation) = observations.iter().find(is_impossible) {
         inspection
             .census
-            .count(NEVER_SENT, &|| key(history, sight.op));
+            .count(NEVER_SENT, &|| key(history, observation.op));
         let rank = CounterRule::WithinReach as u8;
-        if inspection.accuse(rank, &|| out_of_reach(of_key, sight)) {
-            inspection.census.may_have_started_filled = starts_elsewhere;
+        let is_reported = inspection.accuse(rank, &|| out_of_reach(key_history, observation));
+        if is_reported {
+            inspection.census.may_have_started_filled = is_first_answer_impossible;
         }
         return Ok(());
     }
 
-    // The final reads may differ only by unknown additions that may have taken effect among them.
-    if finals
-        .iter()
-        .any(|&op| seen(history, op) != seen(history, finals[0]))
-    {
-        let seen_earlier = seen_in_time(of_key, &sights);
-        let is_excused =
-            seen_earlier.is_empty() || may_differ(of_key, possible_ends.sure, &seen_earlier);
-        let name = if is_excused { EXCUSED } else { DIVERGED };
-        inspection.census.count(name, &|| key(history, finals[0]));
-        if !is_excused {
-            inspection.accuse(CounterRule::Agreement as u8, &|| {
-                diverged(of_key, &seen_earlier)
-            });
-        }
-    }
+    check_final_reads_agree(key_history, &observations, initial + added, inspection);
     Ok(())
+}
+
+/// Checks that the final reads of a counter differ only by additions of unknown outcome that may
+/// have taken effect while those reads were under way.
+fn check_final_reads_agree(
+    key_history: &KeyHistory<'_>,
+    observations: &[CounterObservation],
+    acknowledged_sum: i128,
+    inspection: &mut Inspection<'_>,
+) {
+    let history = key_history.history;
+    let finals = &key_history.finals;
+    let all_agree = finals
+        .iter()
+        .all(|&op| value_read(history, op) == value_read(history, finals[0]));
+    if all_agree {
+        return;
+    }
+
+    let seen_earlier = additions_seen_before_quiet_time(key_history, observations);
+    let example = || key(history, finals[0]);
+    if seen_earlier.is_empty() || may_differ(key_history, acknowledged_sum, &seen_earlier) {
+        inspection.census.count(EXCUSED, &example);
+    } else {
+        inspection.census.count(DIVERGED, &example);
+        inspection.accuse(CounterRule::Agreement as u8, &|| {
+            diverged(key_history, &seen_earlier)
+        });
+    }
 }
 
 /// An addition of unknown outcome, and an answer that would be out of reach without it.
@@ -240,20 +272,27 @@ struct SeenAddition {
 }
 
 /// The additions of unknown outcome that an answer before the quiet time proves, in call order.
-fn seen_in_time(of_key: &KeyHistory<'_>, sights: &[CounterSight]) -> Vec<SeenAddition> {
-    let history = of_key.history;
-    let mut early = sights.to_vec();
-    early.retain(|sight| row(history, sight.op).returned < of_key.stretch.calm);
-    early.order_by(|sight| row(history, sight.op).returned);
+fn additions_seen_before_quiet_time(
+    key_history: &KeyHistory<'_>,
+    observations: &[CounterObservation],
+) -> Vec<SeenAddition> {
+    let history = key_history.history;
+    let mut early = observations.to_vec();
+    early.retain(|observation| {
+        row(history, observation.op).returned < key_history.stretch.quiet_start
+    });
+    early.order_by(|observation| row(history, observation.op).returned);
     // Among the answers that returned after an addition's call, the one closest to its lower bound
     // and the one closest to its upper bound, each with that distance.
     let mut nearest = [(i128::MAX, 0); 2];
     let mut proofs = Vec::new();
-    for op in Vec::from_iter(of_key.unknown()).into_iter().rev() {
+    for op in Vec::from_iter(key_history.unknown()).into_iter().rev() {
         let called = row(history, op).called;
-        while let Some(sight) = early.pop_if(|sight| row(history, sight.op).returned >= called) {
-            nearest[0] = nearest[0].min((sight.value - sight.least, sight.op));
-            nearest[1] = nearest[1].min((sight.most - sight.value, sight.op));
+        while let Some(observation) =
+            early.pop_if(|observation| row(history, observation.op).returned >= called)
+        {
+            nearest[0] = nearest[0].min((observation.value - observation.least, observation.op));
+            nearest[1] = nearest[1].min((observation.most - observation.value, observation.op));
         }
         let amount = amount(history, op);
         let (room, answer) = nearest[usize::from(amount > 0)];
@@ -270,21 +309,28 @@ fn seen_in_time(of_key: &KeyHistory<'_>, sights: &[CounterSight]) -> Vec<SeenAdd
 
 /// Whether the final reads can share one sum of the additions that were seen in time, and differ
 /// only in the other additions of unknown outcome.
-fn may_differ(of_key: &KeyHistory<'_>, sure: i128, proofs: &[SeenAddition]) -> bool {
-    let history = of_key.history;
-    let sums_of = |was_seen: bool, sure: i128| {
+fn may_differ(
+    key_history: &KeyHistory<'_>,
+    acknowledged_sum: i128,
+    proofs: &[SeenAddition],
+) -> bool {
+    let history = key_history.history;
+    let sums_of = |was_seen: bool, acknowledged_sum: i128| {
         let fits = |op: &u32| {
             proofs
                 .binary_search_by_key(op, |proof| proof.addition)
                 .is_ok()
                 == was_seen
         };
-        let amounts = of_key.unknown().filter(fits).map(|op| amount(history, op));
-        CounterEnds::compute(sure, &Vec::from_iter(amounts))
+        let amounts = key_history
+            .unknown()
+            .filter(fits)
+            .map(|op| amount(history, op));
+        CounterEnds::compute(acknowledged_sum, &Vec::from_iter(amounts))
     };
-    let timely = sums_of(true, sure);
+    let timely = sums_of(true, acknowledged_sum);
     let late = sums_of(false, 0);
-    let values = Vec::from_iter(of_key.finals.iter().map(|&op| seen(history, op)));
+    let values = Vec::from_iter(key_history.finals.iter().map(|&op| value_read(history, op)));
     let least = values.iter().map(|value| value - late.most);
     let most = values.iter().map(|value| value - late.least);
     let least = least.fold(timely.least, i128::max);
@@ -309,42 +355,42 @@ fn joined(history: &CompactHistory, additions: &[u32], kept: usize, others: &[u3
     excerpt
 }
 
-fn out_of_reach(of_key: &KeyHistory<'_>, sight: CounterSight) -> Counterexample {
-    let history = of_key.history;
-    let op = sight.op;
-    let is_above = sight.value > sight.most;
+fn out_of_reach(key_history: &KeyHistory<'_>, observation: CounterObservation) -> Counterexample {
+    let history = key_history.history;
+    let op = observation.op;
+    let is_above = observation.value > observation.most;
     let helps = |other: &u32| *other != op && (amount(history, *other) > 0) == is_above;
-    let additions = Vec::from_iter(in_time_for(history, op, &of_key.updates).filter(helps));
+    let additions = Vec::from_iter(in_time_for(history, op, &key_history.updates).filter(helps));
     let excerpt = joined(history, &additions, 0, &[op]);
     let (bound, sum) = if is_above {
-        ("most", sight.most)
+        ("most", observation.most)
     } else {
-        ("least", sight.least)
+        ("least", observation.least)
     };
     let process = excerpt.process(op);
     let counter = excerpt.object(op);
-    let when = excerpt.began(op);
+    let when = excerpt.call_time_text(op);
     excerpt.into_counterexample(format!(
         "{process} found {counter} at {} at {when}, but the additions that had been invoked by \
          then make it at {bound} {sum}",
-        sight.value
+        observation.value
     ))
 }
 
 /// The counterexample for final reads that disagree. It keeps every addition, since the answers
 /// before the quiet time are sums of different ones.
-fn diverged(of_key: &KeyHistory<'_>, proofs: &[SeenAddition]) -> Counterexample {
-    let history = of_key.history;
-    let mut finals = of_key.finals.clone();
-    finals.order_by_key(|&op| seen(history, op));
-    finals.dedup_by_key(|op| seen(history, *op));
+fn diverged(key_history: &KeyHistory<'_>, proofs: &[SeenAddition]) -> Counterexample {
+    let history = key_history.history;
+    let mut finals = key_history.finals.clone();
+    finals.order_by_key(|&op| value_read(history, op));
+    finals.dedup_by_key(|op| value_read(history, *op));
     let answers = Vec::from_iter(proofs.iter().map(|proof| proof.answer));
-    let shown = [&of_key.updates[..], &answers, &finals].concat();
+    let shown = [&key_history.updates[..], &answers, &finals].concat();
     let excerpt = Excerpt::of(history, "counter", &shown);
     let [low, high, early] = [finals[0], finals[finals.len() - 1], answers[0]].map(|op| {
         let process = excerpt.process(op);
-        let when = excerpt.began(op);
-        format!("{process} found {} at {when}", seen(history, op))
+        let when = excerpt.call_time_text(op);
+        format!("{process} found {} at {when}", value_read(history, op))
     });
     let counter = excerpt.object(finals[0]);
     excerpt.into_counterexample(format!(
@@ -353,14 +399,14 @@ fn diverged(of_key: &KeyHistory<'_>, proofs: &[SeenAddition]) -> Counterexample 
     ))
 }
 
-fn wrong_sum(of_key: &KeyHistory<'_>, read: u32, ends: &CounterEnds) -> Counterexample {
-    let additions = Vec::from_iter(of_key.acknowledged());
-    let others = Vec::from_iter(of_key.unknown().chain([read]));
+fn wrong_sum(key_history: &KeyHistory<'_>, read: u32, ends: &CounterEnds) -> Counterexample {
+    let additions = Vec::from_iter(key_history.acknowledged());
+    let others = Vec::from_iter(key_history.unknown().chain([read]));
     let last = additions.len().saturating_sub(1);
-    let excerpt = joined(of_key.history, &additions, last, &others);
-    let value = seen(of_key.history, read);
+    let excerpt = joined(key_history.history, &additions, last, &others);
+    let value = value_read(key_history.history, read);
     let CounterEnds { least, most, .. } = ends;
-    let unknown = match of_key.unknown().count() {
+    let unknown = match key_history.unknown().count() {
         0 => String::new(),
         _ if (least..=most).contains(&&value) => {
             ", and no choice of the additions of unknown outcome makes up the difference".to_owned()
@@ -372,8 +418,8 @@ fn wrong_sum(of_key: &KeyHistory<'_>, read: u32, ends: &CounterEnds) -> Countere
          {}{unknown}",
         excerpt.process(read),
         excerpt.object(read),
-        excerpt.began(read),
-        ends.sure
+        excerpt.call_time_text(read),
+        ends.acknowledged_sum
     );
     excerpt.into_counterexample(headline)
 }

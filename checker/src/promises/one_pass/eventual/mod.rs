@@ -100,49 +100,69 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let mut unread_update = None;
     for operations in inspection.operations_by_key() {
         inspection.check_stop()?;
-        let of_key = KeyHistory::gather(history, operations, final_stretch);
+        let key_history = KeyHistory::gather(history, operations, final_stretch);
 
-        let first_acknowledged = of_key.acknowledged().next();
-        if of_key.finals.is_empty() {
+        let first_acknowledged = key_history.acknowledged().next();
+        if key_history.finals.is_empty() {
             unread_update = unread_update.or(first_acknowledged);
         }
         if contents != Contents::Set
             && let Some(op) = first_acknowledged
         {
             inspection.census.count("updated", &|| None);
-            if of_key.finals.is_empty() {
+            if key_history.finals.is_empty() {
                 inspection.census.count(NEVER_READ, &|| key(history, op));
             }
         }
 
         match contents {
-            Contents::Set => sets.inspect(&of_key, inspection)?,
+            Contents::Set => sets.inspect(&key_history, inspection)?,
             Contents::Number => {
-                counters::inspect(&of_key, inspection).map_err(Reason::NotCovered)?;
+                counters::inspect(&key_history, inspection).map_err(Reason::NotCovered)?;
             }
-            _ => registers::inspect(&of_key, inspection),
+            _ => registers::inspect(&key_history, inspection),
         }
     }
-    let is_any_stable = sets.stable > 0;
+    let last_read_has_element = sets.stable > 0;
     inspection.census.spread = Spread::of(sets.latencies);
 
     // A history that has tested nothing does not pass.
     finals.map_err(Reason::Untested)?;
-    let census = &inspection.census;
     if promise == Promise::SetFull {
-        // Jepsen's `set-full` ignores an element that no process added, but no correct set returns
-        // one, so this is no pass.
-        if census.number(NEVER_SENT) > 0 {
-            let why = "a read has an element that no process added, which `set-full` does not \
-                       judge. Promise \"eventual\", or give the first elements with --initial";
-            return Err(Reason::Untested(why.to_owned()));
-        }
-        if !is_any_stable {
-            let why = "the last read shows no element";
-            return Err(Reason::Untested(why.to_owned()));
-        }
-        return Ok(());
+        require_set_full_tested(inspection, last_read_has_element)
+    } else {
+        require_updates_tested(inspection, unread_update)
     }
+}
+
+/// Fails if a history without a violation still does not show that `set-full` holds.
+fn require_set_full_tested(
+    inspection: &Inspection<'_>,
+    last_read_has_element: bool,
+) -> Result<(), Reason> {
+    let census = &inspection.census;
+    // Jepsen's `set-full` ignores an element that no process added, but no correct set returns
+    // one, so this is no pass.
+    if census.number(NEVER_SENT) > 0 {
+        let why = "a read has an element that no process added, which `set-full` does not \
+                   judge. Promise \"eventual\", or give the first elements with --initial";
+        return Err(Reason::Untested(why.to_owned()));
+    }
+    if !last_read_has_element {
+        let why = "the last read shows no element";
+        return Err(Reason::Untested(why.to_owned()));
+    }
+    Ok(())
+}
+
+/// Fails if no update was acknowledged, or if one, `unread_update`, is on a key without a final
+/// read.
+fn require_updates_tested(
+    inspection: &Inspection<'_>,
+    unread_update: Option<u32>,
+) -> Result<(), Reason> {
+    let history = inspection.history;
+    let census = &inspection.census;
 
     if let Some(op) = unread_update {
         return Err(Reason::Untested(format!(

@@ -31,17 +31,17 @@ struct ValueWriters {
     all: u32,
     unknown: u32,
     /// A read that showed the value before the quiet time.
-    sighting: Option<u32>,
+    early_read: Option<u32>,
 }
 
 impl ValueWriters {
     /// Whether an update may have written the value only while the final reads were under way.
     fn may_be_late(&self) -> bool {
-        self.unknown > 0 && (self.all > 1 || self.sighting.is_none())
+        self.unknown > 0 && (self.all > 1 || self.early_read.is_none())
     }
 }
 
-fn written(history: &CompactHistory, op: u32) -> ValueId {
+fn written_value(history: &CompactHistory, op: u32) -> ValueId {
     match row(history, op) {
         swap if swap.action == Action::Cas => swap.replacement,
         write => write.argument,
@@ -49,7 +49,7 @@ fn written(history: &CompactHistory, op: u32) -> ValueId {
 }
 
 /// The value that an operation's answer says the register had.
-fn found(history: &CompactHistory, op: u32) -> Option<ValueId> {
+fn observed_value(history: &CompactHistory, op: u32) -> Option<ValueId> {
     let operation = row(history, op);
     let found = match operation.fate {
         Fate::Swapped => operation.argument,
@@ -61,51 +61,49 @@ fn found(history: &CompactHistory, op: u32) -> Option<ValueId> {
 
 /// Checks one register for eventual consistency, and reports the first rule that it breaks to
 /// `inspection`: every value was written, the writes are not all lost, and the final reads agree.
-pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
-    let history = of_key.history;
+pub(super) fn inspect(key_history: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
+    let history = key_history.history;
     let initial_value = inspection.circumstances.initial.map(canonical);
     let initial = history.values().find(&initial_value.unwrap_or_default());
-    let writers = writers_by_value(of_key, initial);
-    let seen = |read: u32| row(history, read).answer;
+    let writers = writers_by_value(key_history, initial);
+    let value_read = |read: u32| row(history, read).answer;
 
     // Each value that was found must be the initial one, or have a write that came in time.
-    for &read in of_key
+    let operations = key_history
         .reads
         .iter()
-        .chain(&of_key.probes)
-        .chain(&of_key.updates)
-    {
-        let Some(value) = found(history, read) else {
+        .chain(&key_history.probes)
+        .chain(&key_history.updates);
+    for &read in operations {
+        let Some(value) = observed_value(history, read) else {
             continue;
         };
         if Some(value) == initial {
             continue;
         }
-        let write = writers.get(&value).map(|of_value| of_value.first);
-        if let Some(first) = write
-            && of_key.has_cause(read, first, &|other| {
-                other != read && written(history, other) == value
-            })
-        {
+        let first_write = writers.get(&value).map(|value_writers| value_writers.first);
+        let writes_value = |other| other != read && written_value(history, other) == value;
+        if first_write.is_some_and(|first| key_history.has_cause(read, first, &writes_value)) {
             continue;
         }
 
         inspection.census.count(NEVER_SENT, &|| key(history, read));
         let rank = RegisterRule::Written as u8;
-        if inspection.accuse(rank, &|| invented(history, read, value, write)) {
+        let is_reported = inspection.accuse(rank, &|| invented(history, read, value, first_write));
+        if is_reported {
             // If even the first read is wrong, the value may be older than the history.
-            let is_first = of_key.reads.first().is_none_or(|first| read <= *first);
+            let is_first = key_history.reads.first().is_none_or(|first| read <= *first);
             inspection.census.may_have_started_filled = is_first;
         }
         return;
     }
 
     // After an acknowledged write, no final read may still return the initial value.
-    let finals = &of_key.finals;
+    let finals = &key_history.finals;
     if let Some(&read) = finals
         .iter()
-        .find(|&&read| !writers.contains_key(&seen(read)))
-        && let Some(write) = of_key.acknowledged().last()
+        .find(|&&read| !writers.contains_key(&value_read(read)))
+        && let Some(write) = key_history.acknowledged().last()
     {
         inspection.census.count(LOST, &|| key(history, read));
         inspection.accuse(RegisterRule::Kept as u8, &|| {
@@ -114,31 +112,48 @@ pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) 
         return;
     }
 
-    // The final reads must agree, except in values that an unknown write may have made late.
-    let mut must_agree = finals.iter().copied().filter(|&read| {
+    check_final_reads_agree(key_history, &writers, inspection);
+}
+
+/// Checks that the final reads of a register return the same value. A read is excused if a write of
+/// unknown outcome may have produced its value while the final reads were under way.
+fn check_final_reads_agree(
+    key_history: &KeyHistory<'_>,
+    writers: &FxHashMap<ValueId, ValueWriters>,
+    inspection: &mut Inspection<'_>,
+) {
+    let history = key_history.history;
+    let finals = &key_history.finals;
+    let value_read = |read: u32| row(history, read).answer;
+    let is_excused = |read: u32| {
         writers
-            .get(&seen(read))
-            .is_none_or(|of_value| !of_value.may_be_late())
-    });
+            .get(&value_read(read))
+            .is_some_and(ValueWriters::may_be_late)
+    };
+
+    let mut must_agree = finals.iter().copied().filter(|&read| !is_excused(read));
     if let Some(one) = must_agree.next()
-        && let Some(other) = must_agree.find(|&read| seen(read) != seen(one))
+        && let Some(other) = must_agree.find(|&read| value_read(read) != value_read(one))
     {
         inspection.census.count(DIVERGED, &|| key(history, one));
         let sources = [one, other]
             .into_iter()
-            .filter_map(|read| writers.get(&seen(read)));
-        let mut shown = vec![one, other];
-        for of_value in sources {
-            shown.push(of_value.last);
+            .filter_map(|read| writers.get(&value_read(read)));
+        let mut evidence = vec![one, other];
+        for value_writers in sources {
+            evidence.push(value_writers.last);
             // The early read proves that the write of unknown outcome was not late.
-            if of_value.unknown > 0 {
-                shown.extend(of_value.sighting);
+            if value_writers.unknown > 0 {
+                evidence.extend(value_writers.early_read);
             }
         }
         inspection.accuse(RegisterRule::Agreement as u8, &|| {
-            diverged(history, &shown, one, other)
+            diverged(history, &evidence, one, other)
         });
-    } else if finals.iter().any(|&read| seen(read) != seen(finals[0])) {
+    } else if finals
+        .iter()
+        .any(|&read| value_read(read) != value_read(finals[0]))
+    {
         inspection
             .census
             .count(EXCUSED, &|| key(history, finals[0]));
@@ -148,26 +163,27 @@ pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) 
 /// For each value, its writes, and a read that showed it before the quiet time. A read of the
 /// `initial` value proves no write, and does not count.
 fn writers_by_value(
-    of_key: &KeyHistory<'_>,
+    key_history: &KeyHistory<'_>,
     initial: Option<ValueId>,
 ) -> FxHashMap<ValueId, ValueWriters> {
-    let history = of_key.history;
+    let history = key_history.history;
     let mut writers: FxHashMap<ValueId, ValueWriters> = FxHashMap::default();
-    for op in of_key.unknown().chain(of_key.acknowledged()) {
-        let of_value = writers.entry(written(history, op)).or_default();
-        if of_value.all == 0 || op < of_value.first {
-            of_value.first = op;
+    for op in key_history.unknown().chain(key_history.acknowledged()) {
+        let value_writers = writers.entry(written_value(history, op)).or_default();
+        if value_writers.all == 0 || op < value_writers.first {
+            value_writers.first = op;
         }
-        of_value.last = op;
-        of_value.all += 1;
-        of_value.unknown += u32::from(row(history, op).fate == Fate::Unknown);
+        value_writers.last = op;
+        value_writers.all += 1;
+        value_writers.unknown += u32::from(row(history, op).fate == Fate::Unknown);
     }
 
-    for &read in &of_key.reads {
+    for &read in &key_history.reads {
         let seen = row(history, read).answer;
-        let is_early = row(history, read).returned < of_key.stretch.calm && Some(seen) != initial;
-        if is_early && let Some(of_value) = writers.get_mut(&seen) {
-            of_value.sighting = Some(read);
+        let is_early =
+            row(history, read).returned < key_history.stretch.quiet_start && Some(seen) != initial;
+        if is_early && let Some(value_writers) = writers.get_mut(&seen) {
+            value_writers.early_read = Some(read);
         }
     }
     writers
@@ -188,12 +204,12 @@ fn invented(
     let excerpt = Excerpt::of(history, "register", &[op, write.unwrap_or(op)]);
     let process = excerpt.process(op);
     let register = excerpt.object(op);
-    let when = excerpt.began(op);
+    let when = excerpt.call_time_text(op);
     let value = short(&history.values().get(value));
     let why = match write.filter(|write| *write != op) {
         Some(write) => format!(
             "the first write of it was invoked at {}",
-            excerpt.began(write)
+            excerpt.call_time_text(write)
         ),
         None => "no write that may have taken effect has that value".to_owned(),
     };
@@ -204,13 +220,13 @@ fn invented(
 
 fn forgotten(history: &CompactHistory, write: u32, read: u32) -> Counterexample {
     let excerpt = Excerpt::of(history, "register", &[write, read]);
-    let value: Value = history.values().get(written(history, write));
+    let value: Value = history.values().get(written_value(history, write));
     let headline = format!(
         "{}'s final read of {} returned the initial value {} at {}, but {} had written {} {}",
         excerpt.process(read),
         excerpt.object(read),
         answer_text(history, read),
-        excerpt.began(read),
+        excerpt.call_time_text(read),
         excerpt.process(write),
         short(&value),
         excerpt.returned(write)
@@ -225,7 +241,7 @@ fn diverged(history: &CompactHistory, shown: &[u32], one: u32, other: u32) -> Co
             "{} read {} at {}",
             excerpt.process(op),
             answer_text(history, op),
-            excerpt.began(op)
+            excerpt.call_time_text(op)
         )
     };
     let register = excerpt.object(one);

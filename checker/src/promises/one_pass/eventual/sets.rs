@@ -29,6 +29,14 @@ const STALE: &str = "missed by a read at first";
 /// elements.
 const NONE: u32 = u32::MAX;
 
+/// The ranks of the violations. Of several, the one of the lowest rank is reported.
+const RANK_LOST_OR_INVENTED: u8 = 0;
+/// A removed element came back, or one that no process added went away again.
+const RANK_CHANGED_BACK: u8 = 1;
+const RANK_DIVERGED: u8 = 2;
+/// An element without an add may be older than the history.
+const RANK_MAY_PREDATE: u8 = 3;
+
 pub(super) fn begin(census: &mut Census) {
     let names = [
         ACKNOWLEDGED,
@@ -54,13 +62,13 @@ struct ElementFate {
     /// A remove that found the element.
     removal: u32,
     /// The first operation to return an answer that has the element.
-    sighting: u32,
+    first_seen_by: u32,
     /// The read that the backward pass most recently found the element in.
     stamp: u32,
     /// The last read that lacks the element.
-    absent: u32,
+    last_read_without: u32,
     /// How many final reads have the element.
-    present: u32,
+    final_reads_with: u32,
     /// How many adds of the element did not fail. Being an initial element counts as one.
     adds: u8,
     is_acknowledged: bool,
@@ -73,10 +81,10 @@ const UNTOUCHED: ElementFate = ElementFate {
     update: NONE,
     first_add: NONE,
     removal: NONE,
-    sighting: NONE,
+    first_seen_by: NONE,
     stamp: NONE,
-    absent: NONE,
-    present: 0,
+    last_read_without: NONE,
+    final_reads_with: 0,
     adds: 0,
     is_acknowledged: false,
     has_unknown_add: false,
@@ -90,11 +98,11 @@ pub(super) struct SetInspector {
     /// A summary for each element of the current set, the initial elements first.
     elements: Vec<ElementFate>,
     initial: Vec<Value>,
-    initial_places: FxHashMap<Value, u32>,
+    initial_indices: FxHashMap<Value, u32>,
     /// By value id: the index in `elements` of each element of the current set that is not initial.
-    places: Vec<u32>,
+    index_by_value: Vec<u32>,
     /// By element index: a final `contains` that returned false, and one that returned true.
-    probed: FxHashMap<usize, [Option<u32>; 2]>,
+    final_probes: FxHashMap<usize, [Option<u32>; 2]>,
     /// The values that no add explains, each with the first answer that has it.
     invented: FxHashMap<Value, u32>,
     /// How many elements are in every final read, or under `set-full` in the last read.
@@ -110,16 +118,16 @@ fn returned(history: &CompactHistory, op: u32) -> Position {
 
 /// The values that the client of the last read had added or read just before it, each with its
 /// operation, where positions do not show that order.
-fn own_proofs(of_key: &KeyHistory<'_>) -> FxHashMap<Value, u32> {
-    let history = of_key.history;
+fn last_reader_proofs(key_history: &KeyHistory<'_>) -> FxHashMap<Value, u32> {
+    let history = key_history.history;
     let mut proofs = FxHashMap::default();
     if history.links().is_empty() {
         return proofs;
     }
-    let Some(&last) = of_key.reads.last() else {
+    let Some(&last) = key_history.reads.last() else {
         return proofs;
     };
-    for &op in of_key.reads.iter().chain(&of_key.updates) {
+    for &op in key_history.reads.iter().chain(&key_history.updates) {
         let own = row(history, op);
         if own.returned < row(history, last).called || !history.precedes(op, last) {
             continue;
@@ -148,18 +156,18 @@ impl ElementFate {
         } else {
             NONE
         };
-        if returned(history, add) <= returned(history, self.sighting) {
+        if returned(history, add) <= returned(history, self.first_seen_by) {
             add
         } else {
-            self.sighting
+            self.first_seen_by
         }
     }
 
     /// Whether an update of the element with unknown outcome may have taken effect only during the
     /// final reads.
-    fn may_be_late(&self, of_key: &KeyHistory<'_>) -> bool {
-        let was_seen =
-            self.adds == 1 && returned(of_key.history, self.sighting) < of_key.stretch.calm;
+    fn may_be_late(&self, key_history: &KeyHistory<'_>) -> bool {
+        let was_seen = self.adds == 1
+            && returned(key_history.history, self.first_seen_by) < key_history.stretch.quiet_start;
         self.has_unknown_remove || (self.has_unknown_add && !was_seen)
     }
 }
@@ -170,17 +178,17 @@ impl SetInspector {
     /// that those reads have is stable, and the time until reads showed it is measured.
     pub(super) fn inspect(
         &mut self,
-        of_key: &KeyHistory<'_>,
+        key_history: &KeyHistory<'_>,
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
-        let history = of_key.history;
+        let history = key_history.history;
 
         // All sets share these tables, so the first one makes them.
-        if self.places.is_empty() {
-            self.places = vec![NONE; history.values().len()];
+        if self.index_by_value.is_empty() {
+            self.index_by_value = vec![NONE; history.values().len()];
             self.initial =
                 starting_elements(inspection.circumstances.initial).map_err(Reason::NotCovered)?;
-            self.initial_places = self.initial.iter().cloned().zip(0..).collect();
+            self.initial_indices = self.initial.iter().cloned().zip(0..).collect();
         }
 
         // Gather what became of each element. An initial one counts as added and acknowledged.
@@ -190,72 +198,75 @@ impl SetInspector {
             ..UNTOUCHED
         };
         self.elements = vec![initial_fate; self.initial.len()];
-        self.take_updates(of_key);
+        self.record_updates(key_history);
         let is_set_full = inspection.promise == Promise::SetFull;
         let has_removes = self.elements.iter().any(ElementFate::may_be_removed);
-        if is_set_full && (has_removes || !of_key.probes.is_empty()) {
+        if is_set_full && (has_removes || !key_history.probes.is_empty()) {
             let why = "`set-full` knows only adds and reads, and no `remove` or `contains`: \
                        promise \"eventual\"";
             return Err(Reason::NotCovered(why.to_owned()));
         }
-        self.take_reads(of_key, inspection)?;
-        self.take_probes(of_key);
+        self.record_reads(key_history, inspection)?;
+        self.record_probes(key_history);
 
         // The client of the last read must find what it has just added or read itself, even where
         // equal times hide that order.
-        let own = if is_set_full {
-            own_proofs(of_key)
+        let proofs = if is_set_full {
+            last_reader_proofs(key_history)
         } else {
             FxHashMap::default()
         };
-        self.judge_inventions(of_key, &own, inspection);
-        for place in 0..self.elements.len() {
-            let element = self.elements[place];
-            if element.is_acknowledged && place >= self.initial.len() {
+        self.judge_inventions(key_history, &proofs, inspection);
+        for index in 0..self.elements.len() {
+            let element = self.elements[index];
+            if element.is_acknowledged && index >= self.initial.len() {
                 inspection.census.count(ACKNOWLEDGED, &|| None);
             }
             let is_stable = if is_set_full {
-                self.judge_by_last_read(place, of_key, &own, inspection)
+                self.judge_by_last_read(index, key_history, &proofs, inspection)
             } else {
-                self.judge_by_final_reads(place, of_key, inspection)
+                self.judge_by_final_reads(index, key_history, inspection)
             };
             if is_stable {
-                self.measure(place, history, &mut inspection.census);
+                self.record_latency(index, history, &mut inspection.census);
             }
         }
 
         // Leave the table empty for the next set.
-        for &op in &of_key.updates {
-            self.places[row(history, op).argument.at()] = NONE;
+        for &op in &key_history.updates {
+            self.index_by_value[row(history, op).argument.at()] = NONE;
         }
         Ok(())
     }
 
-    fn place(&self, history: &CompactHistory, value: &Value) -> Option<usize> {
-        let added = history.values().find(value).map(|id| self.places[id.at()]);
-        let place = added.filter(|place| *place != NONE);
-        Some(place.or_else(|| self.initial_places.get(value).copied())? as usize)
+    fn index_of(&self, history: &CompactHistory, value: &Value) -> Option<usize> {
+        let added = history
+            .values()
+            .find(value)
+            .map(|id| self.index_by_value[id.at()]);
+        let index = added.filter(|index| *index != NONE);
+        Some(index.or_else(|| self.initial_indices.get(value).copied())? as usize)
     }
 
-    fn value(&self, history: &CompactHistory, place: usize) -> Value {
+    fn value(&self, history: &CompactHistory, index: usize) -> Value {
         let added = || {
             history
                 .values()
-                .get(row(history, self.elements[place].update).argument)
+                .get(row(history, self.elements[index].update).argument)
         };
-        self.initial.get(place).cloned().unwrap_or_else(added)
+        self.initial.get(index).cloned().unwrap_or_else(added)
     }
 
     /// Sums up the adds and removes of a set in `elements`, with one entry for each element.
-    fn take_updates(&mut self, of_key: &KeyHistory<'_>) {
-        let history = of_key.history;
+    fn record_updates(&mut self, key_history: &KeyHistory<'_>) {
+        let history = key_history.history;
         let true_id: Option<ValueId> = history.values().find(&Value::Bool(true));
 
-        for &op in &of_key.updates {
+        for &op in &key_history.updates {
             let update = row(history, op);
-            let known_place = self.place(history, &history.values().get(update.argument));
-            let place = known_place.unwrap_or_else(|| {
-                self.places[update.argument.at()] = narrow(self.elements.len());
+            let known_index = self.index_of(history, &history.values().get(update.argument));
+            let index = known_index.unwrap_or_else(|| {
+                self.index_by_value[update.argument.at()] = narrow(self.elements.len());
                 self.elements.push(ElementFate {
                     update: op,
                     ..UNTOUCHED
@@ -263,7 +274,7 @@ impl SetInspector {
                 self.elements.len() - 1
             });
 
-            let element = &mut self.elements[place];
+            let element = &mut self.elements[index];
             match (update.action, update.fate) {
                 (Action::Add, Fate::Unknown) => element.has_unknown_add = true,
                 (Action::Add, _) => {
@@ -292,57 +303,57 @@ impl SetInspector {
         }
     }
 
-    /// Notes that the answer of `op` has a value. Returns its place, unless no add explains that.
+    /// Notes that the answer of `op` has a value. Returns its index, unless no add explains that.
     fn note_sighting(
         &mut self,
-        of_key: &KeyHistory<'_>,
+        key_history: &KeyHistory<'_>,
         op: u32,
         value: &Value,
         is_full: bool,
     ) -> Option<usize> {
-        let history = of_key.history;
+        let history = key_history.history;
         let adds_it = |other: u32| {
             let other = row(history, other);
             other.action == Action::Add && history.values().get(other.argument) == *value
         };
-        let is_added = |&place: &usize| {
-            let first = self.elements[place].first_add;
-            is_full || place < self.initial.len() || of_key.has_cause(op, first, &adds_it)
+        let is_added = |&index: &usize| {
+            let first = self.elements[index].first_add;
+            is_full || index < self.initial.len() || key_history.has_cause(op, first, &adds_it)
         };
-        let place = self.place(history, value).filter(is_added);
-        let first = match place {
-            Some(place) => &mut self.elements[place].sighting,
+        let index = self.index_of(history, value).filter(is_added);
+        let first = match index {
+            Some(index) => &mut self.elements[index].first_seen_by,
             None => self.invented.entry(value.clone()).or_insert(op),
         };
         if returned(history, op) < returned(history, *first) {
             *first = op;
         }
-        place
+        index
     }
 
     /// Goes from the last read to the first. Each read is compared only with the elements that all
     /// later ones have, so the work is that of looking at each answer twice.
-    fn take_reads(
+    fn record_reads(
         &mut self,
-        of_key: &KeyHistory<'_>,
+        key_history: &KeyHistory<'_>,
         inspection: &Inspection<'_>,
     ) -> Result<(), Reason> {
-        let history = of_key.history;
+        let history = key_history.history;
         let is_full = inspection.promise == Promise::SetFull;
         let mut in_all_later: Vec<u32> = (0..narrow(self.elements.len())).collect();
-        for &read in of_key.reads.iter().rev() {
+        for &read in key_history.reads.iter().rev() {
             inspection.check_stop()?;
-            let is_final = of_key.stretch.has(history, read);
+            let is_final = key_history.stretch.has(history, read);
             for value in items(&answer(history, read)) {
-                if let Some(place) = self.note_sighting(of_key, read, value, is_full) {
-                    let element = &mut self.elements[place];
-                    element.present += u32::from(is_final && element.stamp != read);
+                if let Some(index) = self.note_sighting(key_history, read, value, is_full) {
+                    let element = &mut self.elements[index];
+                    element.final_reads_with += u32::from(is_final && element.stamp != read);
                     element.stamp = read;
                 }
             }
-            in_all_later.retain(|&place| {
-                let element = &mut self.elements[place as usize];
-                element.absent = if element.stamp == read { NONE } else { read };
+            in_all_later.retain(|&index| {
+                let element = &mut self.elements[index as usize];
+                element.last_read_without = if element.stamp == read { NONE } else { read };
                 element.stamp == read
             });
         }
@@ -350,29 +361,29 @@ impl SetInspector {
     }
 
     /// A `contains` is a read of one element, and a remove that found its element has seen it.
-    fn take_probes(&mut self, of_key: &KeyHistory<'_>) {
-        let history = of_key.history;
-        self.probed = FxHashMap::default();
+    fn record_probes(&mut self, key_history: &KeyHistory<'_>) {
+        let history = key_history.history;
+        self.final_probes = FxHashMap::default();
         let is_remove = |op: &&u32| row(history, **op).action == Action::Remove;
-        for &op in of_key
+        for &op in key_history
             .probes
             .iter()
-            .chain(of_key.updates.iter().filter(is_remove))
+            .chain(key_history.updates.iter().filter(is_remove))
         {
             let Value::Bool(has_it) = answer(history, op) else {
                 continue;
             };
             let value = history.values().get(row(history, op).argument);
-            let place = if has_it {
-                self.note_sighting(of_key, op, &value, false)
+            let index = if has_it {
+                self.note_sighting(key_history, op, &value, false)
             } else {
-                self.place(history, &value)
+                self.index_of(history, &value)
             };
-            if let Some(place) = place
+            if let Some(index) = index
                 && !is_remove(&&op)
-                && of_key.stretch.has(history, op)
+                && key_history.stretch.has(history, op)
             {
-                self.probed.entry(place).or_default()[usize::from(has_it)] = Some(op);
+                self.final_probes.entry(index).or_default()[usize::from(has_it)] = Some(op);
             }
         }
     }
@@ -380,26 +391,27 @@ impl SetInspector {
     /// Judges the values that an answer has although no add explains them. Eventual consistency
     /// forbids them. `set-full` allows such a value, but not that the last read lacks it again.
     ///
-    /// `own_proofs` has the operations by which the client of the last read itself knew of a value.
+    /// `last_reader_proofs` has the operations by which the client of the last read itself knew of
+    /// a value.
     fn judge_inventions(
         &mut self,
-        of_key: &KeyHistory<'_>,
-        own_proofs: &FxHashMap<Value, u32>,
+        key_history: &KeyHistory<'_>,
+        last_reader_proofs: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) {
-        let history = of_key.history;
+        let history = key_history.history;
         let is_set_full = inspection.promise == Promise::SetFull;
 
         // Elements of the first read may predate the history, so they are reported last.
         let mut invented = Vec::new();
         for (value, op) in std::mem::take(&mut self.invented) {
-            let may_predate = of_key.reads.first().is_none_or(|first| op <= *first);
+            let may_predate = key_history.reads.first().is_none_or(|first| op <= *first);
             invented.push((may_predate, op, value));
         }
         invented.sort_unstable();
 
         let last_read = if is_set_full && !invented.is_empty() {
-            of_key.reads.last()
+            key_history.reads.last()
         } else {
             None
         };
@@ -410,117 +422,128 @@ impl SetInspector {
 
         for (may_predate, op, value) in invented {
             inspection.census.count(NEVER_SENT, &|| Some(value.clone()));
-            // Of several violations, the one of the lowest rank is reported.
-            let rank = if may_predate { 3 } else { 0 };
-            let proof = own_proofs.get(&value).copied().unwrap_or(op);
+            let rank = if may_predate {
+                RANK_MAY_PREDATE
+            } else {
+                RANK_LOST_OR_INVENTED
+            };
+            let proof = last_reader_proofs.get(&value).copied().unwrap_or(op);
             if let Some(&last_read) = last_read
                 && !in_last_read.contains(&value)
                 && history.precedes(proof, last_read)
             {
                 inspection.census.count(LOST, &|| Some(value.clone()));
-                inspection.accuse(1, &|| {
-                    self.lost(of_key, &value, [NONE, proof, last_read], "last")
+                inspection.accuse(RANK_CHANGED_BACK, &|| {
+                    self.lost(key_history, &value, None, Some(proof), last_read, "last")
                 });
-            } else if !is_set_full
-                && inspection.accuse(rank, &|| self.never_sent(of_key, op, &value))
-            {
-                inspection.census.may_have_started_filled = may_predate;
+            } else if !is_set_full {
+                let is_reported =
+                    inspection.accuse(rank, &|| self.never_sent(key_history, op, &value));
+                if is_reported {
+                    inspection.census.may_have_started_filled = may_predate;
+                }
             }
         }
     }
 
-    /// Judges the element at `place` by `set-full`, and returns whether it is in the last read. If
+    /// Judges the element at `index` by `set-full`, and returns whether it is in the last read. If
     /// not, it counts as lost or as never read.
     ///
-    /// A proof is an add or a read that shows that the element was in the set. `own_proofs` has
-    /// those that the client of the last read made just before it.
+    /// A proof is an add or a read that shows that the element was in the set. `last_reader_proofs`
+    /// has those that the client of the last read made just before it.
     fn judge_by_last_read(
         &self,
-        place: usize,
-        of_key: &KeyHistory<'_>,
-        own_proofs: &FxHashMap<Value, u32>,
+        index: usize,
+        key_history: &KeyHistory<'_>,
+        last_reader_proofs: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) -> bool {
-        let history = of_key.history;
-        let element = self.elements[place];
-        let last_read = of_key.reads.last().copied();
-        if last_read.is_some_and(|last_read| element.absent != last_read) {
+        let history = key_history.history;
+        let element = self.elements[index];
+        let Some(&last_read) = key_history.reads.last() else {
+            inspection
+                .census
+                .count(NEVER_READ, &|| Some(self.value(history, index)));
+            return false;
+        };
+        let is_in_last_read = element.last_read_without != last_read;
+        if is_in_last_read {
             return true;
         }
 
         // The element is lost only if it was known to be in the set before the last read.
-        let value = self.value(history, place);
-        let proof = own_proofs
+        let value = self.value(history, index);
+        let proof = last_reader_proofs
             .get(&value)
             .copied()
             .unwrap_or(element.proof(history));
-        let is_initial = place < self.initial.len();
-        let category = match last_read {
-            Some(last_read)
-                if is_initial || (proof != NONE && history.precedes(proof, last_read)) =>
-            {
-                let shown = [
-                    element.first_add,
-                    if is_initial { NONE } else { proof },
+        let is_initial = index < self.initial.len();
+        let was_in_set = is_initial || (proof != NONE && history.precedes(proof, last_read));
+        let category = if was_in_set {
+            let proof = if is_initial { None } else { Some(proof) };
+            inspection.accuse(RANK_LOST_OR_INVENTED, &|| {
+                self.lost(
+                    key_history,
+                    &value,
+                    Some(element.first_add),
+                    proof,
                     last_read,
-                ];
-                inspection.accuse(0, &|| self.lost(of_key, &value, shown, "last"));
-                LOST
-            }
-            _ => NEVER_READ,
+                    "last",
+                )
+            });
+            LOST
+        } else {
+            NEVER_READ
         };
 
         inspection.census.count(category, &|| Some(value.clone()));
         false
     }
 
-    /// Judges the element at `place` by eventual consistency. Returns whether it was added for
+    /// Judges the element at `index` by eventual consistency. Returns whether it was added for
     /// good, and is in every final read.
     fn judge_by_final_reads(
         &self,
-        place: usize,
-        of_key: &KeyHistory<'_>,
+        index: usize,
+        key_history: &KeyHistory<'_>,
         inspection: &mut Inspection<'_>,
     ) -> bool {
-        let history = of_key.history;
-        let element = self.elements[place];
-        // The final answers are those of the final reads, and of any final `contains`.
-        let [contains_false, contains_true] = self.probed.get(&place).copied().unwrap_or_default();
-        let some_lack_it =
-            (element.present as usize) < of_key.finals.len() || contains_false.is_some();
-        let must_be_present = element.is_acknowledged && !element.may_be_removed();
-        let some_have_it = element.present > 0 || contains_true.is_some();
+        let history = key_history.history;
+        let element = self.elements[index];
         if element.adds == 0 {
             return false;
         }
 
+        // The final answers are those of the final reads, and of any final `contains`.
+        let [contains_false, contains_true] =
+            self.final_probes.get(&index).copied().unwrap_or_default();
+        let some_lack_it = (element.final_reads_with as usize) < key_history.finals.len()
+            || contains_false.is_some();
+        let must_be_present = element.is_acknowledged && !element.may_be_removed();
+        let some_have_it = element.final_reads_with > 0 || contains_true.is_some();
+        let must_be_absent = element.removal != NONE && element.adds == 1;
+        let is_known_added = element.is_acknowledged || element.first_seen_by != NONE;
+
         let category = if !some_have_it && !some_lack_it {
             NEVER_READ
-        } else if some_have_it && element.removal != NONE && element.adds == 1 {
+        } else if some_have_it && must_be_absent {
             // A remove has undone the only add.
-            inspection.accuse(1, &|| self.reappeared(place, of_key));
+            inspection.accuse(RANK_CHANGED_BACK, &|| self.reappeared(index, key_history));
             REAPPEARED
         } else if !some_lack_it {
             return !element.may_be_removed();
         } else if must_be_present {
-            inspection.accuse(0, &|| {
-                let add = if place < self.initial.len() {
-                    NONE
-                } else {
-                    element.update
-                };
-                let shown = [NONE, add, self.final_answer(place, of_key, false)];
-                self.lost(of_key, &self.value(history, place), shown, "final")
+            inspection.accuse(RANK_LOST_OR_INVENTED, &|| {
+                self.missing_from_final_read(index, key_history)
             });
             LOST
         } else if !some_have_it && element.has_completed_remove {
             // The element is rightly gone.
             return false;
-        } else if !some_have_it && !element.is_acknowledged && element.sighting == NONE {
-            // Nothing shows that its adds ever took effect.
+        } else if !some_have_it && !is_known_added {
             NEVER_READ
-        } else if some_have_it && !element.may_be_late(of_key) {
-            inspection.accuse(2, &|| self.diverged(place, of_key));
+        } else if some_have_it && !element.may_be_late(key_history) {
+            inspection.accuse(RANK_DIVERGED, &|| self.diverged(index, key_history));
             DIVERGED
         } else {
             // An update of unknown outcome explains why the element is missing.
@@ -529,25 +552,38 @@ impl SetInspector {
 
         inspection
             .census
-            .count(category, &|| Some(self.value(history, place)));
+            .count(category, &|| Some(self.value(history, index)));
         false
     }
 
+    /// Builds the counterexample for an acknowledged or initial element that a final answer lacks.
+    fn missing_from_final_read(
+        &self,
+        index: usize,
+        key_history: &KeyHistory<'_>,
+    ) -> Counterexample {
+        let is_added = index >= self.initial.len();
+        let proof = is_added.then_some(self.elements[index].update);
+        let read = self.final_answer(index, key_history, false);
+        let value = self.value(key_history.history, index);
+        self.lost(key_history, &value, None, proof, read, "final")
+    }
+
     /// Counts a stable element, and records how long reads still lacked it after it became known.
-    fn measure(&mut self, place: usize, history: &CompactHistory, census: &mut Census) {
+    fn record_latency(&mut self, index: usize, history: &CompactHistory, census: &mut Census) {
         self.stable += 1;
-        let proof = self.elements[place].proof(history);
-        let absent = self.elements[place].absent;
-        if place < self.initial.len() || proof == NONE {
+        let proof = self.elements[index].proof(history);
+        let last_read_without = self.elements[index].last_read_without;
+        if index < self.initial.len() || proof == NONE {
             return;
         }
-        let is_stale = absent != NONE && history.precedes(proof, absent);
+        let is_stale = last_read_without != NONE && history.precedes(proof, last_read_without);
         if is_stale {
             census.count(STALE, &|| None);
         }
         if let (_, Some(known)) = history.times(proof as usize) {
             let missed = if is_stale {
-                call_time(history, absent as usize)
+                call_time(history, last_read_without as usize)
             } else {
                 None
             };
@@ -568,7 +604,7 @@ impl SetInspector {
         {
             let whole = answer(history, read);
             let is_kept =
-                |element: &&Value| *element == value || self.initial_places.contains_key(element);
+                |element: &&Value| *element == value || self.initial_indices.contains_key(element);
             excerpt.answer_with(
                 read,
                 Value::list(items(&whole).iter().filter(is_kept).cloned()),
@@ -577,10 +613,10 @@ impl SetInspector {
         excerpt
     }
 
-    fn never_sent(&self, of_key: &KeyHistory<'_>, op: u32, value: &Value) -> Counterexample {
-        let history = of_key.history;
+    fn never_sent(&self, key_history: &KeyHistory<'_>, op: u32, value: &Value) -> Counterexample {
+        let history = key_history.history;
         let add = self
-            .place(history, value)
+            .index_of(history, value)
             .map(|at| self.elements[at].first_add);
         let excerpt = self.excerpt(history, &[op, add.unwrap_or(NONE)], value);
         let key = row(history, op).key;
@@ -588,7 +624,10 @@ impl SetInspector {
         let adds_it =
             |row: &Row| (row.action, row.key, Some(row.argument)) == (Action::Add, key, argument);
         let why = match add.filter(|add| *add != NONE) {
-            Some(add) => format!("its first add was invoked at {}", excerpt.began(add)),
+            Some(add) => format!(
+                "its first add was invoked at {}",
+                excerpt.call_time_text(add)
+            ),
             None if history.rows().iter().any(adds_it) => {
                 "no add of it can have taken effect".to_owned()
             }
@@ -596,31 +635,33 @@ impl SetInspector {
         };
         let process = excerpt.process(op);
         let set = excerpt.object(op);
-        let when = excerpt.began(op);
+        let when = excerpt.call_time_text(op);
         excerpt.into_counterexample(format!(
             "{process} found {} in {set} at {when}, but {why}",
             short(value)
         ))
     }
 
-    /// The counterexample for a lost element. `proof` is the add or the read that shows that the
-    /// element was there, and `read` lacks it. `add` is only shown beside them, and may be `NONE`.
-    /// `which` is the headline's word for the read: "last" or "final".
+    /// Builds the counterexample for an element that `read` lacks. `proof` is the add or the read
+    /// that shows that the element was there; an initial element needs none. `add` is only shown
+    /// beside them. `which` is the headline's word for the read: "last" or "final".
     fn lost(
         &self,
-        of_key: &KeyHistory<'_>,
+        key_history: &KeyHistory<'_>,
         value: &Value,
-        [add, proof, read]: [u32; 3],
+        add: Option<u32>,
+        proof: Option<u32>,
+        read: u32,
         which: &str,
     ) -> Counterexample {
-        let history = of_key.history;
-        let excerpt = self.excerpt(history, &[add, proof, read], value);
+        let history = key_history.history;
+        let shown = [add.unwrap_or(NONE), proof.unwrap_or(NONE), read];
+        let excerpt = self.excerpt(history, &shown, value);
 
-        // An initial element needs no proof, and has `NONE` for it.
-        let why = match history.rows().get(proof as usize).map(|row| row.action) {
+        let why = match proof {
             None => "the set started with it".to_owned(),
-            Some(action) => {
-                let verb = if action == Action::Add {
+            Some(proof) => {
+                let verb = if row(history, proof).action == Action::Add {
                     "added"
                 } else {
                     "read"
@@ -635,7 +676,7 @@ impl SetInspector {
 
         let process = excerpt.process(read);
         let set = excerpt.object(read);
-        let when = excerpt.began(read);
+        let when = excerpt.call_time_text(read);
         excerpt.into_counterexample(format!(
             "{} is missing from {process}'s {which} read of {set} at {when}, but {why}",
             short(value)
@@ -643,62 +684,63 @@ impl SetInspector {
     }
 
     /// The last final read or `contains` that has an element, or that lacks it.
-    fn final_answer(&self, place: usize, of_key: &KeyHistory<'_>, has_it: bool) -> u32 {
-        let value = self.value(of_key.history, place);
-        let fits = |read: &u32| items(&answer(of_key.history, *read)).contains(&value) == has_it;
+    fn final_answer(&self, index: usize, key_history: &KeyHistory<'_>, has_it: bool) -> u32 {
+        let value = self.value(key_history.history, index);
+        let fits =
+            |read: &u32| items(&answer(key_history.history, *read)).contains(&value) == has_it;
         let probe = self
-            .probed
-            .get(&place)
+            .final_probes
+            .get(&index)
             .and_then(|probes| probes[usize::from(has_it)]);
-        let found = of_key.finals.iter().copied().rfind(fits).or(probe);
+        let found = key_history.finals.iter().copied().rfind(fits).or(probe);
         found.expect("a final answer was counted")
     }
 
     /// The element, a final read that has it, and its updates that did not fail.
-    fn evidence_of(&self, place: usize, of_key: &KeyHistory<'_>) -> (Value, u32, Vec<u32>) {
-        let history = of_key.history;
-        let value = self.value(of_key.history, place);
+    fn evidence_of(&self, index: usize, key_history: &KeyHistory<'_>) -> (Value, u32, Vec<u32>) {
+        let history = key_history.history;
+        let value = self.value(key_history.history, index);
         let id = history.values().find(&value);
-        let updates = of_key.updates.iter().copied();
+        let updates = key_history.updates.iter().copied();
         let updates = updates.filter(|&op| Some(row(history, op).argument) == id);
         let updates = updates.collect();
-        (value, self.final_answer(place, of_key, true), updates)
+        (value, self.final_answer(index, key_history, true), updates)
     }
 
-    fn reappeared(&self, place: usize, of_key: &KeyHistory<'_>) -> Counterexample {
-        let (value, read, mut shown) = self.evidence_of(place, of_key);
-        let removal = self.elements[place].removal;
-        shown.retain(|&op| op == removal || row(of_key.history, op).action == Action::Add);
+    fn reappeared(&self, index: usize, key_history: &KeyHistory<'_>) -> Counterexample {
+        let (value, read, mut shown) = self.evidence_of(index, key_history);
+        let removal = self.elements[index].removal;
+        shown.retain(|&op| op == removal || row(key_history.history, op).action == Action::Add);
         shown.push(read);
-        let excerpt = self.excerpt(of_key.history, &shown, &value);
+        let excerpt = self.excerpt(key_history.history, &shown, &value);
         let headline = format!(
             "{} is in {}'s final read of {} at {}, but {} had removed it {}, and no process added \
              it again",
             short(&value),
             excerpt.process(read),
             excerpt.object(read),
-            excerpt.began(read),
+            excerpt.call_time_text(read),
             excerpt.process(removal),
             excerpt.returned(removal)
         );
         excerpt.into_counterexample(headline)
     }
 
-    fn diverged(&self, place: usize, of_key: &KeyHistory<'_>) -> Counterexample {
-        let (value, with, mut shown) = self.evidence_of(place, of_key);
-        let element = self.elements[place];
-        let without = self.final_answer(place, of_key, false);
+    fn diverged(&self, index: usize, key_history: &KeyHistory<'_>) -> Counterexample {
+        let (value, with, mut shown) = self.evidence_of(index, key_history);
+        let element = self.elements[index];
+        let without = self.final_answer(index, key_history, false);
         shown.extend([with, without]);
-        shown.extend(element.has_unknown_add.then_some(element.sighting));
-        let excerpt = self.excerpt(of_key.history, &shown, &value);
+        shown.extend(element.has_unknown_add.then_some(element.first_seen_by));
+        let excerpt = self.excerpt(key_history.history, &shown, &value);
         let headline = format!(
             "the final reads of {} disagree: {} found {} in it at {}, and {} did not at {}",
             excerpt.object(with),
             excerpt.process(with),
             short(&value),
-            excerpt.began(with),
+            excerpt.call_time_text(with),
             excerpt.process(without),
-            excerpt.began(without)
+            excerpt.call_time_text(without)
         );
         excerpt.into_counterexample(headline)
     }

@@ -43,6 +43,17 @@ pub(super) struct Stored {
     pub(super) polled_by: Option<u32>,
 }
 
+impl Stored {
+    /// A message that `poll` is the first to show at its offset.
+    fn from_poll(message: ValueId, poll: u32) -> Self {
+        Stored {
+            message,
+            shown_by: poll,
+            polled_by: Some(poll),
+        }
+    }
+}
+
 /// The sends of one message to one stream that reported no offset.
 #[derive(Default)]
 pub(super) struct OpenSends {
@@ -61,11 +72,11 @@ pub(super) struct StreamContents<'a> {
     pub(super) history: &'a CompactHistory,
     pub(super) names: Vec<Arc<str>>,
     numbers: FxHashMap<Arc<str>, u32>,
-    of_keys: FxHashMap<ValueId, u32>,
+    stream_by_key: FxHashMap<ValueId, u32>,
     /// The sends that reported no offset, by stream and message. This and `stored` are trees, since
     /// messages and offsets come nearly in order, and every lookup in a hash table missed the
     /// cache.
-    open: BTreeMap<(u32, ValueId), OpenSends>,
+    offsetless: BTreeMap<(u32, ValueId), OpenSends>,
     pub(super) stored: BTreeMap<Address, Stored>,
     /// For each message that was sent to a stream, whether all those sends failed. Only a violation
     /// needs it.
@@ -81,8 +92,8 @@ impl<'a> StreamContents<'a> {
             history,
             names: Vec::new(),
             numbers: FxHashMap::default(),
-            of_keys: FxHashMap::default(),
-            open: BTreeMap::new(),
+            stream_by_key: FxHashMap::default(),
+            offsetless: BTreeMap::new(),
             stored: BTreeMap::new(),
             failures: OnceCell::new(),
         };
@@ -92,24 +103,24 @@ impl<'a> StreamContents<'a> {
         for (op, operation) in operations(history) {
             inspection.check_stop()?;
             let names_stream = operation.action == Action::Send || operation.key != ValueId::ABSENT;
-            if names_stream && !streams.of_keys.contains_key(&operation.key) {
+            if names_stream && !streams.stream_by_key.contains_key(&operation.key) {
                 let stream = streams.intern(&name(&key(history, op).unwrap_or_default()));
-                streams.of_keys.insert(operation.key, stream);
+                streams.stream_by_key.insert(operation.key, stream);
             }
             if operation.action == Action::Send {
-                streams.take_send(op, inspection);
+                streams.record_send(op, inspection);
             }
         }
 
         for (op, operation) in operations(history) {
             inspection.check_stop()?;
             if operation.action == Action::Poll && operation.fate.happened() {
-                streams.take_poll(op, inspection)?;
+                streams.record_poll(op, inspection)?;
             }
         }
 
-        for open in streams.open.values_mut() {
-            open.copies.sort_unstable();
+        for offsetless in streams.offsetless.values_mut() {
+            offsetless.copies.sort_unstable();
         }
         streams.count_early_copies(inspection);
         Ok(streams)
@@ -129,8 +140,8 @@ impl<'a> StreamContents<'a> {
     }
 
     /// The stream that an operation's key names.
-    pub(super) fn of_operation(&self, op: u32) -> Option<u32> {
-        self.of_keys.get(&row(self.history, op).key).copied()
+    pub(super) fn stream_of(&self, op: u32) -> Option<u32> {
+        self.stream_by_key.get(&row(self.history, op).key).copied()
     }
 
     /// The stream that a poll names, or `None` if it has no key and so polls all streams.
@@ -138,11 +149,11 @@ impl<'a> StreamContents<'a> {
         if row(self.history, poll).key == ValueId::ABSENT {
             return None;
         }
-        self.of_operation(poll)
+        self.stream_of(poll)
     }
 
     /// The first offset from `address` on, and below `end`, at which a message is known to stand.
-    pub(super) fn first_between(&self, address: Address, end: i64) -> Option<i64> {
+    pub(super) fn first_message_between(&self, address: Address, end: i64) -> Option<i64> {
         let (next, _) = self.stored.range(address..).next()?;
         (next.stream == address.stream && next.offset < end).then_some(next.offset)
     }
@@ -154,36 +165,41 @@ impl<'a> StreamContents<'a> {
         if has_offset {
             return None;
         }
-        let stream = self.of_operation(send)?;
-        self.open.get(&(stream, operation.argument))
+        let stream = self.stream_of(send)?;
+        self.offsetless.get(&(stream, operation.argument))
     }
 
     /// The lowest and the highest offset at which a send can stand, if it is known to stand at one.
     /// Polls show that of a send that reported none, if they show every send of its message.
-    pub(super) fn offsets(&self, send: u32) -> Option<[i64; 2]> {
+    pub(super) fn offset_bounds(&self, send: u32) -> Option<[i64; 2]> {
         let reported = self
             .history
             .values()
             .integer(row(self.history, send).answer);
         reported.map(|at| [at, at]).or_else(|| {
-            let open = self.open_sends(send)?;
-            let copies = Some(&open.copies).filter(|copies| copies.len() == open.sends.len())?;
+            let offsetless = self.open_sends(send)?;
+            let copies =
+                Some(&offsetless.copies).filter(|copies| copies.len() == offsetless.sends.len())?;
             Some([*copies.first()?, *copies.last()?])
         })
     }
 
     /// The lowest offset of a message that only this send and its client's retries can have stored.
     pub(super) fn lowest_of_retries(&self, send: u32) -> Option<i64> {
-        let open = self.open_sends(send).filter(|open| open.sends[0] == send)?;
+        let offsetless = self
+            .open_sends(send)
+            .filter(|offsetless| offsetless.sends[0] == send)?;
         let is_own = |&other: &u32| self.history.client(other) == self.history.client(send);
-        let lowest = *open.copies.first()?;
-        open.sends.iter().all(is_own).then_some(lowest)
+        let lowest = *offsetless.copies.first()?;
+        offsetless.sends.iter().all(is_own).then_some(lowest)
     }
 
     /// The polls that show where a send without an offset stands.
     pub(super) fn sightings(&self, send: u32) -> Vec<Shown<'_>> {
-        let copies = self.open_sends(send).map_or(&[][..], |open| &open.copies);
-        let stream = self.of_operation(send).expect("every send has a stream");
+        let copies = self
+            .open_sends(send)
+            .map_or(&[][..], |offsetless| &offsetless.copies);
+        let stream = self.stream_of(send).expect("every send has a stream");
         let shown_by = |at: &[i64]| self.stored[&Address::new(stream, at[0])].shown_by;
         copies.chunks(1).map(|at| (shown_by(at), at)).collect()
     }
@@ -195,14 +211,14 @@ impl<'a> StreamContents<'a> {
     }
 
     /// The name of a stream in a sentence, such as "the stream k1".
-    pub(super) fn called(&self, stream: u32) -> String {
+    pub(super) fn describe_stream(&self, stream: u32) -> String {
         match &*self.names[stream as usize] {
             "null" => "the stream".to_owned(),
             name => format!("the stream {name}"),
         }
     }
 
-    fn take_poll(&mut self, op: u32, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+    fn record_poll(&mut self, op: u32, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         let batches = batches(self.history, op).ok_or_else(|| {
             Reason::NotUnderstood(format!(
                 "line {}: the `result` of a poll is a list of pairs [offset, message] with \
@@ -217,24 +233,24 @@ impl<'a> StreamContents<'a> {
         for (name, pairs) in batches {
             let stream = self.intern(&name);
             for (offset, message) in items(&pairs).iter().filter_map(message) {
-                self.take_message(op, Address { stream, offset }, message, inspection);
+                self.check_polled_message(op, Address { stream, offset }, message, inspection);
             }
         }
         Ok(())
     }
 
-    fn take_send(&mut self, op: u32, inspection: &mut Inspection<'_>) {
+    fn record_send(&mut self, op: u32, inspection: &mut Inspection<'_>) {
         let operation = row(self.history, op);
         let values = self.history.values();
-        let stream = self.of_keys[&operation.key];
+        let stream = self.stream_by_key[&operation.key];
         let message = operation.argument;
         if operation.fate.happened() {
             inspection.census.count(ACKNOWLEDGED, &|| None);
         }
         let Some(offset) = values.integer(operation.answer) else {
-            let open = self.open.entry((stream, message)).or_default();
-            open.unknown += usize::from(operation.fate == Fate::Unknown);
-            return open.sends.push(op);
+            let offsetless = self.offsetless.entry((stream, message)).or_default();
+            offsetless.unknown += usize::from(operation.fate == Fate::Unknown);
+            return offsetless.sends.push(op);
         };
         match self.stored.entry(Address { stream, offset }) {
             Entry::Occupied(_) => {
@@ -250,7 +266,7 @@ impl<'a> StreamContents<'a> {
 
     /// Notes that the poll `op` returned `value` at an address. Accuses it if no send can have put
     /// the value there by then.
-    fn take_message(
+    fn check_polled_message(
         &mut self,
         op: u32,
         at: Address,
@@ -259,59 +275,75 @@ impl<'a> StreamContents<'a> {
     ) {
         let history = self.history;
         let message = history.values().find(value).unwrap_or(ValueId::ABSENT);
-        let returned = |op: u32| row(history, op).returned;
-        let stored = Stored {
-            message,
-            shown_by: op,
-            polled_by: Some(op),
-        };
 
-        // The message is explained if it is known to stand here, or if a send without an offset is
-        // left to have put it here.
-        let (shown_by, is_offset_free) = match self.stored.get_mut(&at) {
-            Some(there) if there.message == message => {
-                let earlier = there
-                    .polled_by
-                    .filter(|poll| returned(*poll) < returned(op));
-                there.polled_by = earlier.or(Some(op));
-                (Some(there.shown_by), false)
-            }
-            None if let Some(open) = self.open.get_mut(&(at.stream, message))
-                && open.copies.len() < open.sends.len() =>
-            {
-                open.copies.push(at.offset);
-                self.stored.insert(at, stored);
-                (Some(op), false)
-            }
-            there => (None, there.is_none()),
-        };
-
-        let example = || Some(value.clone());
-
-        // Even then, its send must have been invoked before the poll returned.
-        if let Some(shown_by) = shown_by {
-            let precedes_its_send = match row(history, shown_by).action {
-                Action::Send => history.precedes(op, shown_by),
-                _ => self
-                    .open
-                    .get(&(at.stream, message))
-                    .is_some_and(|open| in_time_for(history, op, &open.sends).next().is_none()),
-            };
-            if precedes_its_send {
-                inspection.census.count(NEVER_SENT, &example);
-                inspection.accuse(StreamRule::Sent as u8, &|| {
-                    self.early(at.stream, &[(op, [at.offset])])
-                });
-            }
+        let Some(shown_by) = self.match_with_send(op, at, message) else {
+            self.accuse_unexplained_copy(op, at, message, value, inspection);
             return;
+        };
+
+        // The send must have been invoked before the poll returned.
+        let precedes_its_send = match row(history, shown_by).action {
+            Action::Send => history.precedes(op, shown_by),
+            _ => self
+                .offsetless
+                .get(&(at.stream, message))
+                .is_some_and(|offsetless| {
+                    in_time_for(history, op, &offsetless.sends).next().is_none()
+                }),
+        };
+        if precedes_its_send {
+            inspection.census.count(NEVER_SENT, &|| Some(value.clone()));
+            inspection.accuse(StreamRule::Sent as u8, &|| {
+                self.polled_before_send(at.stream, &[(op, [at.offset])])
+            });
+        }
+    }
+
+    /// Records a polled message if it is known to stand at this address, or if a send without an
+    /// offset is left to have put it there. Returns the operation that first showed it there, or
+    /// `None` if no send explains it.
+    fn match_with_send(&mut self, poll: u32, at: Address, message: ValueId) -> Option<u32> {
+        let history = self.history;
+        let returned = |op: u32| row(history, op).returned;
+
+        if let Some(stored) = self.stored.get_mut(&at) {
+            if stored.message != message {
+                return None;
+            }
+            let was_polled_earlier = stored
+                .polled_by
+                .is_some_and(|other| returned(other) < returned(poll));
+            if !was_polled_earlier {
+                stored.polled_by = Some(poll);
+            }
+            return Some(stored.shown_by);
         }
 
-        // No send is left for this copy. The fate of the message's sends tells which rule it
-        // breaks.
-        match self.has_failed(at.stream, message) {
+        let offsetless = self.offsetless.get_mut(&(at.stream, message))?;
+        if offsetless.copies.len() >= offsetless.sends.len() {
+            return None;
+        }
+        offsetless.copies.push(at.offset);
+        self.stored.insert(at, Stored::from_poll(message, poll));
+        Some(poll)
+    }
+
+    /// Accuses the poll `op` of returning a copy of a message for which no send is left. The
+    /// outcome of the message's sends tells which rule that breaks.
+    fn accuse_unexplained_copy(
+        &mut self,
+        op: u32,
+        at: Address,
+        message: ValueId,
+        value: &Value,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let example = || Some(value.clone());
+        let is_offset_free = !self.stored.contains_key(&at);
+        match self.have_all_sends_failed(at.stream, message) {
             // The message was sent, but all its sends stand at other offsets.
             Some(false) if is_offset_free => {
-                self.stored.insert(at, stored);
+                self.stored.insert(at, Stored::from_poll(message, op));
                 inspection.census.count(DUPLICATED, &example);
                 inspection.accuse(StreamRule::Once as u8, &|| {
                     self.duplicate(at.stream, message)
@@ -334,7 +366,7 @@ impl<'a> StreamContents<'a> {
     }
 
     /// Whether all sends of a message to a stream have failed; `None` if it has none.
-    fn has_failed(&self, stream: u32, message: ValueId) -> Option<bool> {
+    fn have_all_sends_failed(&self, stream: u32, message: ValueId) -> Option<bool> {
         let failures = self.failures.get_or_init(|| {
             let mut failures = FxHashMap::default();
             for (op, operation) in (0..)
@@ -361,21 +393,24 @@ impl<'a> StreamContents<'a> {
     /// Each copy of a message needs a send of its own that was invoked before a poll returned it.
     fn count_early_copies(&self, inspection: &mut Inspection<'_>) {
         let history = self.history;
-        for (&(stream, message), open) in self.open.iter().filter(|(_, open)| open.copies.len() > 1)
+        for (&(stream, message), offsetless) in self
+            .offsetless
+            .iter()
+            .filter(|(_, offsetless)| offsetless.copies.len() > 1)
         {
             let polled =
                 |&at: &i64| Some((self.stored[&Address::new(stream, at)].polled_by?, [at]));
-            let mut polls = Vec::from_iter(open.copies.iter().filter_map(polled));
+            let mut polls = Vec::from_iter(offsetless.copies.iter().filter_map(polled));
             polls.order_by(|&(poll, _)| row(history, poll).returned);
             let is_early = |at: &usize| {
                 let (poll, _) = polls[*at];
-                row(history, poll).returned < row(history, open.sends[*at]).called
+                row(history, poll).returned < row(history, offsetless.sends[*at]).called
             };
             if let Some(at) = (1..polls.len()).find(is_early) {
                 let example = || Some(history.values().get(message));
                 inspection.census.count(DUPLICATED, &example);
                 inspection.accuse(StreamRule::Once as u8, &|| {
-                    self.early(stream, &polls[..=at])
+                    self.polled_before_send(stream, &polls[..=at])
                 });
             }
         }
@@ -383,47 +418,47 @@ impl<'a> StreamContents<'a> {
 
     /// The history of a counterexample on one stream. It has the `shown` operations, with each poll
     /// cut down to the offsets listed beside it, and the sends of the messages that remain. Only
-    /// the poll `positioned` keeps the offset that it asked for.
+    /// `poll_with_offset` keeps the offset that it asked for.
     pub(super) fn excerpt(
         &self,
         stream: u32,
         shown: &[Shown<'_>],
-        positioned: Option<u32>,
+        poll_with_offset: Option<u32>,
     ) -> Excerpt {
         let history = self.history;
         let name = &self.names[stream as usize];
 
         // Cut each poll's answer down to the shown offsets of this stream.
-        let mut answers = Vec::new();
-        let mut messages = Vec::new();
+        let mut trimmed_answers = Vec::new();
+        let mut kept_messages = Vec::new();
         for &(poll, _) in shown {
             if row(history, poll).action != Action::Poll {
                 continue;
             }
-            let all = batches(history, poll).unwrap_or_default();
-            let pairs = all
+            let polled_batches = batches(history, poll).unwrap_or_default();
+            let pairs = polled_batches
                 .iter()
                 .filter(|(polled, _)| polled == name)
                 .flat_map(|(_, pairs)| items(pairs));
-            let mut kept = Vec::new();
+            let mut kept_pairs = Vec::new();
             for pair in pairs {
                 if let Some((offset, value)) = message(pair)
                     && shown
                         .iter()
                         .any(|&(op, offsets)| op == poll && offsets.contains(&offset))
                 {
-                    kept.push(pair.clone());
-                    messages.extend(history.values().find(value));
+                    kept_pairs.push(pair.clone());
+                    kept_messages.extend(history.values().find(value));
                 }
             }
-            answers.push((poll, Value::list(kept)));
+            trimmed_answers.push((poll, Value::list(kept_pairs)));
         }
 
         // Without their sends, those messages would seem never to have been sent.
         let sends = operations(history).filter(|(op, operation)| {
             operation.action == Action::Send
-                && messages.contains(&operation.argument)
-                && self.of_operation(*op) == Some(stream)
+                && kept_messages.contains(&operation.argument)
+                && self.stream_of(*op) == Some(stream)
         });
         let operations = sends
             .map(|(op, _)| op)
@@ -434,14 +469,14 @@ impl<'a> StreamContents<'a> {
             is_assign.then(|| "went back to the beginning of its streams".to_owned())
         };
 
-        for (poll, pairs) in answers {
+        for (poll, pairs) in trimmed_answers {
             // A poll without a key answers with a map from streams to messages.
             let answer = match key(history, poll) {
                 None if &**name != "null" => Value::Map(Arc::from([(Arc::clone(name), pairs)])),
                 _ => pairs,
             };
             excerpt.answer_with(poll, answer);
-            if positioned != Some(poll) {
+            if poll_with_offset != Some(poll) {
                 excerpt.kept(poll).input.value = None;
             }
         }
@@ -449,7 +484,7 @@ impl<'a> StreamContents<'a> {
     }
 
     /// The subject and verb for an operation: "p1 sent" or "p1 polled".
-    pub(super) fn deed(&self, excerpt: &Excerpt, op: u32) -> String {
+    pub(super) fn subject_and_verb(&self, excerpt: &Excerpt, op: u32) -> String {
         match row(self.history, op).action {
             Action::Send => format!("{} sent", excerpt.process(op)),
             _ => format!("{} polled", excerpt.process(op)),
@@ -464,8 +499,8 @@ impl<'a> StreamContents<'a> {
             "no process sent it"
         };
         let process = excerpt.process(poll);
-        let stream = self.called(at.stream);
-        let when = excerpt.began(poll);
+        let stream = self.describe_stream(at.stream);
+        let when = excerpt.call_time_text(poll);
         excerpt.into_counterexample(format!(
             "{process} polled {} at offset {} of {stream} at {when}, but {why}",
             short(message),
@@ -475,7 +510,7 @@ impl<'a> StreamContents<'a> {
 
     /// The counterexample in which the last of `polls` returned a copy of a message before a send
     /// for it was invoked.
-    fn early(&self, stream: u32, polls: &[(u32, [i64; 1])]) -> Counterexample {
+    fn polled_before_send(&self, stream: u32, polls: &[(u32, [i64; 1])]) -> Counterexample {
         let shown = Vec::from_iter(polls.iter().map(|(poll, offsets)| (*poll, &offsets[..])));
         let excerpt = self.excerpt(stream, &shown, None);
         let (poll, [at]) = polls[polls.len() - 1];
@@ -487,7 +522,7 @@ impl<'a> StreamContents<'a> {
             "{} polled {} of {} {}, before {why} was invoked",
             excerpt.process(poll),
             self.message_at(Address::new(stream, at)),
-            self.called(stream),
+            self.describe_stream(stream),
             excerpt.returned(poll)
         );
         excerpt.into_counterexample(headline)
@@ -504,7 +539,7 @@ impl<'a> StreamContents<'a> {
             let message = short(&self.history.values().get(message));
             format!(
                 "{} {message} {}",
-                self.deed(&excerpt, op),
+                self.subject_and_verb(&excerpt, op),
                 excerpt.returned(op)
             )
         };
@@ -513,7 +548,7 @@ impl<'a> StreamContents<'a> {
         excerpt.into_counterexample(format!(
             "offset {} of {} holds two messages: {one}, and {other}",
             at.offset,
-            self.called(at.stream)
+            self.describe_stream(at.stream)
         ))
     }
 
@@ -538,7 +573,7 @@ impl<'a> StreamContents<'a> {
                 "{} stands at the offsets {} of {}, but was sent only {}",
                 short(&self.history.values().get(message)),
                 offsets.join(" and "),
-                self.called(stream),
+                self.describe_stream(stream),
                 crate::explain::scene::times(copies.len() - 1)
             ))
     }

@@ -28,7 +28,7 @@ fn final_ends(
         if (operation.action, operation.fate) == (Action::Poll, Fate::Completed)
             && finals.has(history, op)
             && let Some(asked) = history.values().integer(operation.argument)
-            && let Some(stream) = streams.of_operation(op)
+            && let Some(stream) = streams.stream_of(op)
             && batches(history, op)
                 .iter()
                 .flatten()
@@ -54,11 +54,11 @@ pub(super) fn find_losses(
     let mut unpolled = vec![Vec::new(); streams.names.len()];
     // Sends without an offset cannot be told apart, so those of one message take its copies in
     // turn.
-    let mut turns: FxHashMap<(u32, ValueId), usize> = FxHashMap::default();
+    let mut matched_sends: FxHashMap<(u32, ValueId), usize> = FxHashMap::default();
 
     for (send, operation) in operations(history).filter(|(_, row)| row.action == Action::Send) {
         inspection.check_stop()?;
-        let (Some(stream), Fate::Completed) = (streams.of_operation(send), operation.fate) else {
+        let (Some(stream), Fate::Completed) = (streams.stream_of(send), operation.fate) else {
             continue;
         };
 
@@ -68,20 +68,26 @@ pub(super) fn find_losses(
             let stored = streams.stored[&Address::new(stream, at)];
             (Some(at), stored.polled_by.is_some())
         } else {
-            let open = streams
+            let offsetless = streams
                 .open_sends(send)
                 .expect("a send without an offset is open");
-            let turn = turns.entry((stream, operation.argument)).or_default();
+            let matched = matched_sends
+                .entry((stream, operation.argument))
+                .or_default();
+            let is_polled = *matched < offsetless.copies.len();
             // Sends of unknown outcome may own the highest copies, so those prove nothing.
-            let copy = open.copies.iter().nth_back(open.unknown + *turn);
-            *turn += 1;
-            (copy.copied(), *turn <= open.copies.len())
+            let copy = offsetless
+                .copies
+                .iter()
+                .nth_back(offsetless.unknown + *matched);
+            *matched += 1;
+            (copy.copied(), is_polled)
         };
 
         // The message is lost if a final poll found that the stream ends before it.
         let example = || Some(history.values().get(operation.argument));
-        if let Some(end) =
-            stream_ends[stream as usize].filter(|end| end.number <= least_offset.unwrap_or(0))
+        if let Some(end) = stream_ends[stream as usize]
+            && end.number <= least_offset.unwrap_or(0)
         {
             let rank = StreamRule::Kept as u8;
             inspection.accuse(rank, &|| cut_off(streams, stream, send, least_offset, end));
@@ -95,7 +101,16 @@ pub(super) fn find_losses(
         }
     }
 
-    // The messages that no poll returned are lost if the consumers came past them.
+    judge_all_unpolled(streams, unpolled, progress, inspection)
+}
+
+/// Judges, stream by stream, the acknowledged sends whose messages no poll returned.
+fn judge_all_unpolled(
+    streams: &StreamContents<'_>,
+    unpolled: Vec<Vec<NumberedOp>>,
+    progress: &mut [PollProgress],
+    inspection: &mut Inspection<'_>,
+) -> Result<(), Reason> {
     let unknown = unknown_polls(streams);
     for ((stream, sends), progress) in (0..).zip(unpolled).zip(progress) {
         inspection.check_stop()?;
@@ -146,12 +161,12 @@ fn judge_unpolled(
 
     // Keep only the polls that came further than all which returned before them.
     let PollProgress {
-        consumed,
-        chosen,
+        highest_polled,
+        chosen_starts,
         skipped,
     } = progress;
-    consumed.order_by(|poll| row(history, poll.op).returned);
-    consumed.dedup_by(|later, kept| later.number <= kept.number);
+    highest_polled.order_by(|poll| row(history, poll.op).returned);
+    highest_polled.dedup_by(|later, kept| later.number <= kept.number);
 
     skipped.sort_unstable_by_key(|skip| skip.start);
     let mut skipped = skipped.iter().peekable();
@@ -159,8 +174,8 @@ fn judge_unpolled(
 
     // How many polls of unknown outcome have explained a run of missing messages, and the completed
     // poll that followed the last such run.
-    let mut unknown_used = 0;
-    let mut excused_until = None;
+    let mut unknown_polls_used = 0;
+    let mut poll_after_excused_run = None;
     for NumberedOp {
         number: offset,
         op: send,
@@ -170,22 +185,15 @@ fn judge_unpolled(
             skipped_until = skip.end.max(skipped_until);
         }
 
-        // The first poll to pass the message had to see it, unless a client chose a later start.
-        let passing_poll = consumed
-            .get(consumed.partition_point(|poll| poll.number <= offset))
-            .filter(|poll| {
-                let start = chosen.by_the_end_of(history, poll.op);
-                start.is_none_or(|start| start.number <= offset)
-            });
-        let category = match passing_poll {
+        let category = match first_poll_past(history, highest_polled, chosen_starts, offset) {
             None => NEVER_POLLED,
-            Some(poll) if excused_until == Some(poll.op) => EXCUSED,
-            Some(poll) if has_unused_poll(history, poll.op, unknown, unknown_used) => {
-                unknown_used += 1;
-                excused_until = Some(poll.op);
+            Some(poll) if poll_after_excused_run == Some(poll.op) => EXCUSED,
+            Some(poll) if has_unused_poll(history, poll.op, unknown, unknown_polls_used) => {
+                unknown_polls_used += 1;
+                poll_after_excused_run = Some(poll.op);
                 EXCUSED
             }
-            Some(&poll) => {
+            Some(poll) => {
                 let rank = StreamRule::Kept as u8;
                 inspection.accuse(rank, &|| passed_over(streams, stream, send, offset, poll));
                 LOST
@@ -202,6 +210,21 @@ fn judge_unpolled(
         inspection
             .census
             .count(category, &|| Some(history.values().get(message)));
+    }
+}
+
+/// Finds the first poll that went beyond `offset`, by which time the message there was due. `None`
+/// if no poll came that far, or if a client had chosen to start after the message.
+fn first_poll_past(
+    history: &CompactHistory,
+    highest_polled: &[NumberedOp],
+    chosen_starts: &HighestInvoked,
+    offset: i64,
+) -> Option<NumberedOp> {
+    let poll = *highest_polled.get(highest_polled.partition_point(|poll| poll.number <= offset))?;
+    match chosen_starts.highest_before_return_of(history, poll.op) {
+        Some(start) if start.number > offset => None,
+        _ => Some(poll),
     }
 }
 
@@ -247,8 +270,8 @@ fn cut_off(
     let headline = format!(
         "{}'s final poll of {} found nothing from offset {from} on at {}, but {} had sent {} {}",
         excerpt.process(poll),
-        streams.called(stream),
-        excerpt.began(poll),
+        streams.describe_stream(stream),
+        excerpt.call_time_text(poll),
         excerpt.process(send),
         sent(streams, send, offset),
         excerpt.returned(send)
@@ -272,7 +295,7 @@ fn passed_over(
         "{} sent {} of {} {}, but no poll ever returned it, although {} polled offset {offset}",
         excerpt.process(send),
         sent(streams, send, Some(at)),
-        streams.called(stream),
+        streams.describe_stream(stream),
         excerpt.returned(send),
         excerpt.process(poll)
     );
@@ -288,7 +311,7 @@ pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspe
     let mut commits = vec![HighestInvoked::default(); streams.names.len()];
     for (op, operation) in operations(history) {
         if operation.action == Action::CommitOffset
-            && let Some(stream) = streams.of_operation(op)
+            && let Some(stream) = streams.stream_of(op)
             && let Some(offset) = values.integer(operation.argument)
         {
             commits[stream as usize].push(history, NumberedOp::new(offset, op));
@@ -299,7 +322,7 @@ pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspe
         if operation.action != Action::CommittedOffset {
             continue;
         }
-        let Some(stream) = streams.of_operation(op) else {
+        let Some(stream) = streams.stream_of(op) else {
             continue;
         };
         let Some(reported) = values.integer(operation.answer) else {
@@ -307,9 +330,10 @@ pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspe
         };
 
         // No message may stand between the highest commit so far and the offset reported.
-        let highest = commits[stream as usize].by_the_end_of(history, op);
+        let highest = commits[stream as usize].highest_before_return_of(history, op);
         let first_uncovered = highest.map_or(0, |commit| commit.number.saturating_add(1));
-        if let Some(offset) = streams.first_between(Address::new(stream, first_uncovered), reported)
+        if let Some(offset) =
+            streams.first_message_between(Address::new(stream, first_uncovered), reported)
         {
             let commit = highest.map(|commit| commit.op);
             inspection.accuse(StreamRule::Committed as u8, &|| {
@@ -336,8 +360,8 @@ fn overcommitted(
         "{} was told at {} that {} was committed up to offset {told}, but no commit covers {}, \
          which a consumer would skip",
         excerpt.process(op),
-        excerpt.began(op),
-        streams.called(stream),
+        excerpt.call_time_text(op),
+        streams.describe_stream(stream),
         streams.message_at(uncovered)
     );
     excerpt.into_counterexample(headline)

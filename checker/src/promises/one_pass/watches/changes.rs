@@ -7,9 +7,9 @@ use rustc_hash::FxHashMap;
 use testimony_core::compact::{Action, Fate};
 use testimony_core::{CompactHistory, Value};
 
-use super::evidence::{deed, excerpt};
+use super::evidence::{excerpt, subject_and_verb};
 use super::progress::RevisionProgress;
-use super::shapes::{KeyChange, Placing, changes_of, named, placing};
+use super::shapes::{KeyChange, UpdateRevision, changes_of, describe_change, update_revision};
 use super::{DUPLICATED, UNEXPLAINED, UNTIMELY, WatchRule};
 use crate::promises::one_pass::census::{ACKNOWLEDGED, DIVERGED, EXCUSED};
 use crate::promises::one_pass::inspection::{Inspection, operations, row};
@@ -23,7 +23,7 @@ const NEAR: usize = 256;
 
 /// One key's change at one revision.
 #[derive(Clone)]
-pub(super) struct Revised {
+pub(super) struct ChangeRecord {
     pub(super) revision: i64,
     pub(super) change: KeyChange,
     /// The acknowledged update that made the change, or else the first watch or read that shows it.
@@ -32,9 +32,9 @@ pub(super) struct Revised {
     watched_by: u32,
 }
 
-impl Revised {
+impl ChangeRecord {
     fn new(revision: i64, change: KeyChange, shown_by: u32) -> Self {
-        Revised {
+        ChangeRecord {
             revision,
             change,
             shown_by,
@@ -66,6 +66,13 @@ impl Revised {
     pub(super) fn is_watched(&self) -> bool {
         self.watched_by != NO_WATCH
     }
+
+    /// Notes that `watch` delivered the change, and returns whether it had done so before.
+    pub(super) fn note_delivery(&mut self, watch: u32) -> bool {
+        let is_repeated = self.watched_by == watch;
+        self.watched_by = watch;
+        is_repeated
+    }
 }
 
 /// An update whose revision is not known.
@@ -78,23 +85,23 @@ pub(super) struct OpenUpdate {
 
 pub(super) struct StoreChanges<'a> {
     pub(super) history: &'a CompactHistory,
-    /// The changes, sorted by revision, update and key. [`explain`](Self::explain) adds the
-    /// unacknowledged ones.
-    pub(super) all: Vec<Revised>,
+    /// The changes, sorted by revision, update and key.
+    /// [`match_unacknowledged`](Self::match_unacknowledged) adds the unacknowledged ones.
+    pub(super) all: Vec<ChangeRecord>,
     /// The index in `all` of the last lookup, near which the next lookup starts.
     recent: usize,
-    unacknowledged: BTreeMap<i64, BTreeMap<Arc<str>, Revised>>,
+    unacknowledged: BTreeMap<i64, BTreeMap<Arc<str>, ChangeRecord>>,
     /// For each change, the updates without a known revision that may have made it, earliest first.
-    pub(super) open: FxHashMap<KeyChange, Vec<OpenUpdate>>,
+    pub(super) unplaced_updates: FxHashMap<KeyChange, Vec<OpenUpdate>>,
     /// The inferred revision of each update that reported none, if only that update can have made
     /// an observed change.
-    pub(super) placed: FxHashMap<u32, i64>,
+    pub(super) inferred_revisions: FxHashMap<u32, i64>,
 }
 
 impl<'a> StoreChanges<'a> {
     /// Starts the list of the store's changes with the updates that reported their revision, and
-    /// accuses those that share one. The updates without a known revision are kept aside as `open`,
-    /// to explain the further changes that watches and reads show.
+    /// accuses those that share one. The updates without a known revision are kept aside as
+    /// `unplaced_updates`, to explain the further changes that watches and reads show.
     pub(super) fn acknowledged(
         progress: &RevisionProgress,
         inspection: &mut Inspection<'a>,
@@ -102,28 +109,36 @@ impl<'a> StoreChanges<'a> {
         let history = inspection.history;
 
         let mut all = Vec::new();
-        let mut open = FxHashMap::<_, Vec<_>>::default();
+        let mut unplaced_updates = FxHashMap::<_, Vec<_>>::default();
         for (op, _) in operations(history) {
-            inspection.reserve(all.len() + open.len(), 2 * size_of::<Revised>())?;
-            let placing = placing(history, op);
-            if placing == Placing::Never {
+            inspection.reserve(
+                all.len() + unplaced_updates.len(),
+                2 * size_of::<ChangeRecord>(),
+            )?;
+            let when = update_revision(history, op);
+            if when == UpdateRevision::Never {
                 continue;
             }
             let Some(changes) = changes_of(history, op) else {
                 continue;
             };
             for change in changes.iter().cloned() {
-                match placing {
-                    Placing::At(revision) => all.push(Revised::new(revision, change, op)),
-                    _ => open.entry(change).or_default().push(OpenUpdate {
-                        earliest: progress.first_for(history, op),
-                        op,
-                    }),
+                match when {
+                    UpdateRevision::At(revision) => {
+                        all.push(ChangeRecord::new(revision, change, op));
+                    }
+                    _ => unplaced_updates
+                        .entry(change)
+                        .or_default()
+                        .push(OpenUpdate {
+                            earliest: progress.earliest_revision_for(history, op),
+                            op,
+                        }),
                 }
             }
         }
 
-        for updates in open.values_mut() {
+        for updates in unplaced_updates.values_mut() {
             updates.sort_unstable();
         }
         sort(&mut all);
@@ -135,7 +150,7 @@ impl<'a> StoreChanges<'a> {
         all.dedup_by(|next, kept| {
             let shares_revision = next.revision == kept.revision && next.shown_by != kept.shown_by;
             if shares_revision {
-                clash(kept, next, inspection);
+                accuse_shared_revision(kept, next, inspection);
             }
             shares_revision
         });
@@ -145,57 +160,60 @@ impl<'a> StoreChanges<'a> {
             all,
             recent: 0,
             unacknowledged: BTreeMap::new(),
-            open,
-            placed: FxHashMap::default(),
+            unplaced_updates,
+            inferred_revisions: FxHashMap::default(),
         })
     }
 
-    /// Notes that the watch or read `op` shows a change at `revision`, and accuses it if that
-    /// contradicts what is known of the revision. Returns whether `op` is a watch that has
-    /// delivered this change before.
-    pub(super) fn take(
+    /// Records that the watch or read `op` shows a change at `revision`, and returns the store's
+    /// record of that change. If it contradicts what is known of the revision, accuses it and
+    /// returns `None`.
+    pub(super) fn record_observed(
         &mut self,
         revision: i64,
         change: KeyChange,
         op: u32,
-        is_watch: bool,
         inspection: &mut Inspection<'_>,
-    ) -> bool {
-        let shown = Revised::new(revision, change, op);
-        let key = shown.key();
+    ) -> Option<&mut ChangeRecord> {
+        let observed = ChangeRecord::new(revision, change, op);
+        let key = observed.key();
 
-        // If the revision was acknowledged, one of its changes is at this place or just before it.
-        let at = self.place(revision, key);
-        let acknowledged_at = [at, at.wrapping_sub(1)].into_iter().find(|&at| {
-            self.all
-                .get(at)
-                .is_some_and(|revised| revised.revision == revision)
-        });
-        let known = match acknowledged_at {
+        let known = match self.find_acknowledged(revision, key) {
             Some(at) => &mut self.all[at],
             None => {
                 let keys = self.unacknowledged.entry(revision).or_default();
-                keys.entry(Arc::clone(key)).or_insert_with(|| shown.clone())
+                keys.entry(Arc::clone(key))
+                    .or_insert_with(|| observed.clone())
             }
         };
 
-        if known.change != shown.change {
-            clash(known, &shown, inspection);
-            return false;
+        if known.change != observed.change {
+            accuse_shared_revision(known, &observed, inspection);
+            return None;
         }
-        if !is_watch {
-            return false;
-        }
+        Some(known)
+    }
 
-        let is_repeated = known.watched_by == op;
-        known.watched_by = op;
-        is_repeated
+    /// Returns the index of an acknowledged change at `revision`, which is that of `key` if it has
+    /// one.
+    fn find_acknowledged(&mut self, revision: i64, key: &Arc<str>) -> Option<usize> {
+        let index = self.search_near_last(revision, key);
+        if self
+            .all
+            .get(index)
+            .is_some_and(|next| next.revision == revision)
+        {
+            return Some(index);
+        }
+        // All keys of the revision may sort before this one.
+        let previous = index.checked_sub(1)?;
+        (self.all[previous].revision == revision).then_some(previous)
     }
 
     /// Where a change stands, or would stand. Most watches are near the present, and a search of
     /// all changes would miss the cache at nearly every step.
-    fn place(&mut self, revision: i64, key: &Arc<str>) -> usize {
-        let is_before = |revised: &Revised| (revised.revision, revised.key()) < (revision, key);
+    fn search_near_last(&mut self, revision: i64, key: &Arc<str>) -> usize {
+        let is_before = |record: &ChangeRecord| (record.revision, record.key()) < (revision, key);
         let start = self.recent.saturating_sub(NEAR);
         let near = &self.all[start..self.all.len().min(self.recent + NEAR)];
         self.recent = match near.partition_point(is_before) {
@@ -206,16 +224,17 @@ impl<'a> StoreChanges<'a> {
     }
 
     /// The updates without a known revision that may have made this change.
-    pub(super) fn makers(&self, change: &KeyChange) -> &[OpenUpdate] {
-        self.open.get(change).map_or(&[], Vec::as_slice)
+    pub(super) fn candidate_updates(&self, change: &KeyChange) -> &[OpenUpdate] {
+        self.unplaced_updates.get(change).map_or(&[], Vec::as_slice)
     }
 
-    /// Finds a maker for each change that a watch or a read showed and no update acknowledged: an
-    /// update of unknown revision with the same key and value. Accuses the changes that have none.
+    /// Matches each change that a watch or a read showed, and no update acknowledged, with a
+    /// candidate: an update of unknown revision with the same key and value. Accuses the changes
+    /// that have none.
     ///
     /// The same change may have copies at several revisions. An update that was invoked earlier can
-    /// stand at more revisions, so the earliest copy takes the earliest maker.
-    pub(super) fn explain(
+    /// stand at more revisions, so the earliest copy takes the earliest candidate.
+    pub(super) fn match_unacknowledged(
         &mut self,
         progress: &RevisionProgress,
         inspection: &mut Inspection<'_>,
@@ -223,47 +242,19 @@ impl<'a> StoreChanges<'a> {
         let mut observed = Vec::new();
         for (_, mut keys) in std::mem::take(&mut self.unacknowledged) {
             inspection.check_stop()?;
-            self.complete(&mut keys, inspection);
+            self.complete_revision(&mut keys, inspection);
             observed.extend(keys.into_values());
         }
 
-        let mut copies: FxHashMap<&KeyChange, Vec<&Revised>> = FxHashMap::default();
-        for revised in &observed {
-            let copies = copies.entry(&revised.change).or_default();
-            copies.push(revised);
-            if let [only] = self.makers(&revised.change) {
-                self.placed.insert(only.op, revised.revision);
+        let mut copies: FxHashMap<&KeyChange, Vec<&ChangeRecord>> = FxHashMap::default();
+        for record in &observed {
+            let copies = copies.entry(&record.change).or_default();
+            copies.push(record);
+            if let [only] = self.candidate_updates(&record.change) {
+                self.inferred_revisions.insert(only.op, record.revision);
             }
 
-            // Each copy of a change needs an update of its own, which was invoked before the store
-            // was seen at that revision.
-            let maker = self.makers(&revised.change).get(copies.len() - 1);
-            let seen_before_call =
-                maker.map(|maker| progress.past(self.history, maker.op, revised.revision - 1));
-            let (category, broken_rule) = match seen_before_call {
-                // There is a maker, which was invoked in time, or else too late.
-                Some(None) => (EXCUSED, None),
-                Some(Some(_)) => (UNTIMELY, Some(WatchRule::RealTime)),
-                // No maker is left.
-                None if copies.len() > 1 => (DUPLICATED, Some(WatchRule::Made)),
-                None => (UNEXPLAINED, Some(WatchRule::Made)),
-            };
-
-            inspection
-                .census
-                .count(category, &|| broken_rule.map(|_| revised.revision.into()));
-            if let Some(broken_rule) = broken_rule
-                && inspection.accuse(broken_rule as u8, &|| {
-                    self.unmade(copies, seen_before_call.flatten())
-                })
-            {
-                // A change before all acknowledged ones may be older than the history.
-                let is_early = self
-                    .all
-                    .first()
-                    .is_none_or(|first| revised.revision < first.revision);
-                inspection.census.may_have_started_filled = is_early;
-            }
+            self.check_last_copy(copies, progress, inspection);
         }
 
         self.all.append(&mut observed);
@@ -271,26 +262,73 @@ impl<'a> StoreChanges<'a> {
         Ok(())
     }
 
+    /// Checks the last of the `copies` of a change, which stand at different revisions. Each copy
+    /// needs an update of its own, which was invoked before the store was seen at that revision.
+    fn check_last_copy(
+        &self,
+        copies: &[&ChangeRecord],
+        progress: &RevisionProgress,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let earlier_copies = copies.len() - 1;
+        let copy = copies[earlier_copies];
+        let update = self.candidate_updates(&copy.change).get(earlier_copies);
+        let seen_before_call = update.and_then(|update| {
+            progress.higher_seen_before(self.history, update.op, copy.revision - 1)
+        });
+
+        let (category, broken_rule) = match update {
+            Some(_) if seen_before_call.is_none() => {
+                inspection.census.count(EXCUSED, &|| None);
+                return;
+            }
+            Some(_) => (UNTIMELY, WatchRule::RealTime),
+            None if earlier_copies > 0 => (DUPLICATED, WatchRule::Made),
+            None => (UNEXPLAINED, WatchRule::Made),
+        };
+
+        inspection
+            .census
+            .count(category, &|| Some(copy.revision.into()));
+        let is_reported = inspection.accuse(broken_rule as u8, &|| {
+            self.unexplained_change(copies, seen_before_call)
+        });
+        if is_reported {
+            // A change before all acknowledged ones may be older than the history.
+            inspection.census.may_have_started_filled = self
+                .all
+                .first()
+                .is_none_or(|first| copy.revision < first.revision);
+        }
+    }
+
     /// Completes the changes of one revision. If only one update can have made one of them, that
     /// update made the whole revision: its other writes are added, and any foreign change is
     /// accused.
-    fn complete(&self, keys: &mut BTreeMap<Arc<str>, Revised>, inspection: &mut Inspection<'_>) {
+    fn complete_revision(
+        &self,
+        keys: &mut BTreeMap<Arc<str>, ChangeRecord>,
+        inspection: &mut Inspection<'_>,
+    ) {
         let Some(unique) = keys
             .values()
-            .find(|revised| self.makers(&revised.change).len() == 1)
+            .find(|record| self.candidate_updates(&record.change).len() == 1)
         else {
             return;
         };
         let unique = unique.clone();
-        let maker = self.makers(&unique.change)[0];
-        let is_foreign =
-            |revised: &&Revised| self.makers(&revised.change).binary_search(&maker).is_err();
+        let candidate = self.candidate_updates(&unique.change)[0];
+        let is_foreign = |record: &&ChangeRecord| {
+            self.candidate_updates(&record.change)
+                .binary_search(&candidate)
+                .is_err()
+        };
         if let Some(foreign) = keys.values().find(is_foreign) {
-            clash(&unique, foreign, inspection);
+            accuse_shared_revision(&unique, foreign, inspection);
         }
-        let changes = changes_of(self.history, maker.op).unwrap_or_default();
+        let changes = changes_of(self.history, candidate.op).unwrap_or_default();
         for change in changes.iter().filter(|(_, value)| *value != Value::Null) {
-            let implied = || Revised::new(unique.revision, change.clone(), unique.shown_by);
+            let implied = || ChangeRecord::new(unique.revision, change.clone(), unique.shown_by);
             let (key, _) = change;
             keys.entry(Arc::clone(key)).or_insert_with(implied);
         }
@@ -299,22 +337,26 @@ impl<'a> StoreChanges<'a> {
     /// The counterexample in which no update is left, or none came in time, to make the last of
     /// these `copies` of a change.
     ///
-    /// If its update came too late, `past` is the revision that the store had reached before the
-    /// update's call, with the operation that shows it.
-    fn unmade(&self, copies: &[&Revised], past: Option<NumberedOp>) -> Counterexample {
+    /// If its update came too late, `seen_before_call` is the revision that the store had reached
+    /// before the update's call, with the operation that shows it.
+    fn unexplained_change(
+        &self,
+        copies: &[&ChangeRecord],
+        seen_before_call: Option<NumberedOp>,
+    ) -> Counterexample {
         let history = self.history;
         let last = copies[copies.len() - 1];
         let mut revisions: Vec<i64> = copies.iter().map(|copy| copy.revision).collect();
-        let mut shown: Vec<u32> = copies.iter().map(|copy| copy.shown_by).collect();
+        let mut evidence: Vec<u32> = copies.iter().map(|copy| copy.shown_by).collect();
 
         let acknowledged = self
             .all
             .iter()
-            .find(|revised| !revised.is_removal() && revised.change == last.change);
-        let why = if let Some(past) = past {
-            let reached = past.number;
+            .find(|record| !record.is_removal() && record.change == last.change);
+        let why = if let Some(seen_before_call) = seen_before_call {
+            let reached = seen_before_call.number;
             revisions.push(reached);
-            shown.push(past.op);
+            evidence.push(seen_before_call.op);
             format!("its update was invoked only after revision {reached} had been seen")
         } else if let [.., other, _] = copies {
             format!(
@@ -322,7 +364,7 @@ impl<'a> StoreChanges<'a> {
                 other.revision
             )
         } else if let Some(other) = acknowledged {
-            shown.push(other.shown_by);
+            evidence.push(other.shown_by);
             format!("its update was acknowledged at revision {}", other.revision)
         } else if self.has_failed(&last.change) {
             "its update had failed".to_owned()
@@ -330,13 +372,13 @@ impl<'a> StoreChanges<'a> {
             "no update can have made that change".to_owned()
         };
 
-        let excerpt = excerpt(history, &shown, &revisions, None);
-        let did = deed(history, &excerpt, last.shown_by);
+        let excerpt = excerpt(history, &evidence, &revisions, None);
+        let did = subject_and_verb(history, &excerpt, last.shown_by);
         let when = excerpt.returned(last.shown_by);
         excerpt.into_counterexample(format!(
             "{did} revision {} with {} {when}, but {why}",
             last.revision,
-            named(&last.change)
+            describe_change(&last.change)
         ))
     }
 
@@ -351,14 +393,18 @@ impl<'a> StoreChanges<'a> {
 }
 
 /// Sorts in place, because the changes are most of what this check keeps in memory.
-fn sort(changes: &mut [Revised]) {
+fn sort(changes: &mut [ChangeRecord]) {
     changes.sort_unstable_by(|a, b| {
         (a.revision, a.shown_by, a.key()).cmp(&(b.revision, b.shown_by, b.key()))
     });
 }
 
 /// Accuses two changes of one revision that no single update has made.
-fn clash(one: &Revised, other: &Revised, inspection: &mut Inspection<'_>) {
+fn accuse_shared_revision(
+    one: &ChangeRecord,
+    other: &ChangeRecord,
+    inspection: &mut Inspection<'_>,
+) {
     let history = inspection.history;
     let revision = one.revision;
     inspection.census.count(DIVERGED, &|| Some(revision.into()));
@@ -372,9 +418,9 @@ fn clash(one: &Revised, other: &Revised, inspection: &mut Inspection<'_>) {
             None,
         );
         let [one, other] = both.map(|shown| {
-            let did = deed(history, &excerpt, shown.shown_by);
+            let did = subject_and_verb(history, &excerpt, shown.shown_by);
             let when = excerpt.returned(shown.shown_by);
-            format!("{did} it with {} {when}", named(&shown.change))
+            format!("{did} it with {} {when}", describe_change(&shown.change))
         });
         excerpt.into_counterexample(format!(
             "revision {revision} holds two different updates: {one}, and {other}"

@@ -6,10 +6,10 @@ use std::ops::Range;
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::CompactHistory;
 
-use super::changes::Revised;
-use super::evidence::{deed, excerpt};
+use super::changes::ChangeRecord;
+use super::evidence::{excerpt, subject_and_verb};
 use super::keys::KeyOrder;
-use super::shapes::{KeyRange, answer_of, asked_revision, listed, named};
+use super::shapes::{KeyRange, answer_of, asked_revision, describe_change, notices_in};
 use super::{GAPS, NEVER_WATCHED, WatchRule};
 use crate::promises::one_pass::inspection::Inspection;
 use crate::sorting::Sorting;
@@ -59,7 +59,7 @@ impl ChangeCounts {
 }
 
 /// The places of the changes, of any key, at the revisions of a watch.
-fn places(changes: &[Revised], watch: &WatchSpan) -> Range<usize> {
+fn change_indices(changes: &[ChangeRecord], watch: &WatchSpan) -> Range<usize> {
     let start = changes.partition_point(|change| change.revision < watch.first);
     let later = &changes[start..];
     // Most watches are short, and a search of all later changes would miss the cache.
@@ -74,43 +74,16 @@ fn places(changes: &[Revised], watch: &WatchSpan) -> Range<usize> {
     start..start + near.partition_point(|change| change.revision <= watch.last)
 }
 
-/// Accuses the watches that have fewer events than their keys had changes. One pass over the
-/// changes counts those for all watches, however many different ranges they have.
+/// Accuses the watches that have fewer events than their keys had changes.
 pub(super) fn find_gaps(
-    changes: &[Revised],
+    changes: &[ChangeRecord],
     keys: &KeyOrder,
     watches: &[WatchSpan],
     inspection: &mut Inspection<'_>,
 ) -> Result<(), Reason> {
     let history = inspection.history;
 
-    // Note where each watch starts and ends among the changes. One with an event for every change
-    // of any key can have missed nothing.
-    let mut boundaries: Vec<(u32, u32)> = Vec::new();
-    for (number, watch) in (0..).zip(watches) {
-        let places = places(changes, watch);
-        if places.len() > watch.events as usize {
-            boundaries.push((narrow(places.start), number));
-            boundaries.push((narrow(places.end), number));
-        }
-    }
-    boundaries.sort_unstable();
-
-    // The changes that were due to a watch are those of its keys up to its end, less those before
-    // its start.
-    let mut counts_by_key = ChangeCounts(vec![0; keys.names.len()]);
-    let mut counted = 0;
-    let mut due = vec![0; watches.len()];
-    for (place, number) in boundaries {
-        for &key in &keys.of_change[counted..place as usize] {
-            counts_by_key.add(key);
-        }
-        counted = place as usize;
-        let range = &watches[number as usize].keys;
-        let due = &mut due[number as usize];
-        // The watch's start stores the count so far, and its end turns that into the difference.
-        *due = counts_by_key.below(range.end) - counts_by_key.below(range.start) - *due;
-    }
+    let due = count_due_events(changes, keys, watches);
 
     for (watch, due) in watches.iter().zip(due) {
         if due <= watch.events {
@@ -123,65 +96,108 @@ pub(super) fn find_gaps(
         inspection
             .census
             .count(GAPS, &|| Some(missed().revision.into()));
-        inspection.accuse(WatchRule::Complete as u8, &|| gap(history, watch, missed()));
+        inspection.accuse(WatchRule::Complete as u8, &|| {
+            gap_counterexample(history, watch, missed())
+        });
     }
     Ok(())
+}
+
+/// Counts for each watch the changes of its keys between its first and its last revision. One sweep
+/// over the changes serves all watches: each takes the count for its keys at its end, less that at
+/// its start.
+///
+/// A watch with an event for every change of any key can have missed nothing, and gets 0.
+fn count_due_events(changes: &[ChangeRecord], keys: &KeyOrder, watches: &[WatchSpan]) -> Vec<u32> {
+    let mut boundaries: Vec<(u32, u32)> = Vec::new();
+    for (number, watch) in (0..).zip(watches) {
+        let covered = change_indices(changes, watch);
+        if covered.len() > watch.events as usize {
+            boundaries.push((narrow(covered.start), number));
+            boundaries.push((narrow(covered.end), number));
+        }
+    }
+    boundaries.sort_unstable();
+
+    let mut counts_by_key = ChangeCounts(vec![0; keys.names.len()]);
+    let mut swept_until = 0;
+    let mut counts = vec![0; watches.len()];
+    for (change_index, watch) in boundaries {
+        for &key in &keys.of_change[swept_until..change_index as usize] {
+            counts_by_key.add(key);
+        }
+        swept_until = change_index as usize;
+
+        let watched = &watches[watch as usize].keys;
+        let count_so_far = counts_by_key.below(watched.end) - counts_by_key.below(watched.start);
+        // This is still 0 at the watch's start, which therefore stores the count so far.
+        let count_at_start = counts[watch as usize];
+        counts[watch as usize] = count_so_far - count_at_start;
+    }
+    counts
 }
 
 /// The first change that a watch lacks. The watch must have fewer events than were due.
 fn first_missed<'a>(
     history: &CompactHistory,
-    changes: &'a [Revised],
+    changes: &'a [ChangeRecord],
     keys: &KeyOrder,
     watch: &WatchSpan,
-) -> &'a Revised {
+) -> &'a ChangeRecord {
     let answer = answer_of(history, watch.op);
-    let events: FxHashSet<_> = listed(&answer)
+    let events: FxHashSet<_> = notices_in(&answer)
         .filter_map(|notice| Some((notice.revision, notice.key()?)))
         .collect();
-    places(changes, watch)
+    change_indices(changes, watch)
         .filter(|&at| watch.keys.contains(&keys.of_change[at]))
         .map(|at| &changes[at])
         .find(|change| !events.contains(&(change.revision, change.key())))
         .expect("the watch has fewer events than were due")
 }
 
-fn gap(history: &CompactHistory, watch: &WatchSpan, missed: &Revised) -> Counterexample {
+fn gap_counterexample(
+    history: &CompactHistory,
+    watch: &WatchSpan,
+    missed: &ChangeRecord,
+) -> Counterexample {
     let op = watch.op;
     let revision = missed.revision;
-    let mut revisions = spanning(history, op, revision);
+    let mut revisions = revisions_spanning(history, op, revision);
     revisions.push(revision);
     let excerpt = excerpt(history, &[op, missed.shown_by], &revisions, None);
     let answer = answer_of(history, op);
-    let next = listed(&answer).find(|notice| notice.revision >= revision);
+    let next = notices_in(&answer).find(|notice| notice.revision >= revision);
     let next = next.expect("the watch came to its last revision");
     let how = match next.change() {
         Some(other) if next.revision == revision => {
-            format!("got only a part of revision {revision}: {}", named(&other))
+            format!(
+                "got only a part of revision {revision}: {}",
+                describe_change(&other)
+            )
         }
         _ => format!("came to revision {}", next.revision),
     };
     let process = excerpt.process(op);
-    let shown = deed(history, &excerpt, missed.shown_by);
+    let shown = subject_and_verb(history, &excerpt, missed.shown_by);
     let when = excerpt.returned(op);
     let shown_at = excerpt.returned(missed.shown_by);
     excerpt.into_counterexample(format!(
         "{process} watched from revision {} and {how} {when}, but missed {}; {shown} revision \
          {revision} {shown_at}",
         watch.first,
-        named(&missed.change)
+        describe_change(&missed.change)
     ))
 }
 
 /// The revisions that a watch has to keep in a counterexample, so that it still reaches from its
 /// beginning to this one.
-pub(super) fn spanning(history: &CompactHistory, op: u32, revision: i64) -> Vec<i64> {
+pub(super) fn revisions_spanning(history: &CompactHistory, op: u32, revision: i64) -> Vec<i64> {
     let answer = answer_of(history, op);
     let first = match asked_revision(history, op) {
         Some(_) => None,
-        None => listed(&answer).next(),
+        None => notices_in(&answer).next(),
     };
-    let next = listed(&answer).find(|notice| notice.revision >= revision);
+    let next = notices_in(&answer).find(|notice| notice.revision >= revision);
     first
         .iter()
         .chain(&next)
@@ -192,12 +208,29 @@ pub(super) fn spanning(history: &CompactHistory, op: u32, revision: i64) -> Vec<
 /// Counts the acknowledged changes that no watch delivered. Returns the revision of the first one
 /// that may still be on its way: its key is watched, but no watch of it came that far. A history
 /// with such a change ended too early to pass.
-pub(super) fn awaited(
-    changes: &[Revised],
+pub(super) fn first_pending_revision(
+    changes: &[ChangeRecord],
     keys: &KeyOrder,
     watches: &[WatchSpan],
     inspection: &mut Inspection<'_>,
 ) -> Option<i64> {
+    let reached = highest_watched_revisions(keys, watches);
+
+    let mut first_pending = None;
+    for (change, &key) in changes.iter().zip(&keys.of_change) {
+        if !change.is_watched() && change.is_acknowledged(inspection.history) {
+            inspection.census.count(NEVER_WATCHED, &|| None);
+            if first_pending.is_none() && change.revision > reached[key as usize] {
+                first_pending = Some(change.revision);
+            }
+        }
+    }
+    first_pending
+}
+
+/// Returns for each key the highest revision that a watch of it reached, or `i64::MAX` if it has no
+/// watch.
+fn highest_watched_revisions(keys: &KeyOrder, watches: &[WatchSpan]) -> Vec<i64> {
     // The last revision of each watched range of keys, sorted so that the lowest start pops first.
     let mut ranges: FxHashMap<Range<u32>, i64> = FxHashMap::default();
     for watch in watches {
@@ -209,29 +242,19 @@ pub(super) fn awaited(
 
     // A sweep over the keys finds the highest revision that a watch of each key reached. The heap
     // has the last revision and the end of each range that has begun.
-    let mut begun: BinaryHeap<(i64, u32)> = BinaryHeap::new();
+    let mut active_ranges: BinaryHeap<(i64, u32)> = BinaryHeap::new();
     let mut reached = Vec::with_capacity(keys.names.len());
     for key in 0..narrow(keys.names.len()) {
         while let Some((range, last)) = ranges.pop_if(|(range, _)| range.start <= key) {
-            begun.push((last, range.end));
+            active_ranges.push((last, range.end));
         }
-        while begun.peek().is_some_and(|&(_, end)| end <= key) {
-            begun.pop();
+        while active_ranges.peek().is_some_and(|&(_, end)| end <= key) {
+            active_ranges.pop();
         }
         // No change is awaited on a key without a watch.
-        reached.push(begun.peek().map_or(i64::MAX, |&(last, _)| last));
+        reached.push(active_ranges.peek().map_or(i64::MAX, |&(last, _)| last));
     }
-
-    let mut awaited = None;
-    for (change, &key) in changes.iter().zip(&keys.of_change) {
-        if !change.is_watched() && change.is_acknowledged(inspection.history) {
-            inspection.census.count(NEVER_WATCHED, &|| None);
-            if awaited.is_none() && change.revision > reached[key as usize] {
-                awaited = Some(change.revision);
-            }
-        }
-    }
-    awaited
+    reached
 }
 
 /// Finds a watch that covers a key at a revision: an interval tree, laid out in the sorted list.

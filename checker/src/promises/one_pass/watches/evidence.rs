@@ -10,7 +10,8 @@ use testimony_core::compact::Action;
 use testimony_core::{CompactHistory, Function, Value};
 
 use super::shapes::{
-    KeyChange, KeyRange, Notice, Placing, answer_of, changes_of, listed, named, placing,
+    KeyChange, KeyRange, Notice, UpdateRevision, answer_of, changes_of, describe_change,
+    notices_in, update_revision,
 };
 use crate::explain::words::Words;
 use crate::explain::words::values::{plain, short, with_gaps};
@@ -67,7 +68,7 @@ pub(super) fn excerpt(
     // The revisions whose updates are kept.
     let mut update_revisions = FxHashSet::default();
     for &op in &shown {
-        if let Placing::At(revision) = placing(history, op) {
+        if let UpdateRevision::At(revision) = update_revision(history, op) {
             update_revisions.insert(revision);
         }
     }
@@ -76,10 +77,8 @@ pub(super) fn excerpt(
     // The entries that a read keeps bring their own revisions along.
     let mut answers = Vec::new();
     for op in shown_with(Action::Read) {
-        let kept = narrowed(history, op, &revisions, accused);
-        revisions.extend(
-            listed(&kept.notices).filter_map(|notice| notice.event.and(Some(notice.revision))),
-        );
+        let kept = trim_read(history, op, &revisions, accused);
+        revisions.extend(event_revisions(&kept.notices));
         answers.push(kept);
     }
 
@@ -91,7 +90,7 @@ pub(super) fn excerpt(
     revisions.extend(&writes);
     update_revisions.extend(writes);
     for (op, answer) in shown_with(Action::Watch).zip(&watch_answers) {
-        let notices = kept(answer, &|notice| revisions.contains(&notice.revision));
+        let notices = filter_notices(answer, &|notice| revisions.contains(&notice.revision));
         answers.push(KeptAnswer {
             op,
             notices,
@@ -99,22 +98,8 @@ pub(super) fn excerpt(
         });
     }
 
-    // Add every update that may have made one of the kept events.
-    let mut kept_changes: FxHashSet<KeyChange> = FxHashSet::default();
-    for notice in answers.iter().flat_map(|answer| listed(&answer.notices)) {
-        update_revisions.extend(notice.event.and(Some(notice.revision)));
-        kept_changes.extend(notice.change());
-    }
-    let operations: Vec<u32> = (0..)
-        .take(history.len())
-        .filter(|&op| match placing(history, op) {
-            Placing::Never => false,
-            Placing::At(revision) => update_revisions.contains(&revision),
-            Placing::Open => changes_of(history, op)
-                .is_some_and(|own| own.iter().any(|change| kept_changes.contains(change))),
-        })
-        .chain(shown.iter().copied())
-        .collect();
+    let mut operations = updates_behind(history, &answers, update_revisions);
+    operations.extend(&shown);
 
     let mut excerpt = Excerpt::of(history, "store", &operations);
     excerpt.wording.predicate = predicate;
@@ -127,11 +112,46 @@ pub(super) fn excerpt(
     excerpt
 }
 
+/// Lists the revisions of the events in an answer, without those of its bookmarks.
+fn event_revisions(answer: &Value) -> impl Iterator<Item = i64> {
+    notices_in(answer)
+        .filter(|notice| notice.event.is_some())
+        .map(|notice| notice.revision)
+}
+
+/// Lists the updates that made one of the `revisions`, or may have made an event in `answers`.
+fn updates_behind(
+    history: &CompactHistory,
+    answers: &[KeptAnswer],
+    mut revisions: FxHashSet<i64>,
+) -> Vec<u32> {
+    let mut kept_changes: FxHashSet<KeyChange> = FxHashSet::default();
+    for notice in answers
+        .iter()
+        .flat_map(|answer| notices_in(&answer.notices))
+    {
+        if let Some(change) = notice.change() {
+            revisions.insert(notice.revision);
+            kept_changes.insert(change);
+        }
+    }
+
+    (0..)
+        .take(history.len())
+        .filter(|&op| match update_revision(history, op) {
+            UpdateRevision::Never => false,
+            UpdateRevision::At(revision) => revisions.contains(&revision),
+            UpdateRevision::Unknown => changes_of(history, op)
+                .is_some_and(|changes| changes.iter().any(|change| kept_changes.contains(change))),
+        })
+        .collect()
+}
+
 /// Cuts the read `op` down for a counterexample, to the keys that it lists at these `revisions`, or
 /// to the `accused` key. The range that it asks for shrinks with them, or the read would seem to
 /// lack the other keys. It keeps its own range if a kept key lies outside of it, since that is the
 /// violation.
-fn narrowed(
+fn trim_read(
     history: &CompactHistory,
     op: u32,
     revisions: &FxHashSet<i64>,
@@ -140,7 +160,7 @@ fn narrowed(
     let answer = answer_of(history, op);
     let asked_range = KeyRange::of(history, op).expect("the shapes were checked");
 
-    let mut keys: Vec<_> = listed(&answer)
+    let mut keys: Vec<_> = notices_in(&answer)
         .filter(|notice| revisions.contains(&notice.revision))
         .filter_map(Notice::key)
         .collect();
@@ -157,10 +177,10 @@ fn narrowed(
     // A read lists every key of its range, so the keys in between stay too.
     let start = keys.iter().min();
     let end = keys.iter().max();
-    let kept = kept(&answer, &|notice| {
-        notice
-            .key()
-            .is_none_or(|key| start <= Some(&key) && Some(&key) <= end)
+    let kept = filter_notices(&answer, &|notice| {
+        // A bookmark has no key, and always stays.
+        let Some(key) = notice.key() else { return true };
+        start.is_some_and(|&start| start <= key) && end.is_some_and(|&end| key <= end)
     });
 
     // The end of a range is exclusive, and a null character makes the very next key.
@@ -169,29 +189,27 @@ fn narrowed(
         end.map(|key| format!("{key}\0")),
     ];
     let range = Value::list(bounds.map(|bound| Value::str(&bound.unwrap_or_default())));
+    let are_all_asked_for = keys.iter().all(|key| asked_range.contains(key));
     KeptAnswer {
         op,
         notices: kept,
-        range: keys
-            .iter()
-            .all(|key| asked_range.contains(key))
-            .then_some(range),
+        range: are_all_asked_for.then_some(range),
     }
 }
 
 /// The revision of the last acknowledged write before each removal at one of these revisions.
 ///
-/// A counterexample has to keep those writes, or it would seem to remove absent keys. `watched` has
-/// the answers of its watches.
+/// A counterexample has to keep those writes, or it would seem to remove absent keys.
 fn writes_before_removals(
     history: &CompactHistory,
-    watched: &[Value],
+    watch_answers: &[Value],
     revisions: &FxHashSet<i64>,
 ) -> Vec<i64> {
-    let acknowledged = operations(history).filter_map(|(op, _)| match placing(history, op) {
-        Placing::At(revision) => Some((revision, op)),
-        _ => None,
-    });
+    let acknowledged_updates =
+        operations(history).filter_map(|(op, _)| match update_revision(history, op) {
+            UpdateRevision::At(revision) => Some((revision, op)),
+            _ => None,
+        });
 
     // Gather the removals at these revisions, from the watches and from the acknowledged updates.
     let mut removals: FxHashMap<Arc<str>, Vec<KeyRemoval>> = FxHashMap::default();
@@ -203,14 +221,14 @@ fn writes_before_removals(
             });
         }
     };
-    for notice in watched.iter().flat_map(listed) {
+    for notice in watch_answers.iter().flat_map(notices_in) {
         if revisions.contains(&notice.revision)
             && let Some(change) = notice.change()
         {
             note_if_removal(notice.revision, change);
         }
     }
-    for (revision, op) in acknowledged.clone() {
+    for (revision, op) in acknowledged_updates.clone() {
         if !revisions.contains(&revision) {
             continue;
         }
@@ -220,11 +238,11 @@ fn writes_before_removals(
     }
 
     // Each write is a candidate for all later removals of its key.
-    for (revision, op) in acknowledged {
+    for (revision, op) in acknowledged_updates {
         let changes = changes_of(history, op).unwrap_or_default();
         for (key, _) in changes.iter().filter(|(_, value)| *value != Value::Null) {
-            let later = removals.get_mut(key).into_iter().flatten();
-            for removal in later.filter(|removal| revision < removal.revision) {
+            let removals_of_key = removals.get_mut(key).into_iter().flatten();
+            for removal in removals_of_key.filter(|removal| revision < removal.revision) {
                 removal.last_write = removal.last_write.max(Some(revision));
             }
         }
@@ -237,7 +255,7 @@ fn writes_before_removals(
         .collect()
 }
 
-fn kept<'a>(answer: &'a Value, keeps: &dyn Fn(Notice<'a>) -> bool) -> Value {
+fn filter_notices<'a>(answer: &'a Value, keeps: &dyn Fn(Notice<'a>) -> bool) -> Value {
     let items = items(answer).iter();
     Value::list(
         items
@@ -247,7 +265,7 @@ fn kept<'a>(answer: &'a Value, keeps: &dyn Fn(Notice<'a>) -> bool) -> Value {
 }
 
 /// "p1 made", "p1 received" or "p1 read", to be followed by a revision.
-pub(super) fn deed(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> String {
+pub(super) fn subject_and_verb(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> String {
     let verb = match row(history, op).action {
         Action::Watch => "received",
         Action::Read => "read",
@@ -259,8 +277,7 @@ pub(super) fn deed(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> Stri
 /// What an operation of a counterexample did, as the words after its process in a sentence, such as
 /// "wrote k=1 at revision 3".
 fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
-    // The answer as it was recorded, and as the counterexample keeps it.
-    let [whole, kept] = words.versions(op).map(|op: &Recorded| {
+    let [recorded_answer, trimmed_answer] = words.versions(op).map(|op: &Recorded| {
         answer(op)
             .and_then(|answer| answer.result.clone().or_else(|| answer.value.clone()))
             .unwrap_or_default()
@@ -275,7 +292,8 @@ fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
     let argument = call.value.clone().unwrap_or_default();
 
     if matches!(call.f, Function::Watch | Function::Read) {
-        let list = with_gaps(items(&whole), items(&kept)).unwrap_or_else(|| short(&kept));
+        let list = with_gaps(items(&recorded_answer), items(&trimmed_answer))
+            .unwrap_or_else(|| short(&trimmed_answer));
         if call.f == Function::Watch {
             let from = revision_phrase("from", &argument);
             return Some(format!("watched {keys}{from} and received {list}"));
@@ -285,18 +303,18 @@ fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
     }
 
     // All other operations are updates, which answer with their revision.
-    let did = match (&call.f, &argument) {
-        (Function::Remove, _) if whole == Value::Bool(false) => {
+    let action = match (&call.f, &argument) {
+        (Function::Remove, _) if recorded_answer == Value::Bool(false) => {
             format!("found no {keys} to remove")
         }
         (Function::Remove, _) => format!("removed {keys}"),
         (Function::Batch, Value::Map(changes)) => {
-            let changes: Vec<String> = changes.iter().map(named).collect();
+            let changes: Vec<String> = changes.iter().map(describe_change).collect();
             format!("made {}", changes.join(" and "))
         }
         (_, value) => format!("wrote {keys}={}", short(value)),
     };
-    Some(did + &revision_phrase("at", &whole))
+    Some(action + &revision_phrase("at", &recorded_answer))
 }
 
 /// Words such as " at revision 3", or none if the value is no revision.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
-use super::changes::Revised;
+use super::changes::ChangeRecord;
 use super::shapes::KeyRange;
 use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
@@ -18,7 +18,7 @@ pub(super) struct KeyOrder {
 }
 
 impl KeyOrder {
-    pub(super) fn build(changes: &[Revised]) -> Self {
+    pub(super) fn build(changes: &[ChangeRecord]) -> Self {
         // Keys are first numbered as they appear, so that only distinct keys have to be sorted.
         let mut seen = FxHashMap::<&str, u32>::default();
         let mut names = Vec::new();

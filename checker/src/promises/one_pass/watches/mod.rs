@@ -68,15 +68,15 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     // Find the changes of each revision: first from the updates, and then from watches and reads.
     let progress = progress::RevisionProgress::track(inspection);
     let mut store = StoreChanges::acknowledged(&progress, inspection)?;
-    let mut watches = readers::follow(&mut store, inspection)?;
-    store.explain(&progress, inspection)?;
+    let mut watches = readers::check_answers(&mut store, inspection)?;
+    store.match_unacknowledged(&progress, inspection)?;
 
     // Each watch must have delivered all changes of its keys.
     let keys = keys::KeyOrder::build(&store.all);
     inspection.keys = keys.names.len();
     coverage::number_keys(inspection.history, &keys, &mut watches);
     coverage::find_gaps(&store.all, &keys, &watches, inspection)?;
-    let awaited = coverage::awaited(&store.all, &keys, &watches, inspection);
+    let awaited = coverage::first_pending_revision(&store.all, &keys, &watches, inspection);
 
     // Each read and each removal must fit the state that the changes give the store.
     let unseen = unseen::UnseenChanges::of(&store, &keys, &watches, &progress);

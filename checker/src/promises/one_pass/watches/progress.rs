@@ -5,14 +5,19 @@ use rustc_hash::FxHashMap;
 use testimony_core::compact::{Action, Fate};
 use testimony_core::{CompactHistory, Value};
 
-use super::evidence::{deed, excerpt};
-use super::shapes::{Placing, answer_of, is_reader, listed, placing, read_revision};
+use super::evidence::{excerpt, subject_and_verb};
+use super::shapes::{
+    UpdateRevision, answer_of, is_answered_watch_or_read, notices_in, read_revision,
+    update_revision,
+};
 use super::{UNTIMELY, WatchRule};
 use crate::promises::one_pass::inspection::{Inspection, operations, row};
 use crate::promises::one_pass::order::{HighestBefore, LowestAfter, NumberedOp};
 
 /// The revisions that answers have shown to exist.
-pub(super) struct RevisionProgress(HighestBefore);
+pub(super) struct RevisionProgress {
+    highest_shown: HighestBefore,
+}
 
 /// The operations that show between which revisions the store was during a call.
 #[derive(Clone, Copy, Default)]
@@ -35,9 +40,9 @@ impl RevisionBounds {
 /// The revision that an update made, or that a read of the present state found.
 fn own_revision(history: &CompactHistory, op: u32) -> Option<i64> {
     let operation = row(history, op);
-    match placing(history, op) {
-        Placing::At(revision) => Some(revision),
-        _ if operation.action != Action::Read || !is_reader(operation) => None,
+    match update_revision(history, op) {
+        UpdateRevision::At(revision) => Some(revision),
+        _ if operation.action != Action::Read || !is_answered_watch_or_read(operation) => None,
         _ if history.values().integer(operation.argument).is_some() => None,
         _ => read_revision(history, op),
     }
@@ -51,7 +56,7 @@ fn found_revision(history: &CompactHistory, op: u32) -> Option<i64> {
 /// The highest revision that an operation's answer shows to exist.
 fn shown_revision(history: &CompactHistory, op: u32) -> Option<i64> {
     let operation = row(history, op);
-    if !is_reader(operation) {
+    if !is_answered_watch_or_read(operation) {
         return own_revision(history, op);
     }
     if operation.action == Action::Read {
@@ -60,7 +65,7 @@ fn shown_revision(history: &CompactHistory, op: u32) -> Option<i64> {
 
     // A bookmark promises that no more events come, and not that its revision exists.
     let answer = answer_of(history, op);
-    listed(&answer)
+    notices_in(&answer)
         .filter(|notice| notice.event.is_some())
         .map(|notice| notice.revision)
         .max()
@@ -74,26 +79,32 @@ impl RevisionProgress {
         let history = inspection.history;
         let mut shown = operations(history)
             .filter_map(|(op, _)| Some(NumberedOp::new(shown_revision(history, op)?, op)));
-        let progress = RevisionProgress(HighestBefore::build(history, &mut shown));
+        let progress = RevisionProgress {
+            highest_shown: HighestBefore::build(history, &mut shown),
+        };
 
         for (op, operation) in operations(history) {
             let Some(found) = found_revision(history, op) else {
                 continue;
             };
-            let Some(past) = progress.past(history, op, found) else {
+            let Some(higher) = progress.higher_seen_before(history, op, found) else {
                 continue;
             };
 
             // An update makes the revision after the one that it found.
-            let revision = found + i64::from(operation.action != Action::Read);
-            let reached = past.number;
-            let earlier = past.op;
+            let revision = if operation.action == Action::Read {
+                found
+            } else {
+                found + 1
+            };
+            let reached = higher.number;
+            let earlier = higher.op;
             inspection.census.count(UNTIMELY, &|| Some(revision.into()));
             inspection.accuse(WatchRule::RealTime as u8, &|| {
                 let excerpt = excerpt(history, &[earlier, op], &[reached], None);
-                let late = deed(history, &excerpt, op);
-                let when = excerpt.began(op);
-                let early = deed(history, &excerpt, earlier);
+                let late = subject_and_verb(history, &excerpt, op);
+                let when = excerpt.call_time_text(op);
+                let early = subject_and_verb(history, &excerpt, earlier);
                 let returned = excerpt.returned(earlier);
                 excerpt.into_counterexample(format!(
                     "{late} revision {revision} with a call at {when}, but before that {early} \
@@ -105,37 +116,38 @@ impl RevisionProgress {
     }
 
     /// A revision above this one that was known when `op` was invoked, and what showed it.
-    pub(super) fn past(
+    pub(super) fn higher_seen_before(
         &self,
         history: &CompactHistory,
         op: u32,
         revision: i64,
     ) -> Option<NumberedOp> {
-        self.0
+        self.highest_shown
             .before(history, op)
             .filter(|past| past.number > revision)
     }
 
     /// The first revision that an update can have got.
-    pub(super) fn first_for(&self, history: &CompactHistory, op: u32) -> i64 {
-        let past = self.0.before(history, op);
+    pub(super) fn earliest_revision_for(&self, history: &CompactHistory, op: u32) -> i64 {
+        let past = self.highest_shown.before(history, op);
         past.map_or(0, |past| past.number.saturating_add(1))
     }
 
     /// The removes that found no key, each with the revisions between which it took effect. Such a
     /// remove reports no revision, so its bounds are the highest one shown before its call and the
-    /// lowest one that a later call found. `placed` has the inferred revisions of updates that did
-    /// not report theirs.
+    /// lowest one that a later call found. `inferred_revisions` covers the
+    /// updates that did not report theirs.
     pub(super) fn bound_removes_of_absent_keys(
         &self,
         history: &CompactHistory,
-        placed: &FxHashMap<u32, i64>,
+        inferred_revisions: &FxHashMap<u32, i64>,
     ) -> Vec<(u32, RevisionBounds)> {
         let false_id = history.values().find(&Value::Bool(false));
         let mut removes = operations(history)
             .filter(|(_, row)| {
-                (row.action, row.fate, Some(row.answer))
-                    == (Action::Remove, Fate::Completed, false_id)
+                row.action == Action::Remove
+                    && row.fate == Fate::Completed
+                    && Some(row.answer) == false_id
             })
             .peekable();
         if removes.peek().is_none() {
@@ -146,16 +158,16 @@ impl RevisionProgress {
         let mut found = operations(history).filter_map(|(op, _)| {
             let revision = match found_revision(history, op) {
                 Some(revision) => revision,
-                None => placed.get(&op)? - 1,
+                None => inferred_revisions.get(&op)? - 1,
             };
             Some(NumberedOp::new(revision, op))
         });
-        let later = LowestAfter::build(history, &mut found);
+        let lowest_found = LowestAfter::build(history, &mut found);
 
         removes
             .map(|(op, _)| {
-                let past = self.0.before(history, op);
-                let next = later.after(history, op);
+                let past = self.highest_shown.before(history, op);
+                let next = lowest_found.after(history, op);
                 (op, RevisionBounds { past, next })
             })
             .collect()

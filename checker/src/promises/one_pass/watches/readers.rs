@@ -4,9 +4,10 @@ use testimony_core::compact::Action;
 
 use super::changes::StoreChanges;
 use super::coverage::WatchSpan;
-use super::evidence::{deed, excerpt};
+use super::evidence::{excerpt, subject_and_verb};
 use super::shapes::{
-    KeyRange, Notice, answer_of, asked_revision, compacted, is_reader, listed, named,
+    KeyRange, Notice, answer_of, asked_revision, compacted, describe_change,
+    is_answered_watch_or_read, notices_in,
 };
 use super::{COMPACTED, DELIVERED, DISORDERED, UNWANTED, WatchRule};
 use crate::promises::one_pass::inspection::{Inspection, operations};
@@ -16,13 +17,13 @@ use crate::spec::verdict::Reason;
 /// those that are unwanted, repeated or out of order. Returns the revisions that each watch covers.
 ///
 /// An answer lists notices. Each is an event, or a bookmark that only names a revision.
-pub(super) fn follow(
+pub(super) fn check_answers(
     store: &mut StoreChanges<'_>,
     inspection: &mut Inspection<'_>,
 ) -> Result<Vec<WatchSpan>, Reason> {
     let history = inspection.history;
     let mut watches = Vec::new();
-    for (op, row) in operations(history).filter(|(_, row)| is_reader(row)) {
+    for (op, row) in operations(history).filter(|(_, row)| is_answered_watch_or_read(row)) {
         inspection.check_stop()?;
         let answer = answer_of(history, op);
         let is_watch = row.action == Action::Watch;
@@ -35,23 +36,18 @@ pub(super) fn follow(
 
         let mut previous = None;
         let mut events = 0;
-        let mut last = -1;
-        for notice in listed(&answer) {
-            let is_repeated = match notice.change() {
-                Some(change) => store.take(notice.revision, change, op, is_watch, inspection),
-                None => false,
-            };
+        let mut last_revision = -1;
+        for notice in notices_in(&answer) {
+            let mut is_repeated = false;
+            if let Some(change) = notice.change() {
+                let recorded = store.record_observed(notice.revision, change, op, inspection);
+                if is_watch && let Some(recorded) = recorded {
+                    is_repeated = recorded.note_delivery(op);
+                }
+            }
 
-            let fault = if notice.key().is_some_and(|key| !keys.contains(key)) {
-                Some((UNWANTED, "it had asked for other keys".to_owned()))
-            } else if notice.event.is_some()
-                && let Some(asked_from) = asked_from
-                && notice.revision < asked_from
-            {
-                Some((
-                    UNWANTED,
-                    format!("its watch began at revision {asked_from}"),
-                ))
+            let fault = if let Some(why) = why_unwanted(notice, &keys, asked_from) {
+                Some((UNWANTED, why))
             } else if is_repeated {
                 Some((DISORDERED, "it had that event already".to_owned()))
             } else if is_watch && let Some(previous) = previous {
@@ -59,12 +55,12 @@ pub(super) fn follow(
             } else {
                 None
             };
-            if let Some((name, why)) = fault {
-                misplaced(
+            if let Some((category, why)) = fault {
+                accuse_notice(
                     op,
                     previous.unwrap_or(notice),
                     notice,
-                    name,
+                    category,
                     &why,
                     inspection,
                 );
@@ -75,33 +71,55 @@ pub(super) fn follow(
                 events += 1;
             }
             previous = Some(notice);
-            last = last.max(notice.revision);
+            last_revision = last_revision.max(notice.revision);
         }
 
-        // A watch that names no revision begins at its first event, or after its first bookmark.
-        let mut first = asked_from.or_else(|| {
-            let notice = listed(&answer).next()?;
-            Some(notice.revision + i64::from(notice.event.is_none()))
-        });
+        let mut first_revision =
+            asked_from.or_else(|| notices_in(&answer).next().map(implied_start));
         // A watch that was refused after a compaction owes no events.
         if let Some(oldest) = compacted(&answer) {
             inspection.census.count(COMPACTED, &|| None);
-            first = None;
-            last = oldest - 1;
+            first_revision = None;
+            last_revision = oldest - 1;
         }
 
         if is_watch {
             watches.push(WatchSpan {
                 op,
                 events,
-                first: first.unwrap_or(i64::MAX),
-                last,
+                first: first_revision.unwrap_or(i64::MAX),
+                last: last_revision,
                 // The keys get their numbers once all changes are known.
                 keys: 0..0,
             });
         }
     }
     Ok(watches)
+}
+
+/// Says why a notice is outside the keys or the revisions that were asked for, if it is.
+fn why_unwanted(notice: Notice<'_>, keys: &KeyRange, asked_from: Option<i64>) -> Option<String> {
+    // A bookmark has no key, and is never unwanted.
+    let key = notice.key()?;
+    if !keys.contains(key) {
+        return Some("it had asked for other keys".to_owned());
+    }
+    match asked_from {
+        Some(start) if notice.revision < start => {
+            Some(format!("its watch began at revision {start}"))
+        }
+        _ => None,
+    }
+}
+
+/// Returns where a watch that names no revision begins: at its first event, or after its first
+/// bookmark.
+fn implied_start(first: Notice<'_>) -> i64 {
+    if first.event.is_some() {
+        first.revision
+    } else {
+        first.revision + 1
+    }
 }
 
 /// If `notice` may not follow `before` in a watch: the count that it belongs to, and the reason.
@@ -119,7 +137,7 @@ fn disorder(before: Notice<'_>, notice: Notice<'_>) -> Option<(&'static str, Str
     Some((DISORDERED, why))
 }
 
-fn misplaced(
+fn accuse_notice(
     op: u32,
     before: Notice<'_>,
     notice: Notice<'_>,
@@ -139,9 +157,9 @@ fn misplaced(
         let what = notice
             .change()
             .as_ref()
-            .map_or_else(|| "a bookmark".to_owned(), named);
+            .map_or_else(|| "a bookmark".to_owned(), describe_change);
         let excerpt = excerpt(history, &[op], &[other, revision], None);
-        let did = deed(history, &excerpt, op);
+        let did = subject_and_verb(history, &excerpt, op);
         let when = excerpt.returned(op);
         excerpt.into_counterexample(format!(
             "{did} revision {revision} with {what} {when}, but {why}"

@@ -14,7 +14,7 @@ use crate::spec::verdict::Reason;
 pub(super) type KeyChange = (Arc<str>, Value);
 
 /// A change in words: "x=1" or "the removal of x".
-pub(super) fn named(change: &KeyChange) -> String {
+pub(super) fn describe_change(change: &KeyChange) -> String {
     let (key, value) = change;
     match value {
         Value::Null => format!("the removal of {key}"),
@@ -35,29 +35,29 @@ pub(super) fn answer_of(history: &CompactHistory, op: u32) -> Value {
 }
 
 /// Whether an operation is a watch or a read that was answered.
-pub(super) fn is_reader(row: &Row) -> bool {
+pub(super) fn is_answered_watch_or_read(row: &Row) -> bool {
     matches!(row.action, Action::Watch | Action::Read) && row.fate.happened()
 }
 
 /// Whether and when an operation has changed the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Placing {
+pub(super) enum UpdateRevision {
     Never,
     At(i64),
     /// The update took effect once at an unknown revision, or never. Any of its removals may have
     /// found nothing.
-    Open,
+    Unknown,
 }
 
-pub(super) fn placing(history: &CompactHistory, op: u32) -> Placing {
+pub(super) fn update_revision(history: &CompactHistory, op: u32) -> UpdateRevision {
     let operation = row(history, op);
     match (operation.action, history.values().integer(operation.answer)) {
-        (Action::Watch | Action::Read, _) => Placing::Never,
-        (_, Some(revision)) => Placing::At(revision),
+        (Action::Watch | Action::Read, _) => UpdateRevision::Never,
+        (_, Some(revision)) => UpdateRevision::At(revision),
         _ if operation.fate == Fate::Failed || answer_of(history, op) == Value::Bool(false) => {
-            Placing::Never
+            UpdateRevision::Never
         }
-        _ => Placing::Open,
+        _ => UpdateRevision::Unknown,
     }
 }
 
@@ -106,7 +106,7 @@ impl<'a> Notice<'a> {
 }
 
 /// The events and bookmarks of an answer.
-pub(super) fn listed(answer: &Value) -> impl DoubleEndedIterator<Item = Notice<'_>> {
+pub(super) fn notices_in(answer: &Value) -> impl DoubleEndedIterator<Item = Notice<'_>> {
     items(answer).iter().filter_map(Notice::of)
 }
 
@@ -128,7 +128,7 @@ pub(super) fn asked_revision(history: &CompactHistory, op: u32) -> Option<i64> {
 /// The revision whose state a read shows: the one that it asked for, or else its bookmark's.
 pub(super) fn read_revision(history: &CompactHistory, op: u32) -> Option<i64> {
     let answer = answer_of(history, op);
-    let bookmark = listed(&answer)
+    let bookmark = notices_in(&answer)
         .next_back()
         .filter(|notice| notice.event.is_none());
     asked_revision(history, op).or(bookmark.map(|notice| notice.revision))
@@ -175,19 +175,25 @@ impl KeyRange {
 pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
     for (op, operation) in operations(history) {
         let answer = answer_of(history, op);
-        let is_list =
-            || matches!(answer, Value::List(_)) && listed(&answer).count() == items(&answer).len();
+        let is_list = || {
+            matches!(answer, Value::List(_)) && notices_in(&answer).count() == items(&answer).len()
+        };
 
         let problem = match operation.action {
             Action::Watch | Action::Read if KeyRange::of(history, op).is_none() => {
                 "the `key` of a watch or a read is a prefix, or a pair [start, end] of strings"
             }
-            Action::Watch if is_reader(operation) && !is_list() && compacted(&answer).is_none() => {
+            Action::Watch
+                if is_answered_watch_or_read(operation)
+                    && !is_list()
+                    && compacted(&answer).is_none() =>
+            {
                 "the `result` of a watch is a list of events [revision, key, value] and bookmarks \
                  [revision], or else {\"compacted\": revision}"
             }
             Action::Read
-                if is_reader(operation) && !(is_list() && read_revision(history, op).is_some()) =>
+                if is_answered_watch_or_read(operation)
+                    && !(is_list() && read_revision(history, op).is_some()) =>
             {
                 "a read returns a list of [revision, key, value], which ends with the store's \
                  [revision] unless the read names one"

@@ -13,10 +13,13 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::Value;
 use testimony_core::compact::Action;
 
-use super::changes::{OpenUpdate, Revised};
-use super::evidence::{AccusedKey, deed, excerpt};
+use super::changes::{ChangeRecord, OpenUpdate};
+use super::evidence::{AccusedKey, excerpt, subject_and_verb};
 use super::progress::RevisionBounds;
-use super::shapes::{KeyRange, Notice, answer_of, is_reader, listed, named, read_revision};
+use super::shapes::{
+    KeyRange, Notice, answer_of, describe_change, is_answered_watch_or_read, notices_in,
+    read_revision,
+};
 use super::unseen::{ChangeKind, KeptChanges, UnseenChanges};
 use super::{MISREAD, MISREMOVED, WatchRule};
 use crate::promises::one_pass::census::EXCUSED;
@@ -32,9 +35,30 @@ struct KeyState {
     /// The index of the key's last change.
     last: Option<u32>,
     /// The last read that has shown the key in this state.
-    confirmed: Option<u32>,
-    /// How many updates without a known revision are used up to write the key, and to remove it.
-    used: [u32; 2],
+    confirmed_by: Option<u32>,
+    /// How many updates without a known revision are used up to write the key.
+    writes_used: u32,
+    /// How many updates without a known revision are used up to remove the key.
+    removals_used: u32,
+}
+
+impl KeyState {
+    /// How many updates without a known revision are used up for changes of this kind.
+    fn candidates_used(self, kind: ChangeKind) -> usize {
+        if kind.removes {
+            self.removals_used as usize
+        } else {
+            self.writes_used as usize
+        }
+    }
+
+    fn use_candidate(&mut self, kind: ChangeKind) {
+        if kind.removes {
+            self.removals_used += 1;
+        } else {
+            self.writes_used += 1;
+        }
+    }
 }
 
 /// A change that an answer needs, and that no operation shows.
@@ -42,7 +66,7 @@ struct KeyState {
 struct NeededChange {
     kind: ChangeKind,
     /// The state of the key that the change has to follow.
-    after: KeyState,
+    state_before: KeyState,
     /// The last revision at which the change can be made.
     deadline: i64,
     /// The operation whose answer needs the change.
@@ -54,10 +78,10 @@ struct NeededChange {
 
 struct StoreReplay<'a> {
     unseen: &'a UnseenChanges<'a>,
-    changes: &'a [Revised],
+    changes: &'a [ChangeRecord],
     states: Vec<KeyState>,
     /// The keys that exist.
-    present: BTreeSet<u32>,
+    existing_keys: BTreeSet<u32>,
     /// The reads so far, each with the numbers of its keys.
     reads: Vec<(u32, Range<u32>)>,
     /// The changes that no operation shows, but that the replay assumed in order to explain
@@ -78,20 +102,20 @@ pub(super) fn replay<'a>(
         unseen,
         changes: &unseen.store.all,
         states: vec![KeyState::default(); unseen.keys.names.len()],
-        present: BTreeSet::new(),
+        existing_keys: BTreeSet::new(),
         reads: Vec::new(),
         assumed: FxHashMap::default(),
     };
 
     // Sort the answers by the revision of the state that they show.
-    let empty_removes = replay.removes_of_absent_keys(inspection)?;
+    let removes_that_found_nothing = replay.removes_of_absent_keys(inspection)?;
     let reads = operations(history)
-        .filter(|(_, row)| row.action == Action::Read && is_reader(row))
+        .filter(|(_, row)| row.action == Action::Read && is_answered_watch_or_read(row))
         .filter_map(|(op, _)| Some(NumberedOp::new(read_revision(history, op)?, op)));
-    let of_removes = empty_removes
+    let remove_deadlines = removes_that_found_nothing
         .values()
         .map(|need| NumberedOp::new(need.deadline, need.op));
-    let mut answers: Vec<_> = reads.chain(of_removes).collect();
+    let mut answers: Vec<_> = reads.chain(remove_deadlines).collect();
     answers.sort_unstable();
 
     // Before each answer, bring the state up to its revision.
@@ -101,148 +125,165 @@ pub(super) fn replay<'a>(
         op,
     } in answers
     {
-        while let Some((place, change)) = changes.next_if(|(_, next)| next.revision <= revision) {
+        while let Some((index, change)) = changes.next_if(|(_, next)| next.revision <= revision) {
             inspection.check_stop()?;
-            replay.apply(place, change, inspection);
+            replay.apply(index, change, inspection);
         }
         inspection.check_stop()?;
 
-        match empty_removes.get(&op) {
+        match removes_that_found_nothing.get(&op) {
             None => replay.check_read(revision, op, inspection),
             // The remove found nothing, so an unseen removal must have come before it.
-            Some(&need) if replay.present.contains(&need.kind.key) => {
-                let after = replay.states[need.kind.key as usize];
-                replay.assume(NeededChange { after, ..need }, inspection);
+            Some(&need) if replay.existing_keys.contains(&need.kind.key) => {
+                let state_before = replay.states[need.kind.key as usize];
+                replay.assume_or_accuse(
+                    NeededChange {
+                        state_before,
+                        ..need
+                    },
+                    inspection,
+                );
             }
             Some(_) => {}
         }
     }
 
     // The changes after the last answer may still remove absent keys.
-    for (place, change) in changes {
+    for (index, change) in changes {
         inspection.check_stop()?;
-        replay.apply(place, change, inspection);
+        replay.apply(index, change, inspection);
     }
     inspection.check_stop()
 }
 
 impl StoreReplay<'_> {
-    fn change(&self, state: KeyState) -> Option<&Revised> {
+    fn change(&self, state: KeyState) -> Option<&ChangeRecord> {
         state.last.map(|at| &self.changes[at as usize])
     }
 
     /// The first revision at which a key can have left a state.
-    fn free_from(&self, state: KeyState) -> i64 {
+    fn earliest_next_revision(&self, state: KeyState) -> i64 {
         let read = state
-            .confirmed
+            .confirmed_by
             .and_then(|op| read_revision(self.unseen.history, op));
         let known = read.or(self.change(state).map(|change| change.revision));
         known.map_or(0, |revision| revision.saturating_add(1))
     }
 
     /// The change of this `kind` that `op` needs between the key's present state and `deadline`.
-    fn need(&self, kind: ChangeKind, deadline: i64, op: u32) -> NeededChange {
-        let mut after = self.states[kind.key as usize];
+    fn needed_change(&self, kind: ChangeKind, deadline: i64, op: u32) -> NeededChange {
+        let mut state_before = self.states[kind.key as usize];
         // Reads do not visit the keys that are absent, so the last one that lacked it is looked up.
-        if !kind.removes && !self.unseen.makers(kind).is_empty() {
-            let since = Some(self.free_from(after));
+        if !kind.removes && !self.unseen.candidate_updates(kind).is_empty() {
+            let since = Some(self.earliest_next_revision(state_before));
             let is_later =
                 |&&(read, _): &&(u32, _)| read_revision(self.unseen.history, read) >= since;
             let mut later = self.reads.iter().rev().take_while(is_later);
             let read = later.find(|(_, keys)| keys.contains(&kind.key));
-            after.confirmed = read.map(|&(op, _)| op).or(after.confirmed);
+            state_before.confirmed_by = read.map(|&(op, _)| op).or(state_before.confirmed_by);
         }
         NeededChange {
             kind,
-            after,
+            state_before,
             deadline,
             op,
             bounds: RevisionBounds::default(),
         }
     }
 
-    /// Applies the known change `revised`, which has the index `place`, to the state of its key. It
+    /// Applies the known change at `index` to the state of its key. It
     /// first checks that the change can follow from that state, and from what the replay has
     /// assumed so far.
-    fn apply(&mut self, place: u32, revised: &Revised, inspection: &mut Inspection<'_>) {
+    fn apply(&mut self, index: u32, record: &ChangeRecord, inspection: &mut Inspection<'_>) {
         let history = inspection.history;
-        let key = self.unseen.keys.of_change[place as usize];
+        let key = self.unseen.keys.of_change[index as usize];
         let kind = ChangeKind {
             key,
-            removes: revised.is_removal(),
+            removes: record.is_removal(),
         };
-        let is_acknowledged = revised.is_acknowledged(history);
+        let is_acknowledged = record.is_acknowledged(history);
 
-        if kind.removes && !self.present.contains(&key) && !self.may_write_null(revised) {
+        if kind.removes && !self.existing_keys.contains(&key) && !self.may_write_null(record) {
             // The removal of an absent key needs an unseen write before it.
-            let need = self.need(
-                ChangeKind::write(key),
-                revised.revision - 1,
-                revised.shown_by,
-            );
-            self.assume(need, inspection);
+            let need =
+                self.needed_change(ChangeKind::write(key), record.revision - 1, record.shown_by);
+            self.assume_or_accuse(need, inspection);
         }
 
-        // A change that was not acknowledged uses up a maker: an update of unknown revision. If
+        // A change that was not acknowledged uses up a candidate: an update of unknown revision. If
         // none is left because the replay spent one to excuse an earlier answer, accuse that
         // answer.
-        let makers_used = self.states[key as usize].used[usize::from(kind.removes)];
-        if !is_acknowledged
-            && let Some(&need) = self.assumed.get(&kind).and_then(|needs| needs.last())
-            && self
-                .unseen
-                .makers(kind)
-                .get(makers_used as usize)
-                .is_none_or(|maker| maker.earliest > revised.revision)
-        {
-            self.accuse(need, inspection);
+        if !is_acknowledged {
+            if let Some(need) = self.last_assumed(kind)
+                && !self.has_candidate_for(kind, record.revision)
+            {
+                self.accuse(need, inspection);
+            }
+            self.states[key as usize].use_candidate(kind);
         }
 
         let state = &mut self.states[key as usize];
-        state.last = Some(place);
-        state.confirmed = None;
-        state.used[usize::from(kind.removes)] += u32::from(!is_acknowledged);
+        state.last = Some(index);
+        state.confirmed_by = None;
         if kind.removes {
-            self.present.remove(&key);
+            self.existing_keys.remove(&key);
         } else {
-            self.present.insert(key);
+            self.existing_keys.insert(key);
         }
     }
 
+    /// Returns the latest change of this kind that the replay assumed in order to explain an
+    /// answer.
+    fn last_assumed(&self, kind: ChangeKind) -> Option<NeededChange> {
+        self.assumed.get(&kind)?.last().copied()
+    }
+
+    /// Whether an unused update of unknown revision can have made this kind of change at
+    /// `revision`.
+    fn has_candidate_for(&self, kind: ChangeKind, revision: i64) -> bool {
+        let used = self.states[kind.key as usize].candidates_used(kind);
+        let next = self.unseen.candidate_updates(kind).get(used);
+        next.is_some_and(|candidate| candidate.earliest <= revision)
+    }
+
     /// Whether a removal may be a write of null, which looks the same and needs no key to exist.
-    fn may_write_null(&self, revised: &Revised) -> bool {
+    fn may_write_null(&self, record: &ChangeRecord) -> bool {
         let history = self.unseen.history;
         let is_write = |op: u32| row(history, op).action == Action::Write;
-        if revised.is_acknowledged(history) {
-            return is_write(revised.shown_by);
+        if record.is_acknowledged(history) {
+            return is_write(record.shown_by);
         }
-        let makers = self.unseen.store.makers(&revised.change);
-        makers.iter().any(|maker| is_write(maker.op))
+        let candidates = self.unseen.store.candidate_updates(&record.change);
+        candidates.iter().any(|candidate| is_write(candidate.op))
     }
 
     /// Assumes that the next open update made a needed change, and returns true. If it cannot have,
     /// accuses the answer that needs the change. The update that was invoked first fits the most
     /// revisions, so the earliest change takes it.
-    fn assume(&mut self, need: NeededChange, inspection: &mut Inspection<'_>) -> bool {
+    fn assume_or_accuse(&mut self, need: NeededChange, inspection: &mut Inspection<'_>) -> bool {
         let history = inspection.history;
-        let ChangeKind { key, removes } = need.kind;
-        let used = &self.states[key as usize].used[usize::from(removes)];
-        let makers = self.unseen.makers(need.kind);
-        let is_possible = makers.get(*used as usize).is_some_and(|maker| {
-            let from = maker.earliest.max(self.free_from(need.after));
-            makers
+        let key = need.kind.key;
+        let used = self.states[key as usize].candidates_used(need.kind);
+        let candidates = self.unseen.candidate_updates(need.kind);
+        let is_possible = candidates.get(used).is_some_and(|candidate| {
+            let from = candidate
+                .earliest
+                .max(self.earliest_next_revision(need.state_before));
+            candidates
                 .iter()
-                .any(|maker| !history.precedes(need.op, maker.op))
-                && self.unseen.has_room(key, from..=need.deadline, None)
+                .any(|candidate| !history.precedes(need.op, candidate.op))
+                && self
+                    .unseen
+                    .has_free_revision(key, from..=need.deadline, None)
         });
         if !is_possible {
             self.accuse(need, inspection);
             return false;
         }
         inspection.census.count(EXCUSED, &|| None);
-        self.states[key as usize].used[usize::from(removes)] += 1;
+        self.states[key as usize].use_candidate(need.kind);
         self.assumed.entry(need.kind).or_default().push(need);
-        self.present.remove(&key);
+        self.existing_keys.remove(&key);
         true
     }
 
@@ -256,7 +297,7 @@ impl StoreReplay<'_> {
 
         // Each entry must be the last change of its key, be no removal, and be listed once.
         let mut listed_keys = FxHashSet::default();
-        for notice in listed(&answer) {
+        for notice in notices_in(&answer) {
             let Some((name, value)) = notice.event else {
                 continue;
             };
@@ -273,31 +314,51 @@ impl StoreReplay<'_> {
                 return;
             };
             listed_keys.insert(key);
-            self.states[key as usize].confirmed = Some(op);
+            self.states[key as usize].confirmed_by = Some(op);
 
             // If the key was assumed to be removed, this read refutes that.
-            let removals = self.assumed.get(&ChangeKind::removal(key));
-            if let Some(&need) = removals.and_then(|needs| needs.last())
-                && self.present.insert(key)
+            if let Some(need) = self.last_assumed(ChangeKind::removal(key))
+                && !self.existing_keys.contains(&key)
             {
-                let after = self.states[key as usize];
-                self.accuse(NeededChange { after, ..need }, inspection);
+                self.existing_keys.insert(key);
+                let state_before = self.states[key as usize];
+                self.accuse(
+                    NeededChange {
+                        state_before,
+                        ..need
+                    },
+                    inspection,
+                );
                 return;
             }
         }
 
+        self.check_unlisted_keys(revision, op, &listed_keys, inspection);
+    }
+
+    /// Checks the keys in the range of the read `op` that its answer does not list.
+    fn check_unlisted_keys(
+        &mut self,
+        revision: i64,
+        op: u32,
+        listed_keys: &FxHashSet<u32>,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let history = inspection.history;
+        let keys = self.unseen.keys;
         let range = keys.within(&KeyRange::of(history, op).expect("the shapes were checked"));
         let mut next_key = range.start;
         self.reads.push((op, range.clone()));
 
         // Each key that exists and is not listed needs an unseen removal.
         while let Some(&key) = self
-            .present
+            .existing_keys
             .range(next_key..range.end)
             .find(|key| !listed_keys.contains(key))
         {
-            let need = self.need(ChangeKind::removal(key), revision, op);
-            if !self.assume(need, inspection) {
+            let need = self.needed_change(ChangeKind::removal(key), revision, op);
+            let is_excused = self.assume_or_accuse(need, inspection);
+            if !is_excused {
                 break;
             }
             next_key = key + 1;
@@ -313,11 +374,11 @@ impl StoreReplay<'_> {
     ) -> Result<FxHashMap<u32, NeededChange>, Reason> {
         let history = inspection.history;
         let keys = self.unseen.keys;
-        let placed = &self.unseen.store.placed;
+        let inferred_revisions = &self.unseen.store.inferred_revisions;
         let removes = self
             .unseen
             .progress
-            .bound_removes_of_absent_keys(history, placed);
+            .bound_removes_of_absent_keys(history, inferred_revisions);
         let mut needs = FxHashMap::default();
         if removes.is_empty() {
             return Ok(needs);
@@ -336,56 +397,45 @@ impl StoreReplay<'_> {
                 continue;
             };
 
-            // Find the key's last change before the call. Its changes during the call are
-            // `by_key[from..until]`, and its first one comes after the revision -1.
-            let index_after = |revision: i64| {
-                by_key.partition_point(|&at| {
-                    let at = at as usize;
-                    (keys.of_change[at], self.changes[at].revision) <= (key, revision)
-                })
-            };
-            let [from, until] = bounds.revisions().map(index_after);
-            let last = by_key[index_after(-1)..from].last().copied();
+            // Find the key's changes during the call, and its last one before.
+            let [revision_at_call, deadline] = bounds.revisions();
+            let start = self.first_change_above(&by_key, key, revision_at_call);
+            let end = self.first_change_above(&by_key, key, deadline).max(start);
+            let during_call = &by_key[start..end];
+            let last = by_key[..start]
+                .last()
+                .copied()
+                .filter(|&at| keys.of_change[at as usize] == key);
             let state_at_call = KeyState {
                 last,
                 ..KeyState::default()
             };
 
             // The answer is right if the key was absent before the call, or removed during it.
-            if self.change(state_at_call).is_none_or(Revised::is_removal) {
-                continue;
-            }
-            let any_invoked_in_time =
-                |makers: &[OpenUpdate]| makers.iter().any(|maker| !history.precedes(op, maker.op));
-            let is_removed_meanwhile = by_key[from..until.max(from)]
-                .iter()
-                .map(|&at| &self.changes[at as usize])
-                .filter(|change| change.is_removal())
-                .any(|change| {
-                    change.is_acknowledged(history)
-                        || any_invoked_in_time(self.unseen.store.makers(&change.change))
-                });
-            if is_removed_meanwhile {
+            let was_absent = self
+                .change(state_at_call)
+                .is_none_or(ChangeRecord::is_removal);
+            if was_absent || self.has_removal_in_time_for(op, during_call) {
                 continue;
             }
 
             // Only a removal that no operation shows can explain the answer.
             let kind = ChangeKind::removal(key);
-            let [_, deadline] = bounds.revisions();
             let need = NeededChange {
                 kind,
-                after: state_at_call,
+                state_before: state_at_call,
                 deadline,
                 op,
                 bounds,
             };
-            let is_unchanged_meanwhile = from >= until;
-            if is_unchanged_meanwhile {
+            if during_call.is_empty() {
                 needs.insert(op, need);
-            } else if any_invoked_in_time(self.unseen.makers(kind))
-                && self
-                    .unseen
-                    .has_room(key, self.free_from(state_at_call)..=deadline, None)
+            } else if self.any_invoked_in_time_for(op, self.unseen.candidate_updates(kind))
+                && self.unseen.has_free_revision(
+                    key,
+                    self.earliest_next_revision(state_at_call)..=deadline,
+                    None,
+                )
             {
                 inspection.census.count(EXCUSED, &|| None);
             } else {
@@ -393,6 +443,37 @@ impl StoreReplay<'_> {
             }
         }
         Ok(needs)
+    }
+
+    /// Returns where the changes of `key` above `revision` begin in `by_key`, which has the indices
+    /// of all changes, by key and then by revision.
+    fn first_change_above(&self, by_key: &[u32], key: u32, revision: i64) -> usize {
+        by_key.partition_point(|&at| {
+            let at = at as usize;
+            (self.unseen.keys.of_change[at], self.changes[at].revision) <= (key, revision)
+        })
+    }
+
+    /// Whether one of the changes at `indices` is a removal that can have come before `op`.
+    fn has_removal_in_time_for(&self, op: u32, indices: &[u32]) -> bool {
+        indices
+            .iter()
+            .map(|&at| &self.changes[at as usize])
+            .filter(|change| change.is_removal())
+            .any(|removal| {
+                removal.is_acknowledged(self.unseen.history)
+                    || self.any_invoked_in_time_for(
+                        op,
+                        self.unseen.store.candidate_updates(&removal.change),
+                    )
+            })
+    }
+
+    fn any_invoked_in_time_for(&self, op: u32, updates: &[OpenUpdate]) -> bool {
+        let history = self.unseen.history;
+        updates
+            .iter()
+            .any(|update| !history.precedes(op, update.op))
     }
 
     fn accuse(&self, need: NeededChange, inspection: &mut Inspection<'_>) {
@@ -405,19 +486,21 @@ impl StoreReplay<'_> {
         let key = &self.unseen.keys.names[need.kind.key as usize];
         inspection.census.count(name, &|| Some(Value::str(key)));
         if inspection.accuse(rule as u8, &|| self.unexplained(need, key)) {
-            inspection.census.may_have_started_filled = need.after.last.is_none();
+            inspection.census.may_have_started_filled = need.state_before.last.is_none();
         }
     }
 
     /// Adds to the counterexample the operations that require an unobserved change, and those that
     /// rule it out. Returns whether a revision is still free for that change.
     fn keep_evidence(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
-        let last = self.change(need.after).map(Revised::sighting);
+        let last = self.change(need.state_before).map(ChangeRecord::sighting);
         let RevisionBounds { past, next } = need.bounds;
         for sighting in [last, past, next].into_iter().flatten() {
             kept.keep(sighting);
         }
-        if let Some(&revision) = next.and_then(|next| self.unseen.store.placed.get(&next.op)) {
+        if let Some(&revision) =
+            next.and_then(|next| self.unseen.store.inferred_revisions.get(&next.op))
+        {
             let from = self
                 .changes
                 .partition_point(|change| change.revision < revision);
@@ -427,13 +510,15 @@ impl StoreReplay<'_> {
             made.for_each(|change| kept.keep(change.sighting()));
         }
         kept.operations
-            .extend(need.after.confirmed.iter().chain([&need.op]));
+            .extend(need.state_before.confirmed_by.iter().chain([&need.op]));
         if !need.kind.removes {
             kept.revisions.push(need.deadline + 1);
         }
-        let revisions = self.free_from(need.after)..=need.deadline;
-        !self.unseen.makers(need.kind).is_empty()
-            && self.unseen.has_room(need.kind.key, revisions, Some(kept))
+        let revisions = self.earliest_next_revision(need.state_before)..=need.deadline;
+        !self.unseen.candidate_updates(need.kind).is_empty()
+            && self
+                .unseen
+                .has_free_revision(need.kind.key, revisions, Some(kept))
     }
 
     /// The counterexample for an answer that needs a change of `key` which no update can have made.
@@ -444,29 +529,25 @@ impl StoreReplay<'_> {
         let revision = need.deadline;
         let op = need.op;
 
-        // If a revision was free for the change, the evidence must show that no update was left to
-        // make it.
-        let mut kept = KeptChanges::default();
-        let has_free_revision = self.keep_evidence(need, &mut kept);
-        if has_free_revision {
-            self.unseen.keep_makers(need.kind, &mut kept);
-            for &other in self.assumed.get(&need.kind).into_iter().flatten() {
-                self.keep_evidence(other, &mut kept);
-            }
-        }
-        let last = self.change(need.after);
+        let evidence = self.evidence_against(need);
+        let last = self.change(need.state_before);
         let is_own_witness = last.is_some_and(|change| change.shown_by == op);
         let accused = AccusedKey {
             key,
             is_own_witness,
         };
-        let excerpt = excerpt(history, &kept.operations, &kept.revisions, Some(accused));
+        let excerpt = excerpt(
+            history,
+            &evidence.operations,
+            &evidence.revisions,
+            Some(accused),
+        );
 
         let process = excerpt.process(op);
-        let when = excerpt.began(op);
+        let when = excerpt.call_time_text(op);
         let claim = if !need.kind.removes {
             // Only the removal of an absent key needs an unseen write.
-            let did = deed(history, &excerpt, op);
+            let did = subject_and_verb(history, &excerpt, op);
             let when = excerpt.returned(op);
             format!(
                 "{did} revision {} with the removal of {key} {when}",
@@ -478,11 +559,33 @@ impl StoreReplay<'_> {
             format!("{process} found no {key} to remove at {when}")
         };
 
+        let why = self.why_impossible(need);
+        excerpt.into_counterexample(format!("{claim}, but {why}"))
+    }
+
+    /// Collects the operations and revisions that show that a needed change cannot have been made.
+    fn evidence_against(&self, need: NeededChange) -> KeptChanges {
+        // If a revision was free for the change, the evidence must show that no update was left to
+        // make it.
+        let mut evidence = KeptChanges::default();
+        let is_revision_free = self.keep_evidence(need, &mut evidence);
+        if is_revision_free {
+            self.unseen.keep_candidates(need.kind, &mut evidence);
+            for &other in self.assumed.get(&need.kind).into_iter().flatten() {
+                self.keep_evidence(other, &mut evidence);
+            }
+        }
+        evidence
+    }
+
+    /// Says in words why a needed change cannot have been made.
+    fn why_impossible(&self, need: NeededChange) -> String {
+        let last = self.change(need.state_before);
         let why = match (need.bounds.past, last) {
             // Only a remove that found no key has bounds.
             (Some(_), Some(last)) => format!(
                 "{} at revision {} was its last change before that call",
-                named(&last.change),
+                describe_change(&last.change),
                 last.revision
             ),
             (_, Some(last)) if !need.kind.removes && !last.is_removal() => {
@@ -496,11 +599,11 @@ impl StoreReplay<'_> {
         } else {
             "write"
         };
-        let others = match self.unseen.makers(need.kind) {
+        let others = match self.unseen.candidate_updates(need.kind) {
             [] => String::new(),
             _ => format!(", and no {update} of unknown outcome can have come in between"),
         };
-        excerpt.into_counterexample(format!("{claim}, but {why}{others}"))
+        why + &others
     }
 
     /// The counterexample for the read `op` at `revision`, whose `entry` for `key` is not the key's
@@ -511,13 +614,15 @@ impl StoreReplay<'_> {
         op: u32,
         key: &Arc<str>,
         entry: Notice<'_>,
-        last: Option<&Revised>,
+        last: Option<&ChangeRecord>,
     ) -> Counterexample {
         // Show the read together with the key's last change.
-        let (revisions, mut shown): (Vec<i64>, Vec<u32>) = last
-            .iter()
-            .map(|change| (change.revision, change.shown_by))
-            .unzip();
+        let mut revisions = Vec::new();
+        let mut shown = Vec::new();
+        if let Some(last) = last {
+            revisions.push(last.revision);
+            shown.push(last.shown_by);
+        }
         let is_own_witness = shown.contains(&op);
         shown.push(op);
         let accused = AccusedKey {
@@ -535,7 +640,7 @@ impl StoreReplay<'_> {
         };
 
         let process = excerpt.process(op);
-        let when = excerpt.began(op);
+        let when = excerpt.call_time_text(op);
         excerpt.into_counterexample(format!(
             "{process} read revision {revision} at {when} and found {key} as of revision {}, but \
              {why}",
@@ -544,10 +649,10 @@ impl StoreReplay<'_> {
     }
 }
 
-fn last_change(last: Option<&Revised>) -> String {
+fn last_change(last: Option<&ChangeRecord>) -> String {
     match last {
         Some(last) => {
-            let change = named(&last.change);
+            let change = describe_change(&last.change);
             let revision = last.revision;
             format!("{change} at revision {revision} was its last change")
         }

@@ -11,8 +11,8 @@ use rustc_hash::FxHashMap;
 use testimony_core::compact::Action;
 use testimony_core::{CompactHistory, Value};
 
-use super::changes::{OpenUpdate, Revised, StoreChanges};
-use super::coverage::{WatchIndex, WatchSpan, spanning};
+use super::changes::{ChangeRecord, OpenUpdate, StoreChanges};
+use super::coverage::{WatchIndex, WatchSpan, revisions_spanning};
 use super::keys::KeyOrder;
 use super::progress::RevisionProgress;
 use crate::promises::one_pass::inspection::row;
@@ -62,9 +62,9 @@ pub(super) struct UnseenChanges<'a> {
     pub(super) progress: &'a RevisionProgress,
     watches: &'a [WatchSpan],
     /// The updates without a known revision that may make each kind of change, earliest first.
-    makers: OnceCell<FxHashMap<ChangeKind, Vec<OpenUpdate>>>,
+    candidates: OnceCell<FxHashMap<ChangeKind, Vec<OpenUpdate>>>,
     /// The revisions whose changes are all known, each with the operation that shows it.
-    taken: OnceCell<Vec<NumberedOp>>,
+    occupied_revisions: OnceCell<Vec<NumberedOp>>,
     index: OnceCell<WatchIndex<'a>>,
 }
 
@@ -81,18 +81,18 @@ impl<'a> UnseenChanges<'a> {
             keys,
             progress,
             watches,
-            makers: OnceCell::new(),
-            taken: OnceCell::new(),
+            candidates: OnceCell::new(),
+            occupied_revisions: OnceCell::new(),
             index: OnceCell::new(),
         }
     }
 
-    pub(super) fn makers(&self, kind: ChangeKind) -> &[OpenUpdate] {
-        let makers = self.makers.get_or_init(|| {
-            let mut makers = FxHashMap::<_, Vec<OpenUpdate>>::default();
-            for ((key, value), ops) in &self.store.open {
+    pub(super) fn candidate_updates(&self, kind: ChangeKind) -> &[OpenUpdate] {
+        let candidates = self.candidates.get_or_init(|| {
+            let mut candidates = FxHashMap::<_, Vec<OpenUpdate>>::default();
+            for ((key, value), ops) in &self.store.unplaced_updates {
                 if let Some(key) = self.keys.number(key) {
-                    makers
+                    candidates
                         .entry(ChangeKind {
                             key,
                             removes: *value == Value::Null,
@@ -101,59 +101,71 @@ impl<'a> UnseenChanges<'a> {
                         .extend(ops);
                 }
             }
-            makers
+            candidates
                 .values_mut()
                 .for_each(|updates| updates.sort_unstable());
-            makers
+            candidates
         });
-        makers.get(&kind).map_or(&[], Vec::as_slice)
+        candidates.get(&kind).map_or(&[], Vec::as_slice)
     }
 
     /// The revisions that have no room for an unseen change. Those that a batch of unknown outcome
     /// may have made are left out, since it may have done more than is shown.
-    fn taken(&self) -> &[NumberedOp] {
-        self.taken.get_or_init(|| {
-            let is_batch = |maker: &OpenUpdate| row(self.history, maker.op).action == Action::Batch;
-            let is_full = |revised: &&Revised| {
-                revised.is_acknowledged(self.history)
-                    || !self.store.makers(&revised.change).iter().any(is_batch)
+    fn occupied_revisions(&self) -> &[NumberedOp] {
+        self.occupied_revisions.get_or_init(|| {
+            let is_batch =
+                |candidate: &OpenUpdate| row(self.history, candidate.op).action == Action::Batch;
+            let is_full = |record: &&ChangeRecord| {
+                record.is_acknowledged(self.history)
+                    || !self
+                        .store
+                        .candidate_updates(&record.change)
+                        .iter()
+                        .any(is_batch)
             };
             let full = self.store.all.iter().filter(is_full);
-            let mut taken = Vec::from_iter(full.map(Revised::sighting));
-            taken.dedup_by_key(|full| full.number);
-            taken
+            let mut occupied_revisions = Vec::from_iter(full.map(ChangeRecord::sighting));
+            occupied_revisions.dedup_by_key(|full| full.number);
+            occupied_revisions
         })
     }
 
     /// Whether a key can have changed at one of these revisions without any answer showing it. That
-    /// takes a revision which no known update has, and which no watch of the key covers. `kept`
+    /// takes a revision which no known update has, and which no watch of the key covers. `evidence`
     /// collects, for a counterexample, the watches and updates that rule out the revisions tried.
-    pub(super) fn has_room(
+    pub(super) fn has_free_revision(
         &self,
         key: u32,
         revisions: RangeInclusive<i64>,
-        mut kept: Option<&mut KeptChanges>,
+        mut evidence: Option<&mut KeptChanges>,
     ) -> bool {
         let index = self.index.get_or_init(|| WatchIndex::build(self.watches));
-        let taken = self.taken();
+        let occupied_revisions = self.occupied_revisions();
 
         // Go down from the highest revision, and skip each stretch that is ruled out.
-        let (least, mut revision) = revisions.into_inner();
-        while revision >= least {
+        let (lowest, mut revision) = revisions.into_inner();
+        while revision >= lowest {
             if let Some(watch) = index.covering(key, revision) {
                 // This watch would have delivered the change.
-                if let Some(kept) = &mut kept {
-                    kept.operations.push(watch.op);
-                    kept.revisions
-                        .extend(spanning(self.history, watch.op, revision));
+                if let Some(evidence) = &mut evidence {
+                    evidence.operations.push(watch.op);
+                    evidence
+                        .revisions
+                        .extend(revisions_spanning(self.history, watch.op, revision));
                 }
                 revision = watch.first - 1;
-            } else if let Ok(end) = taken.binary_search_by_key(&revision, |update| update.number) {
+            } else if let Ok(end) =
+                occupied_revisions.binary_search_by_key(&revision, |update| update.number)
+            {
                 // Other updates have made this run of revisions.
-                let run = &taken[run_start(taken, end)..=end];
-                if let Some(kept) = &mut kept {
-                    for update in run.iter().rev().take_while(|update| update.number >= least) {
-                        kept.keep(*update);
+                let run = &occupied_revisions[run_start(occupied_revisions, end)..=end];
+                if let Some(evidence) = &mut evidence {
+                    for update in run
+                        .iter()
+                        .rev()
+                        .take_while(|update| update.number >= lowest)
+                    {
+                        evidence.keep(*update);
                     }
                 }
                 revision = run[0].number - 1;
@@ -166,33 +178,37 @@ impl<'a> UnseenChanges<'a> {
 
     /// Keeps the updates that may make a kind of change, what shows when they were invoked, and the
     /// changes of that kind that they have to explain besides.
-    pub(super) fn keep_makers(&self, kind: ChangeKind, kept: &mut KeptChanges) {
-        let mut makers = self.makers(kind).to_vec();
-        makers.order_by(|maker| maker.op);
-        for OpenUpdate { op, .. } in makers {
-            kept.operations.push(op);
-            if let Some(past) = self.progress.past(self.history, op, -1) {
-                kept.keep(past);
+    pub(super) fn keep_candidates(&self, kind: ChangeKind, evidence: &mut KeptChanges) {
+        let mut candidates = self.candidate_updates(kind).to_vec();
+        candidates.order_by(|candidate| candidate.op);
+        for OpenUpdate { op, .. } in candidates {
+            evidence.operations.push(op);
+            if let Some(past) = self.progress.higher_seen_before(self.history, op, -1) {
+                evidence.keep(past);
             }
         }
-        for (revised, &key) in self.store.all.iter().zip(&self.keys.of_change) {
+        for (record, &key) in self.store.all.iter().zip(&self.keys.of_change) {
             if key == kind.key
-                && revised.is_removal() == kind.removes
-                && !revised.is_acknowledged(self.history)
+                && record.is_removal() == kind.removes
+                && !record.is_acknowledged(self.history)
             {
-                kept.keep(revised.sighting());
+                evidence.keep(record.sighting());
             }
         }
     }
 }
 
 /// Where the run of consecutive revisions begins that ends at this place.
-fn run_start(taken: &[NumberedOp], end: usize) -> usize {
+fn run_start(occupied_revisions: &[NumberedOp], end: usize) -> usize {
     let mut low = 0;
     let mut high = end;
     while low < high {
         let middle = low.midpoint(high);
-        if taken[end].number.abs_diff(taken[middle].number) == (end - middle) as u64 {
+        if occupied_revisions[end]
+            .number
+            .abs_diff(occupied_revisions[middle].number)
+            == (end - middle) as u64
+        {
             high = middle;
         } else {
             low = middle + 1;

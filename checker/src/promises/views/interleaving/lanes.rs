@@ -81,19 +81,19 @@ struct ValueUses {
 pub(super) struct SessionLanes<'a> {
     ops: &'a [InterleavedOp],
     slack: u32,
-    firsts: Vec<u32>,
+    lane_starts: Vec<u32>,
     /// For each completed operation, the next one of its lane.
     next: Vec<u32>,
     /// The lane of each completed operation, and the bit of each spare.
     slots: Vec<usize>,
     spares: usize,
     spares_by_key: Vec<Vec<u32>>,
-    uses: Vec<ValueUses>,
+    uses_by_value: Vec<ValueUses>,
     /// The returns of the completed updates, sorted.
-    clock: Vec<u32>,
+    update_returns: Vec<u32>,
     /// The usual duration of an operation.
-    span: u32,
-    looks: usize,
+    usual_duration: u32,
+    work_done: usize,
     bytes: usize,
 }
 
@@ -110,15 +110,15 @@ impl<'a> SessionLanes<'a> {
         let mut lanes = SessionLanes {
             ops,
             slack: leeway.slack,
-            firsts: Vec::new(),
+            lane_starts: Vec::new(),
             next: vec![END; ops.len()],
             slots: vec![0; ops.len()],
             spares: 0,
             spares_by_key: vec![Vec::new(); keys],
-            uses: vec![ValueUses::default(); values],
-            clock: Vec::new(),
-            span: 1,
-            looks: ops.len(),
+            uses_by_value: vec![ValueUses::default(); values],
+            update_returns: Vec::new(),
+            usual_duration: 1,
+            work_done: ops.len(),
             bytes: 0,
         };
 
@@ -126,19 +126,16 @@ impl<'a> SessionLanes<'a> {
         for (number, op) in (0..).zip(ops) {
             if op.returned == NEVER {
                 if let Some(value) = op.writes {
-                    lanes.uses[value as usize].spares.push(number);
-                    lanes.slots[number as usize] = lanes.spares;
-                    lanes.spares += 1;
-                    lanes.spares_by_key[op.key as usize].push(number);
+                    lanes.register_spare(number, op.key, value);
                 }
                 continue;
             }
             if let ValueDemand::Is(value) = op.demand {
-                lanes.uses[value as usize].readers.push(number);
+                lanes.uses_by_value[value as usize].readers.push(number);
             }
             if let Some(value) = op.writes {
-                lanes.uses[value as usize].writers.push(number);
-                lanes.clock.push(op.returned);
+                lanes.uses_by_value[value as usize].writers.push(number);
+                lanes.update_returns.push(op.returned);
             }
             if let Some(before) = op.follows {
                 lanes.next[before as usize] = number;
@@ -148,10 +145,18 @@ impl<'a> SessionLanes<'a> {
 
         // The search measures how late a lane is in units of the median duration.
         durations.sort_unstable();
-        lanes.span += durations.get(durations.len() / 2).unwrap_or(&0);
-        lanes.clock.sort_unstable();
+        lanes.usual_duration += durations.get(durations.len() / 2).unwrap_or(&0);
+        lanes.update_returns.sort_unstable();
         lanes.join_sessions(leeway.lag);
         lanes
+    }
+
+    /// Indexes an update of unknown outcome, and gives it the next bit in the set of used spares.
+    fn register_spare(&mut self, spare: u32, key: u32, value: u32) {
+        self.uses_by_value[value as usize].spares.push(spare);
+        self.slots[spare as usize] = self.spares;
+        self.spares += 1;
+        self.spares_by_key[key as usize].push(spare);
     }
 
     /// Puts each session behind one that ended more than `lag` before it, or into a new lane.
@@ -171,8 +176,8 @@ impl<'a> SessionLanes<'a> {
                 self.next[last as usize] = number;
                 self.slots[last as usize]
             } else {
-                self.firsts.push(number);
-                self.firsts.len() - 1
+                self.lane_starts.push(number);
+                self.lane_starts.len() - 1
             };
 
             if self.next[number as usize] == END {
@@ -184,7 +189,7 @@ impl<'a> SessionLanes<'a> {
     /// The state before any update. The reads of the `initial` values are added to `order`.
     pub(super) fn start(&mut self, initial: &[u32], order: &mut Vec<u32>) -> LaneState {
         let mut state = LaneState {
-            heads: self.firsts.clone(),
+            heads: self.lane_starts.clone(),
             values: initial.to_vec(),
             used: Rc::new(vec![0; self.spares.div_ceil(64)]),
             updates: 0,
@@ -210,7 +215,7 @@ impl<'a> SessionLanes<'a> {
     }
 
     fn read_on(&mut self, state: &mut LaneState, order: &mut Vec<u32>) {
-        self.looks += 8 + state.heads.len() / 2 + state.values.len() / 32;
+        self.work_done += 8 + state.heads.len() / 2 + state.values.len() / 32;
         for head in &mut state.heads {
             while let Some(op) = self.ops.get(*head as usize)
                 && op.writes.is_none()
@@ -218,7 +223,7 @@ impl<'a> SessionLanes<'a> {
             {
                 order.push(*head);
                 *head = self.next[*head as usize];
-                self.looks += 1;
+                self.work_done += 1;
             }
         }
     }
@@ -247,7 +252,12 @@ impl<'a> SessionLanes<'a> {
     }
 
     /// The latest unused spares among some that were called by `deadline`.
-    fn unused(&self, state: &LaneState, among: &[u32], deadline: u32) -> impl Iterator<Item = u32> {
+    fn unused_spares(
+        &self,
+        state: &LaneState,
+        among: &[u32],
+        deadline: u32,
+    ) -> impl Iterator<Item = u32> {
         let called = among.partition_point(|&op| self.ops[op as usize].called <= deadline);
         among[..called]
             .iter()
@@ -260,7 +270,7 @@ impl<'a> SessionLanes<'a> {
     /// The price of having overwritten a value. `None` if a waiting operation needs that value, and
     /// no update can bring it back in time. The search would notice that only many choices later.
     fn price_of_losing(&self, state: &LaneState, value: u32) -> Option<u64> {
-        let uses = &self.uses[value as usize];
+        let uses = &self.uses_by_value[value as usize];
         let Some(reader) = self.first_waiting(state, &uses.readers) else {
             return Some(0);
         };
@@ -269,7 +279,7 @@ impl<'a> SessionLanes<'a> {
         if self.is_awaiting_writer(state, *reader) {
             return Some(0);
         }
-        self.unused(state, &uses.spares, deadline).next()?;
+        self.unused_spares(state, &uses.spares, deadline).next()?;
         Some(LOSS_PRICE)
     }
 
@@ -278,7 +288,7 @@ impl<'a> SessionLanes<'a> {
         let ValueDemand::Is(value) = reader.demand else {
             return false;
         };
-        let writer = self.first_waiting(state, &self.uses[value as usize].writers);
+        let writer = self.first_waiting(state, &self.uses_by_value[value as usize].writers);
         writer.is_some_and(|writer| writer.called <= reader.returned.saturating_add(self.slack))
     }
 
@@ -292,16 +302,16 @@ impl<'a> SessionLanes<'a> {
         deadline: u32,
         updates: &mut Vec<u32>,
     ) {
-        let mut demands = vec![blocked.demand];
+        let mut wanted_values = vec![blocked.demand];
         for tried in 0..SPARES_TRIED {
-            let candidates = match demands.get(tried) {
-                Some(&ValueDemand::Is(value)) => &self.uses[value as usize].spares,
+            let candidates = match wanted_values.get(tried) {
+                Some(&ValueDemand::Is(value)) => &self.uses_by_value[value as usize].spares,
                 Some(_) => &self.spares_by_key[blocked.key as usize],
                 None => return,
             };
 
-            self.looks += 4;
-            for spare in self.unused(state, candidates, deadline) {
+            self.work_done += 4;
+            for spare in self.unused_spares(state, candidates, deadline) {
                 let op = self.ops[spare as usize];
                 let is_next_in_session = op
                     .follows
@@ -311,27 +321,49 @@ impl<'a> SessionLanes<'a> {
                 }
                 if op.is_legal(&state.values) {
                     updates.push(spare);
-                } else if !demands.contains(&op.demand) {
+                } else if !wanted_values.contains(&op.demand) {
                     // An unknown compare-and-set may in turn need another spare.
-                    demands.push(op.demand);
+                    wanted_values.push(op.demand);
                 }
             }
         }
+    }
+
+    /// Lists the updates that may happen next and were called by `deadline`: the first waiting
+    /// operation of each lane, or spares that unblock it.
+    fn possible_updates(&mut self, state: &LaneState, effort: u32, deadline: u32) -> Vec<u32> {
+        let mut updates = Vec::new();
+        for &head in &state.heads {
+            let Some(&op) = self.ops.get(head as usize) else {
+                continue;
+            };
+            let is_due = op.called <= deadline;
+            if op.is_legal(&state.values) {
+                if is_due {
+                    updates.push(head);
+                }
+            } else if effort > 0 || (is_due && !self.is_awaiting_writer(state, op)) {
+                self.add_spares(state, op, deadline, &mut updates);
+            }
+        }
+        updates.sort_unstable();
+        updates.dedup();
+        updates
     }
 
     /// How far the lanes are behind. The squares make one late lane worse than several that are a
     /// little late.
     fn lateness(&self, state: &LaneState) -> u64 {
         let now = self
-            .clock
+            .update_returns
             .get(state.updates)
-            .or(self.clock.last())
+            .or(self.update_returns.last())
             .unwrap_or(&0);
-        let span = u64::from(self.span);
-        let soon = u64::from(*now) + 2 * span;
+        let usual_duration = u64::from(self.usual_duration);
+        let soon = u64::from(*now) + 2 * usual_duration;
         let mut sum = 0;
         for op in self.heads(state) {
-            let behind = 8 * soon.saturating_sub(op.returned.into()) / span;
+            let behind = 8 * soon.saturating_sub(op.returned.into()) / usual_duration;
             sum += behind.min(u16::MAX.into()).pow(2);
         }
         sum / 8
@@ -368,21 +400,7 @@ impl Course for SessionLanes<'_> {
         // give or take the slack.
         let first_return = self.heads(state).map(|op| op.returned).min()?;
         let deadline = first_return.saturating_add(self.slack);
-        let mut updates = Vec::new();
-        for &head in &state.heads {
-            let Some(&op) = self.ops.get(head as usize) else {
-                continue;
-            };
-            if !op.is_legal(&state.values) {
-                if effort > 0 || (op.called <= deadline && !self.is_awaiting_writer(state, op)) {
-                    self.add_spares(state, op, deadline, &mut updates);
-                }
-            } else if op.called <= deadline {
-                updates.push(head);
-            }
-        }
-        updates.sort_unstable();
-        updates.dedup();
+        let updates = self.possible_updates(state, effort, deadline);
 
         let mut order = Vec::new();
         for update in updates {
@@ -408,7 +426,8 @@ impl Course for SessionLanes<'_> {
                 fingerprint: FxBuildHasher.hash_one((&next.heads, &next.values)),
             });
         }
-        (effort == 0 && self.spares > 0).then_some(HASTE_PENALTY)
+        let may_find_more = effort == 0 && self.spares > 0;
+        may_find_more.then_some(HASTE_PENALTY)
     }
 
     fn after(&mut self, state: &LaneState, update: &u32) -> LaneState {
@@ -426,7 +445,7 @@ impl Course for SessionLanes<'_> {
     }
 
     fn looks(&self) -> u64 {
-        self.looks as u64
+        self.work_done as u64
     }
 
     fn bytes(&self) -> usize {
