@@ -9,18 +9,26 @@ use super::assessment::{Assessment, Contradiction, Question};
 use crate::spec::explanation::Explanation;
 use crate::spec::verdict::{ConfirmedBy, Counterexample, Standing, Verdict, Witness};
 
-const WEAKEST: [Level; 2] = [Level::ConsistentView, Level::RepeatableRead];
+const WEAKEST_REFUTED: [Level; 2] = [Level::ConsistentView, Level::RepeatableRead];
 
 type Audit = Operation<Call, Answer>;
 
-/// Judges the reads of all balances, `audits`, in a history of `count` operations.
+/// Judges the reads of all balances, `audits`, in a history of `operation_count` operations.
 ///
-/// A wrong read refutes every level that implies one of [`WEAKEST`]. The verdict is a violation if
-/// such a level was asked for, or none at all.
-pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Verdict, Assessment) {
-    let found = contradiction(audits, count, question);
-    let is_broken =
-        |level: &Level| found.is_some() && WEAKEST.iter().any(|weakest| level.implies(*weakest));
+/// A wrong read refutes every level that implies one of [`WEAKEST_REFUTED`]. The verdict is a
+/// violation if such a level was asked for, or none at all.
+pub(super) fn assess(
+    audits: &[Audit],
+    operation_count: usize,
+    question: &Question,
+) -> (Verdict, Assessment) {
+    let violation = contradiction(audits, operation_count, question);
+    let is_broken = |level: &Level| {
+        violation.is_some()
+            && WEAKEST_REFUTED
+                .iter()
+                .any(|weakest| level.implies(*weakest))
+    };
 
     // The verdict is about the first broken level that was asked for, if there is one.
     let asked = question
@@ -29,9 +37,10 @@ pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Ve
         .copied()
         .find(is_broken)
         .or(question.levels.first().copied());
-    let verdict = match &found {
-        Some(found) if asked.as_ref().is_none_or(is_broken) => {
-            Verdict::Illegal(Box::new(found.evidence.clone()))
+    let is_asked_broken = asked.as_ref().is_some_and(is_broken);
+    let verdict = match &violation {
+        Some(violation) if is_asked_broken || asked.is_none() => {
+            Verdict::Illegal(Box::new(violation.evidence.clone()))
         }
         _ => Verdict::Linearizable(Witness::default()),
     };
@@ -50,12 +59,12 @@ pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Ve
     let assessment = Assessment {
         asked,
         levels,
-        broken_at: WEAKEST.into_iter().filter(is_broken).collect(),
-        anomalies: found
+        broken_at: WEAKEST_REFUTED.into_iter().filter(is_broken).collect(),
+        anomalies: violation
             .iter()
             .flat_map(|contradiction| contradiction.anomalies.clone())
             .collect(),
-        contradictions: found.into_iter().collect(),
+        contradictions: violation.into_iter().collect(),
         ..Assessment::default()
     };
     (verdict, assessment)
@@ -79,7 +88,7 @@ fn balances(audit: &Audit) -> Vec<(String, &Value)> {
 }
 
 /// The balances in full, so that a reader can add them up.
-fn listed(number: u32, audit: &Audit) -> String {
+fn describe_balances(number: u32, audit: &Audit) -> String {
     let all = balances(audit)
         .into_iter()
         .map(|(account, balance)| format!("{account}: {balance}"));
@@ -115,36 +124,29 @@ fn wrong_account(audit: &Audit, question: &Question) -> Option<(&'static str, St
         })
 }
 
+/// What is wrong with a read of all balances.
+struct WrongAudit {
+    name: &'static str,
+    /// The text after the name in the headline.
+    gist: String,
+    /// The wrong read, after the one that set the total if that is needed.
+    shown: Vec<Audit>,
+}
+
 /// The evidence for the first read of all balances that is wrong: an account is missing or has a
 /// forbidden debt, or the balances do not add up to the total. `None` if all `audits` are right.
-/// `count` is the number of operations in the history.
-fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<Contradiction> {
-    // Unless the total is stated, the first read sets it.
-    let first = audits.first()?;
-    let total = question.total.map_or_else(|| sum(first), i128::from);
-
-    let (name, gist, shown) = audits.iter().find_map(|audit| {
-        if let Some((name, gist)) = wrong_account(audit, question) {
-            return Some((name, gist, vec![audit.clone()]));
-        }
-        let sum = sum(audit);
-        if sum == total {
-            return None;
-        }
-        if question.total.is_some() {
-            let gist = format!("T1's balances add up to {sum}, not {total}");
-            Some(("wrong total", gist, vec![audit.clone()]))
-        } else {
-            let gist = format!("T1's balances add up to {total}, and T2's to {sum}");
-            Some(("wrong total", gist, vec![first.clone(), audit.clone()]))
-        }
-    })?;
+fn contradiction(
+    audits: &[Audit],
+    operation_count: usize,
+    question: &Question,
+) -> Option<Contradiction> {
+    let WrongAudit { name, gist, shown } = first_wrong_audit(audits, question)?;
 
     let explanation = Explanation {
         headline: format!("{name}: {gist}."),
         sentences: (1..)
             .zip(&shown)
-            .map(|(number, audit)| listed(number, audit))
+            .map(|(number, audit)| describe_balances(number, audit))
             .collect(),
         marked: shown.iter().map(|audit| audit.call.index).collect(),
         ..Explanation::default()
@@ -152,7 +154,7 @@ fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<
     Some(Contradiction {
         first_values: testimony_core::FirstValues::new(),
         rests_on_deletes: false,
-        levels: WEAKEST.to_vec(),
+        levels: WEAKEST_REFUTED.to_vec(),
         name,
         anomalies: vec![name.replace(' ', "-")],
         dependencies: Vec::new(),
@@ -162,7 +164,36 @@ fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<
             notes: Vec::new(),
             confirmed_by: ConfirmedBy::Balances,
             explanation,
-            original_operations: count,
+            original_operations: operation_count,
         },
     })
+}
+
+/// Finds the first read of all balances that has a wrong account or a wrong total.
+fn first_wrong_audit(audits: &[Audit], question: &Question) -> Option<WrongAudit> {
+    // Unless the total is stated, the first read sets it.
+    let first = audits.first()?;
+    let total = question.total.map_or_else(|| sum(first), i128::from);
+
+    for audit in audits {
+        if let Some((name, gist)) = wrong_account(audit, question) {
+            let shown = vec![audit.clone()];
+            return Some(WrongAudit { name, gist, shown });
+        }
+        let sum = sum(audit);
+        if sum == total {
+            continue;
+        }
+
+        let mut shown = vec![audit.clone()];
+        let gist = if question.total.is_some() {
+            format!("T1's balances add up to {sum}, not {total}")
+        } else {
+            shown.insert(0, first.clone());
+            format!("T1's balances add up to {total}, and T2's to {sum}")
+        };
+        let name = "wrong total";
+        return Some(WrongAudit { name, gist, shown });
+    }
+    None
 }

@@ -17,23 +17,17 @@ const SHARED_MAX: usize = 4;
 pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
 
 /// Turns the results for all isolation levels into a verdict, with a shrunk contradiction if it is
-/// a violation. With `surveys`, each of the other weakest broken levels gets a contradiction too.
-/// Those that the answer does not need are found under the budget that `after_verdict` gives.
+/// a violation. With `covers_all_levels`, each of the other weakest broken levels gets a
+/// contradiction too.
 ///
 /// The verdict becomes undecided if its evidence does not hold up.
 pub(super) fn conclude(
     ladder: &Ladder<'_>,
-    surveys: bool,
+    covers_all_levels: bool,
     budget: &Budget,
     after_verdict: AfterVerdict<'_>,
 ) -> (Verdict, Assessment) {
-    // The verdict is about the level that fares worst among those that were asked for.
-    let worst_asked = [Standing::Broken, Standing::Undecided, Standing::Holds]
-        .into_iter()
-        .find_map(|standing| {
-            let mut asked = ladder.question.levels.iter().copied();
-            asked.find(|&level| ladder.standing(level) == standing)
-        });
+    let worst_asked = worst_asked_level(ladder);
     let mut assessment = Assessment {
         asked: worst_asked,
         levels: ladder
@@ -41,62 +35,101 @@ pub(super) fn conclude(
             .into_iter()
             .map(|level| (level, ladder.standing(level)))
             .collect(),
-        strongest: ladder.edge(Standing::Holds),
-        broken_at: ladder.edge(Standing::Broken),
+        strongest: ladder.boundary_levels(Standing::Holds),
+        broken_at: ladder.boundary_levels(Standing::Broken),
         ..Assessment::default()
     };
 
-    // If that level is broken, the weakest broken level that it implies is explained first.
+    // If no level was asked for, only the weakest one can fail the history.
     let judged = worst_asked.unwrap_or(Level::ReadUncommitted);
     let refuted = (ladder.standing(judged) == Standing::Broken).then_some(judged);
-    let explained_first = refuted.map(|refuted| {
-        let mut weakest_broken = assessment.broken_at.iter().copied();
-        weakest_broken
-            .find(|&level| ladder.implies(refuted, level))
-            .unwrap_or(refuted)
-    });
-    let others = assessment
-        .broken_at
-        .iter()
-        .copied()
-        .filter(|&level| surveys && Some(level) != explained_first);
-
-    let mut explained = Vec::new();
-    for level in explained_first.into_iter().chain(others) {
-        // If no level was asked for, each broken level is a part of the answer.
-        let is_needed = Some(level) == explained_first || worst_asked.is_none();
-        let mut result = Ok(());
-        if is_needed {
-            result = explain_level(ladder, level, budget, &mut explained);
-        } else {
-            after_verdict(&mut |budget| {
-                if !budget.stopped() {
-                    result = explain_level(ladder, level, budget, &mut explained);
-                }
-            });
+    match explain_broken_levels(
+        ladder,
+        &assessment,
+        refuted,
+        covers_all_levels,
+        budget,
+        after_verdict,
+    ) {
+        Ok(contradictions) => assessment.contradictions = contradictions,
+        Err(problem) => {
+            return undecided_without_evidence(Reason::EvidenceFailed(problem), worst_asked);
         }
-        if let Err(problem) = result {
-            return withdrawn(Reason::EvidenceFailed(problem), worst_asked);
-        }
-    }
-    for ExplainedLevel { contradiction, .. } in explained {
-        assessment.contradictions.push(contradiction);
     }
 
     // A contradiction that SQL's deletes may explain is no proof.
     if let Some(asked) = refuted
         && let Some(found) = assessment.contradictions.first()
-        && let Some(doubt) = doubt(ladder, asked, found)
+        && let Some(doubt) = doubt_about_deletes(ladder, asked, found)
     {
-        return withdrawn(doubt, worst_asked);
+        return undecided_without_evidence(doubt, worst_asked);
     }
 
     assessment.anomalies = anomalies(ladder, &assessment.contradictions);
     let verdict = match assessment.contradictions.first() {
         Some(first) if refuted.is_some() => Verdict::Illegal(Box::new(first.evidence.clone())),
-        _ => unrefuted(ladder, &mut assessment),
+        _ => verdict_without_violation(ladder, &mut assessment),
     };
     (verdict, assessment)
+}
+
+/// Picks the level that the verdict is about: of those asked for, the first that is broken, or else
+/// undecided, or else holds.
+fn worst_asked_level(ladder: &Ladder<'_>) -> Option<Level> {
+    [Standing::Broken, Standing::Undecided, Standing::Holds]
+        .into_iter()
+        .find_map(|standing| {
+            let mut asked = ladder.question.levels.iter().copied();
+            asked.find(|&level| ladder.standing(level) == standing)
+        })
+}
+
+/// Finds the contradiction that proves the level `refuted` broken. With `covers_all_levels`, those
+/// of the other weakest broken levels follow it. Fails if some evidence does not hold up.
+fn explain_broken_levels(
+    ladder: &Ladder<'_>,
+    assessment: &Assessment,
+    refuted: Option<Level>,
+    covers_all_levels: bool,
+    budget: &Budget,
+    after_verdict: AfterVerdict<'_>,
+) -> Result<Vec<Contradiction>, String> {
+    let mut explained = Vec::new();
+
+    // The verdict is explained by the weakest broken level that the refuted one implies.
+    let main_level = refuted.map(|refuted| {
+        let mut weakest_broken = assessment.broken_at.iter().copied();
+        weakest_broken
+            .find(|&level| ladder.implies(refuted, level))
+            .unwrap_or(refuted)
+    });
+    if let Some(level) = main_level {
+        explain_level(ladder, level, budget, &mut explained)?;
+    }
+
+    for &level in &assessment.broken_at {
+        if !covers_all_levels || Some(level) == main_level {
+            continue;
+        }
+        if assessment.asked.is_none() {
+            // No level was asked for, so each broken one is a part of the answer.
+            explain_level(ladder, level, budget, &mut explained)?;
+        } else {
+            // This level cannot change the verdict, so it runs under a separate budget.
+            let mut result = Ok(());
+            after_verdict(&mut |budget| {
+                if !budget.stopped() {
+                    result = explain_level(ladder, level, budget, &mut explained);
+                }
+            });
+            result?;
+        }
+    }
+
+    Ok(explained
+        .into_iter()
+        .map(|level| level.contradiction)
+        .collect())
 }
 
 fn undecided(reason: Reason) -> Verdict {
@@ -104,7 +137,7 @@ fn undecided(reason: Reason) -> Verdict {
 }
 
 /// Why a contradiction proves nothing about the levels that were asked for, if it does not.
-fn doubt(ladder: &Ladder<'_>, asked: Level, found: &Contradiction) -> Option<Reason> {
+fn doubt_about_deletes(ladder: &Ladder<'_>, asked: Level, found: &Contradiction) -> Option<Reason> {
     let levels = ladder.question.levels.iter();
     let mut broken = levels.filter(|level| ladder.standing(**level) == Standing::Broken);
     (found.rests_on_deletes && broken.all(|level| oracle::minds_deletes(*level))).then(|| {
@@ -118,7 +151,7 @@ fn doubt(ladder: &Ladder<'_>, asked: Level, found: &Contradiction) -> Option<Rea
     })
 }
 
-fn withdrawn(reason: Reason, asked: Option<Level>) -> (Verdict, Assessment) {
+fn undecided_without_evidence(reason: Reason, asked: Option<Level>) -> (Verdict, Assessment) {
     let nothing = Assessment {
         asked,
         ..Assessment::default()
@@ -128,7 +161,7 @@ fn withdrawn(reason: Reason, asked: Option<Level>) -> (Verdict, Assessment) {
 
 /// The verdict if no level that was asked for is broken: a witness, or the reason why there is
 /// none.
-fn unrefuted(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
+fn verdict_without_violation(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
     let level = assessment.asked.unwrap_or(Level::StrictSerializable);
     if let (Standing::Holds, Some((found_for, order))) =
         (ladder.standing(level), ladder.witness(level))

@@ -122,8 +122,8 @@ impl<'a> LevelDecider<'a> {
 
         Ok(order
             .into_iter()
-            .filter_map(|node| graph.owner(node))
-            .filter(|&transaction| versions.takes_part(transaction, rule))
+            .filter_map(|node| graph.transaction_of(node))
+            .filter(|&transaction| versions.counts_as_committed(transaction, rule))
             .collect())
     }
 }

@@ -17,7 +17,7 @@ pub(super) struct Eraser {
     pub(super) first_values: FirstValues,
     /// The possible causes of each read that found nothing, by the index of its transaction and by
     /// its key or predicate.
-    pub(super) needs: FxHashMap<(u64, Value), Vec<CauseNeeded>>,
+    pub(super) absence_causes: FxHashMap<(u64, Value), Vec<CauseNeeded>>,
 }
 
 /// A write that may be why a read found nothing. Without it, the read would be blamed.
@@ -72,12 +72,15 @@ impl Eraser {
 
         // Predicate reads come last, since they keep the first values only of the keys that are
         // left.
-        let first_values = self.first_values_of(&erased, false);
+        let with_rows = false;
+        let first_values = self.first_values_of(&erased, with_rows);
         kept_values.extend(&first_values);
         for (reader, erased) in part.iter().zip(&mut erased) {
             erased.input.retain_mut(|micro| {
-                micro.verb != Verb::Select
-                    || self.erase_rows(reader, micro, &kept_values, &writes, &first_values)
+                if micro.verb != Verb::Select {
+                    return true;
+                }
+                self.erase_rows(reader, micro, &kept_values, &writes, &first_values)
             });
         }
         erased
@@ -102,7 +105,7 @@ impl Eraser {
             Value::Null => {
                 // A read that found nothing stays only with every write that may be the cause.
                 let is_explained = self
-                    .needs_of(reader, micro)
+                    .absence_causes_of(reader, micro)
                     .all(|cause| cause.is_among(writes));
                 is_explained.then_some(Value::Null)
             }
@@ -127,7 +130,7 @@ impl Eraser {
         select: &mut Micro,
         kept: &FxHashSet<(&Value, &Value)>,
         writes: &PartWrites<'_>,
-        first: &FirstValues,
+        first_values: &FirstValues,
     ) -> bool {
         let (rows, dropped_rows): (Vec<_>, Vec<_>) = select
             .rows()
@@ -138,29 +141,35 @@ impl Eraser {
         // Nothing is left to explain why the answer lacks these keys. The read would be blamed for
         // that if one of their remaining values matches.
         let mut unexplained_keys = self
-            .needs_of(reader, select)
+            .absence_causes_of(reader, select)
             .filter(|cause| !cause.is_among(writes))
             .map(|cause| &cause.key)
             .chain(dropped_rows.iter().map(|(key, _)| key));
-        let can_stay = !unexplained_keys.any(|key| {
+        let would_be_blamed = unexplained_keys.any(|key| {
             writes
                 .get(key)
                 .into_iter()
                 .flatten()
                 .map(|&(_, value)| value)
-                .chain(first.get(key))
+                .chain(first_values.get(key))
                 .any(|value| select.selects(key, value))
         });
 
         if !dropped_rows.is_empty() {
             *select = select.with_rows(rows);
         }
-        can_stay
+        !would_be_blamed
     }
 
-    fn needs_of(&self, reader: &Transaction, read: &Micro) -> std::slice::Iter<'_, CauseNeeded> {
-        let needs = self.needs.get(&(reader.call.index, read.key.clone()));
-        needs.map_or(&[][..], Vec::as_slice).iter()
+    fn absence_causes_of(
+        &self,
+        reader: &Transaction,
+        read: &Micro,
+    ) -> std::slice::Iter<'_, CauseNeeded> {
+        let absence_causes = self
+            .absence_causes
+            .get(&(reader.call.index, read.key.clone()));
+        absence_causes.map_or(&[][..], Vec::as_slice).iter()
     }
 
     /// The first values of the keys that a part names, in the answers of predicates too if asked.

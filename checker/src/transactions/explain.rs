@@ -9,13 +9,13 @@ mod words;
 
 use testimony_core::{History, Level, RecordedHistory, Transaction, Transactions};
 
-use super::assessment::Contradiction;
+use super::assessment::{Contradiction, Dependency};
 use super::decide::LevelDecider;
 use super::oracle;
 use crate::spec::budget::Budget;
 use crate::spec::explanation::{CycleEdge, Explanation};
 use crate::spec::verdict::{ConfirmedBy, Counterexample};
-use words::Account;
+use words::ViolationText;
 
 /// The most reads and writes in a counterexample for which the explanation looks for a dependency
 /// cycle.
@@ -47,13 +47,13 @@ pub(super) fn contradiction(
 
     let columns =
         Transactions::starting_as(&first_values, &part).map_err(|error| error.to_string())?;
-    let Account {
+    let ViolationText {
         name,
         anomalies,
-        gist,
+        summary,
         mut sentences,
         dependencies,
-    } = account(&columns, level);
+    } = describe_violation(&columns, level);
     sentences.extend(words::circumstances(&columns));
     // In SQL a delete that finds no row writes nothing. Say so if the level would then hold.
     let rests_on_deletes =
@@ -62,30 +62,9 @@ pub(super) fn contradiction(
         sentences.push(AS_IN_SQL.to_owned());
     }
 
-    // The headline adds Elle's names, unless they only repeat ours.
-    let mut other_names = anomalies.clone();
-    other_names.retain(|other| {
-        other.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s')
-    });
-    let known_as = if other_names.is_empty() {
-        String::new()
-    } else {
-        format!(" ({})", other_names.join(", "))
-    };
+    let known_as = other_names_in_brackets(name, &anomalies);
 
-    // The dependencies form a cycle if each leads to the next, and the last to the first.
-    let mut neighbours = dependencies.iter().zip(dependencies.iter().cycle().skip(1));
-    let is_cycle = !dependencies.is_empty() && neighbours.all(|(a, b)| a.to == b.from);
-    let cycle = if is_cycle {
-        let edges = dependencies.iter().map(|dependency| CycleEdge {
-            from: columns.index(dependency.from),
-            to: columns.index(dependency.to),
-            why: dependency.why,
-        });
-        Some(edges.collect())
-    } else {
-        None
-    };
+    let cycle = as_cycle(&dependencies, &columns);
 
     let evidence = Counterexample {
         key: None,
@@ -93,7 +72,7 @@ pub(super) fn contradiction(
         notes: Vec::new(),
         confirmed_by,
         explanation: Explanation {
-            headline: format!("{name}{known_as}: {gist}."),
+            headline: format!("{name}{known_as}: {summary}."),
             sentences,
             marked: part
                 .iter()
@@ -116,13 +95,43 @@ pub(super) fn contradiction(
     Ok((contradiction, part))
 }
 
-fn account(history: &Transactions, level: Level) -> Account {
-    let by_cases = || cases::account(history, level, &|case| plain_account(case, level));
-    let told = plain_account(history, level).or_else(by_cases);
-    told.unwrap_or_else(|| Account {
+/// Formats Elle's names for an anomaly, as in " (G2-item)", without those that only repeat `name`.
+fn other_names_in_brackets(name: &str, anomalies: &[String]) -> String {
+    let mut other_names = anomalies.to_vec();
+    other_names.retain(|other| {
+        other.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s')
+    });
+    if other_names.is_empty() {
+        return String::new();
+    }
+    format!(" ({})", other_names.join(", "))
+}
+
+/// Returns the dependencies as a cycle if each leads to the next, and the last to the first.
+fn as_cycle(dependencies: &[Dependency], history: &Transactions) -> Option<Vec<CycleEdge>> {
+    let is_closed = dependencies.last()?.to == dependencies.first()?.from;
+    let is_path = dependencies
+        .windows(2)
+        .all(|pair| pair[0].to == pair[1].from);
+    if !is_closed || !is_path {
+        return None;
+    }
+    let edges = dependencies.iter().map(|dependency| CycleEdge {
+        from: history.index(dependency.from),
+        to: history.index(dependency.to),
+        why: dependency.why,
+    });
+    Some(edges.collect())
+}
+
+fn describe_violation(history: &Transactions, level: Level) -> ViolationText {
+    let by_cases =
+        || cases::describe_violation(history, level, &|case| describe_without_cases(case, level));
+    let told = describe_without_cases(history, level).or_else(by_cases);
+    told.unwrap_or_else(|| ViolationText {
         name: "no order of writes",
         anomalies: Vec::new(),
-        gist: format!("every order of these writes closes a cycle that {level} forbids"),
+        summary: format!("every order of these writes closes a cycle that {level} forbids"),
         sentences: Vec::new(),
         dependencies: Vec::new(),
     })
@@ -130,7 +139,7 @@ fn account(history: &Transactions, level: Level) -> Account {
 
 /// Explains a violation by a single-key anomaly or a dependency cycle, using only reads whose
 /// version is known.
-fn plain_account(history: &Transactions, level: Level) -> Option<Account> {
+fn describe_without_cases(history: &Transactions, level: Level) -> Option<ViolationText> {
     let decider = LevelDecider::new(history);
     let versions = decider.versions(level.rule());
     let flaw = versions.flaws.against(level.rule()).next();
@@ -138,11 +147,11 @@ fn plain_account(history: &Transactions, level: Level) -> Option<Account> {
     let is_short = history.all_steps().len() <= STEPS_MAX;
     if is_cycle
         && is_short
-        && let Some(cycle) = circle::account(versions, level)
+        && let Some(cycle) = circle::describe_violation(versions, level)
     {
         return Some(cycle);
     }
-    flaw.map(|flaw| flaws::account(history, flaw))
+    flaw.map(|flaw| flaws::describe_violation(history, flaw))
 }
 
 fn as_recorded(part: &[Transaction]) -> RecordedHistory {

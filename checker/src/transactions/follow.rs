@@ -36,7 +36,7 @@ pub struct Follower {
     /// The recent transactions, in call order. An open one has an unknown outcome and no end.
     window: Vec<Transaction>,
     /// When each open operation was called.
-    open: FxHashMap<u64, Position>,
+    pending_calls: FxHashMap<u64, Position>,
     now: Position,
     judged_at: Position,
     /// The database after the transactions that have left the window; `None` once that state is no
@@ -70,7 +70,7 @@ impl Follower {
             level,
             lag: LAG,
             window: Vec::new(),
-            open: FxHashMap::default(),
+            pending_calls: FxHashMap::default(),
             now: 0,
             judged_at: 0,
             settled: Some(SettledDatabase::default()),
@@ -112,7 +112,8 @@ impl Follower {
                     ..
                 }
             ));
-            if !self.has_given_up && self.violation.is_none() && self.take(event).is_none() {
+            if !self.has_given_up && self.violation.is_none() && self.record_event(event).is_none()
+            {
                 self.give_up();
             }
         }
@@ -126,7 +127,7 @@ impl Follower {
     /// Enters the call or the end of a transaction into the window of recent ones. `None` if the
     /// follower must give up and leave the history to a full check, as for a malformed transaction
     /// or a delete.
-    fn take(&mut self, event: Paired) -> Option<()> {
+    fn record_event(&mut self, event: Paired) -> Option<()> {
         self.now = self.now.checked_add(1).filter(|now| *now < Position::MAX)?;
 
         match event {
@@ -137,13 +138,14 @@ impl Follower {
                 origin,
                 ..
             } => {
-                let input = micros_of(&call, None)
-                    .ok()
-                    .filter(|micros| !micros.is_empty())?;
+                let input = micros_of(&call, None).ok()?;
+                if input.is_empty() {
+                    return None;
+                }
                 self.note_kinds(&input)?;
 
                 // Until it ends, the transaction stands in the window with an unknown outcome.
-                self.open.insert(operation, self.now);
+                self.pending_calls.insert(operation, self.now);
                 self.window.push(Transaction {
                     process,
                     input,
@@ -161,7 +163,7 @@ impl Follower {
                 outcome,
                 origin,
             } => {
-                let called = self.open.remove(&operation)?;
+                let called = self.pending_calls.remove(&operation)?;
                 let at = self
                     .window
                     .partition_point(|transaction| transaction.called < called);
@@ -171,12 +173,14 @@ impl Follower {
 
                 ended.outcome = match outcome {
                     Outcome::Completed(answer) => {
-                        let answered = micros_of(&call, Some(&answer)).ok();
+                        let answered = micros_of(&call, Some(&answer)).ok()?;
                         // Give up if the answer has more micro-operations than the call. While the
                         // transaction was open, reads of its unannounced writes would look like
                         // garbage.
-                        ended.input =
-                            answered.filter(|micros| micros.len() <= ended.input.len())?;
+                        if answered.len() > ended.input.len() {
+                            return None;
+                        }
+                        ended.input = answered;
                         if ended.input.iter().any(Micro::deletes) {
                             return None;
                         }
@@ -252,31 +256,17 @@ impl Follower {
         }
     }
 
-    /// Judges the window of recent transactions as it was at the position `then`. It starts from
-    /// the `settled` state that the older transactions left, if that is still known.
-    fn judge(&self, then: Position) -> WindowFinding {
-        // As long as the state before the window is known, strict serializability can be proved.
+    /// Judges the window of recent transactions as it was at `position`. The state that the older
+    /// transactions left is called settled. As long as it is known, the window can prove strict
+    /// serializability.
+    fn judge(&self, position: Position) -> WindowFinding {
         if let Some(settled) = &self.settled {
-            let mut part = self.window_at(then);
-            let mut reads = part
-                .iter_mut()
-                .filter(|transaction| transaction.outcome == Outcome::Completed(()))
-                .flat_map(|transaction| &mut transaction.input)
-                .filter(|micro| micro.verb.reads());
-
-            // Restate the reads as if the keys had started empty, and decide the window alone. A
-            // violation is certain unless that state is a guess, as it may be after blind writes,
-            // whose order no read shows.
-            let is_certain_violation = match reads.try_for_each(|read| settled.rebase(read)) {
-                Err(mismatch) => !mismatch.rests_on_a_guess,
-                Ok(()) => match decide(&part, Level::StrictSerializable) {
-                    WindowFinding::Violation => !self.has_blind_writes || settled.keys() == 0,
-                    WindowFinding::Nothing => false,
-                    holds => return holds,
-                },
-            };
-            if is_certain_violation && self.level == Level::StrictSerializable {
-                return WindowFinding::Violation;
+            match self.judge_from_settled(settled, position) {
+                holds @ WindowFinding::Holds(..) => return holds,
+                WindowFinding::Violation if self.level == Level::StrictSerializable => {
+                    return WindowFinding::Violation;
+                }
+                _ => {}
             }
         }
 
@@ -284,20 +274,47 @@ impl Follower {
         // Read uncommitted cannot be refuted here: it ignores keys whose reads disagree, and
         // removing old elements may make those reads agree.
         let can_refute = self.level.implies(Level::ReadCommitted);
-        match decide(&self.eraser.erase(&self.window_at(then)), self.level) {
+        match decide(&self.eraser.erase(&self.window_at(position)), self.level) {
             WindowFinding::Violation if can_refute => WindowFinding::Violation,
             _ => WindowFinding::Nothing,
         }
     }
 
+    /// Judges the strict serializability of the window at `position`, starting from the `settled`
+    /// state. Finds a violation only if it is certain.
+    fn judge_from_settled(&self, settled: &SettledDatabase, position: Position) -> WindowFinding {
+        // Restate the reads as if the keys had started empty, so that the window stands alone.
+        let mut part = self.window_at(position);
+        let reads = part
+            .iter_mut()
+            .filter(|transaction| transaction.outcome == Outcome::Completed(()))
+            .flat_map(|transaction| &mut transaction.input)
+            .filter(|micro| micro.verb.reads());
+        for read in reads {
+            match settled.rebase(read) {
+                Ok(()) => {}
+                Err(mismatch) if mismatch.rests_on_a_guess => return WindowFinding::Nothing,
+                Err(_) => return WindowFinding::Violation,
+            }
+        }
+
+        match decide(&part, Level::StrictSerializable) {
+            // After blind writes, whose order no read shows, the settled state is only a guess.
+            WindowFinding::Violation if self.has_blind_writes && settled.keys() > 0 => {
+                WindowFinding::Nothing
+            }
+            finding => finding,
+        }
+    }
+
     /// The window as it was at a position: the transactions that returned later are still open.
-    fn window_at(&self, then: Position) -> Vec<Transaction> {
+    fn window_at(&self, position: Position) -> Vec<Transaction> {
         let called = self
             .window
-            .partition_point(|transaction| transaction.called <= then);
+            .partition_point(|transaction| transaction.called <= position);
         let mut part = self.window[..called].to_vec();
         for transaction in &mut part {
-            if transaction.returned > Some(then) {
+            if transaction.returned > Some(position) {
                 transaction.outcome = Outcome::Unknown;
                 transaction.returned = None;
             }
@@ -335,44 +352,17 @@ impl Follower {
 
         // A transaction is over if it returned at least the lag ago, and before every open call.
         let horizon = self
-            .open
+            .pending_calls
             .values()
             .copied()
             .fold(self.now.saturating_sub(self.lag), Position::min);
-        let mut is_over: Vec<bool> = columns
-            .spans()
-            .iter()
-            .map(|span| span.returned <= horizon)
-            .collect();
-
-        // An unknown outcome has taken effect when a reader of it has returned.
-        if order
-            .iter()
-            .any(|&at| self.window[at as usize].returned.is_none())
-        {
-            for (reader, read) in reads(columns) {
-                if columns.spans()[reader as usize].returned > horizon {
-                    continue;
-                }
-                for version in columns.elements(read) {
-                    let writer = columns.writer(version);
-                    is_over[writer as usize] |= self.window[writer as usize].end.is_some();
-                }
-            }
-        }
+        let is_over = finished_by(horizon, &self.window, columns, order);
 
         // Transactions without an effect leave the window whatever the order is.
         let mut leaves_window: Vec<bool> = self
             .window
             .iter()
-            .map(|transaction| match transaction.outcome {
-                Outcome::Failed => transaction.called <= horizon,
-                Outcome::Unknown => {
-                    transaction.end.is_some()
-                        && transaction.input.iter().all(|micro| micro.verb.reads())
-                }
-                Outcome::Completed(()) => false,
-            })
+            .map(|transaction| has_ended_without_effect(transaction, horizon))
             .collect();
 
         for &at in order {
@@ -410,6 +400,47 @@ impl Follower {
                 "a window proves only the strict serializability of lists and registers".to_owned(),
             ))),
         }
+    }
+}
+
+/// Marks the transactions of the `window` that had returned or certainly taken effect by the
+/// position `horizon`. `columns` has the same transactions, and `order` those that committed.
+fn finished_by(
+    horizon: Position,
+    window: &[Transaction],
+    columns: &Transactions,
+    order: &[u32],
+) -> Vec<bool> {
+    let spans = columns.spans();
+    let mut is_finished: Vec<bool> = spans.iter().map(|span| span.returned <= horizon).collect();
+    if order
+        .iter()
+        .all(|&at| window[at as usize].returned.is_some())
+    {
+        return is_finished;
+    }
+
+    // A transaction of unknown outcome has taken effect when a reader of it has returned.
+    for (reader, read) in reads(columns) {
+        if spans[reader as usize].returned > horizon {
+            continue;
+        }
+        for version in columns.elements(read) {
+            let writer = columns.writer(version) as usize;
+            is_finished[writer] |= window[writer].end.is_some();
+        }
+    }
+    is_finished
+}
+
+/// Whether a transaction was called by `horizon` and failed, or only read and got no answer.
+fn has_ended_without_effect(transaction: &Transaction, horizon: Position) -> bool {
+    match transaction.outcome {
+        Outcome::Failed => transaction.called <= horizon,
+        Outcome::Unknown => {
+            transaction.end.is_some() && transaction.input.iter().all(|micro| micro.verb.reads())
+        }
+        Outcome::Completed(()) => false,
     }
 }
 

@@ -9,16 +9,16 @@ use super::verify::verify;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Standing};
 
-const GLANCE_BASE: u64 = 30_000_000;
-const GLANCE_PER_STEP: u64 = 200;
-const GLANCE_PER_ABSENCE: u64 = 2_000;
+const BRIEF_BASE: u64 = 30_000_000;
+const BRIEF_PER_STEP: u64 = 200;
+const BRIEF_PER_ABSENCE: u64 = 2_000;
 
 /// The budget of a brief attempt at a level. A level that was not asked for gets no more, so that
 /// it cannot hold up the verdict.
-fn glance(history: &Transactions) -> u64 {
-    GLANCE_BASE
-        + GLANCE_PER_STEP * history.all_steps().len() as u64
-        + GLANCE_PER_ABSENCE * history.absences().len() as u64
+fn brief_steps(history: &Transactions) -> u64 {
+    BRIEF_BASE
+        + BRIEF_PER_STEP * history.all_steps().len() as u64
+        + BRIEF_PER_ABSENCE * history.absences().len() as u64
 }
 
 /// The results so far for each level.
@@ -80,12 +80,9 @@ impl<'a> Ladder<'a> {
             .collect()
     }
 
-    /// Decides the levels that were asked for. If `surveys`, it also makes a brief attempt at all
-    /// others.
-    ///
-    /// The `levels` are sorted from the weakest to the strongest, which is the goal if none was
-    /// asked for. A glance is the small budget of a brief attempt.
-    pub(super) fn climb(&mut self, surveys: bool, budget: &Budget) {
+    /// Decides the isolation levels that were asked for, or the strongest if none was. With
+    /// `covers_all_levels`, it also makes a brief attempt at all others.
+    pub(super) fn decide_levels(&mut self, covers_all_levels: bool, budget: &Budget) {
         let levels = self.levels();
         let strongest = levels[levels.len() - 1];
         let asked = match &self.question.levels[..] {
@@ -96,7 +93,7 @@ impl<'a> Ladder<'a> {
         // The rows that queries left out become reads only if an order without them is not enough.
         let history = self.decider.history;
         if history.deferred_rows() > 0 {
-            self.attempt(strongest, glance(history), budget);
+            self.attempt(strongest, brief_steps(history), budget);
             let are_all_kept = levels
                 .iter()
                 .all(|&level| self.standing(level) == Standing::Holds);
@@ -106,7 +103,7 @@ impl<'a> Ladder<'a> {
                 self.tried.clear();
             }
         }
-        let glance = glance(self.decider.history);
+        let brief_steps = brief_steps(self.decider.history);
 
         // Sessions and real time narrow a search, so a stronger form is often the easier one.
         for &level in levels.iter().rev() {
@@ -115,15 +112,15 @@ impl<'a> Ladder<'a> {
                 .iter()
                 .any(|&other| level.rule() == other.rule() && level.implies(other));
             if (is_strongest || is_stronger_form) && !self.has_decided(asked) {
-                self.attempt(level, glance, budget);
+                self.attempt(level, brief_steps, budget);
             }
         }
 
         // Any other level may settle the question too: a stronger one that holds, or a weaker one
         // that is broken.
         for &level in levels.iter().rev() {
-            if (surveys || !self.has_decided(asked)) && self.result(level).is_none() {
-                self.attempt(level, glance, budget);
+            if (covers_all_levels || !self.has_decided(asked)) && self.result(level).is_none() {
+                self.attempt(level, brief_steps, budget);
             }
         }
 
@@ -143,7 +140,7 @@ impl<'a> Ladder<'a> {
     pub(super) fn glance_at_others(&mut self, budget: &Budget) {
         for level in self.levels().into_iter().rev() {
             if self.result(level).is_none() && !budget.stopped() {
-                self.attempt(level, glance(self.decider.history), budget);
+                self.attempt(level, brief_steps(self.decider.history), budget);
             }
         }
     }
@@ -221,7 +218,7 @@ impl<'a> Ladder<'a> {
 
     /// The strongest levels that hold, or the weakest that are broken. Adya's come first; another
     /// family adds what they leave open.
-    pub(super) fn edge(&self, standing: Standing) -> Vec<Level> {
+    pub(super) fn boundary_levels(&self, standing: Standing) -> Vec<Level> {
         let mut alike = self.levels();
         alike.retain(|&level| self.standing(level) == standing);
         if standing == Standing::Holds {

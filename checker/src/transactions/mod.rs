@@ -92,7 +92,7 @@ impl<'a> Survey<'a> {
         let mut ladder = Ladder::new(history, question);
         match history.audits() {
             Some(_) => ladder.algorithms.push(Algorithm::Audit),
-            None => ladder.climb(is_whole, budget),
+            None => ladder.decide_levels(is_whole, budget),
         }
         Survey { ladder, is_whole }
     }

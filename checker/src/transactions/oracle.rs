@@ -14,6 +14,21 @@ use crate::sorting::sorted_once;
 /// A set of transactions, a bit for each.
 type Subset = u64;
 
+const NO_COMMITS: Subset = 0;
+const ALL_COMMITS: Subset = Subset::MAX;
+
+fn singleton(transaction: usize) -> Subset {
+    1 << transaction
+}
+
+fn contains(set: Subset, transaction: usize) -> bool {
+    intersect(set, singleton(transaction))
+}
+
+fn intersect(one: Subset, other: Subset) -> bool {
+    one & other != NO_COMMITS
+}
+
 /// How many times the oracle may extend an order by a transaction before it gives up. That is
 /// enough for any eight transactions.
 const TRIES: u32 = 120_000;
@@ -69,33 +84,38 @@ pub(super) fn holds_as_in_sql(first: &FirstValues, all: &[Transaction], level: L
 }
 
 /// Whether some order of commits keeps the level, if the keys start with the values `first`. It
-/// tries every order, and returns `None` if there are too many. Writers of the keys in `free` may
-/// overlap at any level.
+/// tries every order, and returns `None` if there are too many. Writers of the keys in
+/// `conflict_free_keys` may overlap at any level.
 fn search(
     first: &FirstValues,
     transactions: &[Transaction],
     level: Level,
-    free: &[&Value],
+    conflict_free_keys: &[&Value],
 ) -> Option<bool> {
     if transactions.len() > Subset::BITS as usize {
         return None;
     }
 
-    let (micros, statements) = transactions
-        .iter()
-        .map(|transaction| by_rows(transaction, transactions, first))
-        .map(|micros| micros.into_iter().unzip())
-        .unzip();
+    let mut micros = Vec::new();
+    let mut statements = Vec::new();
+    for transaction in transactions {
+        let (parts, statement_indices): (Vec<_>, Vec<_>) =
+            split_by_key(transaction, transactions, first)
+                .into_iter()
+                .unzip();
+        micros.push(parts);
+        statements.push(statement_indices);
+    }
     let mut oracle = Oracle {
         all: transactions,
         first,
-        free,
+        conflict_free_keys,
         micros,
         statements,
         level,
         order: Vec::new(),
-        pasts: vec![0; transactions.len()],
-        tries: if transactions.len() <= FEW {
+        must_see: vec![0; transactions.len()],
+        tries_left: if transactions.len() <= FEW {
             TRIES
         } else {
             TRIES / 20
@@ -105,32 +125,36 @@ fn search(
     // No order explains a read of something that was never written.
     for (reader, micros) in oracle.micros.iter().enumerate() {
         for (at, micro) in micros.iter().enumerate() {
-            if micro.verb.reads() && !oracle.is_made_of_writes(reader, at) {
+            if micro.verb.reads() && !oracle.has_only_written_values(reader, at) {
                 return Some(false);
             }
         }
     }
 
-    oracle.extend()
+    oracle.complete_order()
 }
 
-/// Splits the transaction `of` into reads and writes of single keys, each with the index of the
+/// Splits a `transaction` into reads and writes of single keys, each with the index of the
 /// statement that it comes from. A query reads each row that it found. It also reads null from each
 /// row that it left out although some value of that row in the history matches.
-fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(Micro, usize)> {
+fn split_by_key(
+    transaction: &Transaction,
+    all: &[Transaction],
+    first: &FirstValues,
+) -> Vec<(Micro, usize)> {
     let mut micros = Vec::new();
-    for (at, micro) in of.input.iter().enumerate() {
+    for (statement, micro) in transaction.input.iter().enumerate() {
         // Only a completed transaction has answers, and a failed write of null adds no version.
-        let is_void = match of.outcome {
+        let is_ignored = match transaction.outcome {
             Outcome::Completed(()) => false,
             Outcome::Unknown => micro.verb.reads(),
             Outcome::Failed => micro.verb.reads() || (micro.verb == Verb::Write && micro.deletes()),
         };
-        if is_void {
+        if is_ignored {
             continue;
         }
         if micro.verb != Verb::Select {
-            micros.push((micro.clone(), at));
+            micros.push((micro.clone(), statement));
             continue;
         }
 
@@ -138,8 +162,8 @@ fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(M
         let mut rows = micro.rows().unwrap_or_default();
         let values = all
             .iter()
-            .filter(|transaction| transaction.outcome != Outcome::Failed)
-            .flat_map(|transaction| &transaction.input)
+            .filter(|other| other.outcome != Outcome::Failed)
+            .flat_map(|other| &other.input)
             .filter(|write| matches!(write.verb, Verb::Insert | Verb::Write))
             .map(|write| (&write.key, &write.value))
             .chain(first)
@@ -151,7 +175,7 @@ fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(M
         }
 
         for (key, value) in rows {
-            micros.push((Micro::new(Verb::Select, key, value), at));
+            micros.push((Micro::new(Verb::Select, key, value), statement));
         }
     }
     micros
@@ -170,15 +194,15 @@ fn is_row(all: &[Transaction], key: &Value, value: &Value) -> bool {
 struct Oracle<'a> {
     all: &'a [Transaction],
     first: &'a FirstValues,
-    free: &'a [&'a Value],
+    conflict_free_keys: &'a [&'a Value],
     micros: Vec<Vec<Micro>>,
     /// For each of the micro-operations: the recorded one that it is a part of.
     statements: Vec<Vec<usize>>,
     level: Level,
     order: Vec<usize>,
     /// For each transaction in the order, the transactions whose writes it must see.
-    pasts: Vec<Subset>,
-    tries: u32,
+    must_see: Vec<Subset>,
+    tries_left: u32,
 }
 
 /// The earlier commits that a read saw and missed.
@@ -188,11 +212,19 @@ struct View {
     has_own_writes: bool,
 }
 
-fn written<'a>(micros: &'a [Micro], key: &Value) -> Vec<&'a Value> {
+fn values_written<'a>(micros: &'a [Micro], key: &Value) -> Vec<&'a Value> {
     let writes = micros
         .iter()
         .filter(|micro| !micro.verb.reads() && micro.key == *key);
     writes.map(|micro| &micro.value).collect()
+}
+
+/// The commits that a transaction saw and missed, given one state for each of its reads so far.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct StateChoice {
+    saw_in_earlier_statements: Subset,
+    saw: Subset,
+    missed: Subset,
 }
 
 impl Oracle<'_> {
@@ -232,30 +264,30 @@ impl Oracle<'_> {
     }
 
     /// Whether a read that is answered with null finds nothing in a register with this value.
-    fn hides(&self, of: usize, at: usize, value: &Value) -> bool {
-        let read = &self.micros[of][at];
-        let statement = self.statements[of][at];
+    fn hides(&self, owner: usize, at: usize, value: &Value) -> bool {
+        let read = &self.micros[owner][at];
+        let statement = self.statements[owner][at];
         *value == Value::Null
             || (read.verb == Verb::Select
-                && !self.all[of].input[statement].selects(&read.key, value))
+                && !self.all[owner].input[statement].selects(&read.key, value))
     }
 
-    /// Whether read `at` of transaction `of` can be explained by the key's initial value and some
-    /// writes, committed or not.
-    fn is_made_of_writes(&self, of: usize, at: usize) -> bool {
-        let read = &self.micros[of][at];
+    /// Whether read `at` of transaction `owner` can be explained by the key's initial value and
+    /// some writes, committed or not.
+    fn has_only_written_values(&self, owner: usize, at: usize) -> bool {
+        let read = &self.micros[owner][at];
         let shown = self.shown(read);
         let first = self.first_state(&read.key);
-        let writes = |writer: usize| written(&self.micros[writer], &read.key);
+        let writes = |writer: usize| values_written(&self.micros[writer], &read.key);
         let is_written = |value| (0..self.all.len()).any(|writer| writes(writer).contains(value));
         let is_register = self.is_register(&read.key);
         if is_register && shown.is_empty() {
             let others = (0..self.all.len())
-                .filter(|&writer| writer != of)
+                .filter(|&writer| writer != owner)
                 .flat_map(writes);
-            let mut values = others.chain(written(&self.micros[of][..at], &read.key));
-            return first.iter().all(|value| self.hides(of, at, value))
-                || values.any(|value| self.hides(of, at, value));
+            let mut values = others.chain(values_written(&self.micros[owner][..at], &read.key));
+            return first.iter().all(|value| self.hides(owner, at, value))
+                || values.any(|value| self.hides(owner, at, value));
         }
         let is_new = |at: usize| is_written(&shown[at]) && !shown[..at].contains(&shown[at]);
         if shown.starts_with(&first) {
@@ -265,9 +297,9 @@ impl Oracle<'_> {
         }
     }
 
-    /// Whether the order so far can be completed so that it keeps the level; `None` if the tries
-    /// run out.
-    fn extend(&mut self) -> Option<bool> {
+    /// Tries by backtracking to complete the order of commits so that it keeps the level. Returns
+    /// whether that is possible, or `None` if the tries run out.
+    fn complete_order(&mut self) -> Option<bool> {
         let uncommitted: Vec<usize> = (0..self.all.len())
             .filter(|transaction| !self.order.contains(transaction))
             .collect();
@@ -288,16 +320,16 @@ impl Oracle<'_> {
             if all[next].outcome == Outcome::Failed {
                 continue;
             }
-            self.tries = self.tries.checked_sub(1)?;
+            self.tries_left = self.tries_left.checked_sub(1)?;
             if must_commit().any(|other| self.precedes(other, next)) {
                 continue;
             }
 
             // The answers of `next` may fit several sets of earlier commits, so each is tried.
-            for past in self.admit(next)? {
-                self.pasts[next] = past;
+            for required in self.required_sets_if_next(next)? {
+                self.must_see[next] = required;
                 self.order.push(next);
-                if self.extend()? {
+                if self.complete_order()? {
                     return Some(true);
                 }
                 self.order.pop();
@@ -320,7 +352,7 @@ impl Oracle<'_> {
         }
     }
 
-    fn earlier(&self, is_member: &dyn Fn(usize) -> bool) -> Subset {
+    fn commits_where(&self, is_member: &dyn Fn(usize) -> bool) -> Subset {
         self.order
             .iter()
             .filter(|&&member| is_member(member))
@@ -328,24 +360,27 @@ impl Oracle<'_> {
             .sum()
     }
 
-    /// Each possible set of transactions that `next` must see if it commits next; empty if it
-    /// cannot commit now. `None` if there are too many choices.
+    /// Lists each possible set of transactions that `next` must see if it commits next. The list is
+    /// empty if it cannot commit now, and `None` if there are too many choices.
     ///
     /// Each read may have seen any state of its key that gives its answer. A choice picks one state
-    /// for every read, and is judged by the commits that those states include and miss. All these
-    /// sets have a bit for each transaction.
-    fn admit(&mut self, next: usize) -> Option<Vec<Subset>> {
+    /// for every read, and is judged by the commits that those states include and miss.
+    fn required_sets_if_next(&mut self, next: usize) -> Option<Vec<Subset>> {
         let rule = self.level.rule();
         let micros = &self.micros[next];
 
         // Read uncommitted demands only that the commits follow the order of the appends.
         if rule == Rule::ReadUncommitted {
-            let is_in_order = self.earlier(&|other| self.appends_before(next, other)) == 0;
-            return Some(if is_in_order { vec![0] } else { Vec::new() });
+            let is_in_order =
+                self.commits_where(&|other| self.appends_before(next, other)) == NO_COMMITS;
+            return Some(if is_in_order {
+                vec![NO_COMMITS]
+            } else {
+                Vec::new()
+            });
         }
 
-        // Each choice holds the commits seen by earlier statements, seen by all reads, and missed.
-        let mut choices = vec![(0, 0, 0)];
+        let mut choices = vec![StateChoice::default()];
         let mut statement = None;
         for (at, read) in micros.iter().enumerate() {
             if !read.verb.reads() {
@@ -354,106 +389,131 @@ impl Oracle<'_> {
             let starts_statement = statement != Some(self.statements[next][at]);
             statement = Some(self.statements[next][at]);
 
-            // Repeatable read lets a query miss rows.
-            let is_phantom = rule == Rule::RepeatableRead
-                && read.verb == Verb::Select
-                && read.value == Value::Null;
-            let may_miss_own = matches!(rule, Rule::ReadCommitted | Rule::ConsistentView);
-            let mut views = self.views(next, at);
-            views.retain(|view| view.has_own_writes || may_miss_own || is_phantom);
+            let views = self.allowed_states(next, at);
 
             // Combine each choice so far with each state that this read may have seen.
             let mut extended = Vec::new();
-            for (saw_earlier, saw, missed) in choices {
-                let saw_earlier = if starts_statement { saw } else { saw_earlier };
+            for mut choice in choices {
+                if starts_statement {
+                    choice.saw_in_earlier_statements = choice.saw;
+                }
                 for view in &views {
-                    let read_missed = if is_phantom { 0 } else { view.missed };
-                    // In a monotonic view, no read misses what an earlier statement saw.
-                    if rule != Rule::MonotonicView || read_missed & saw_earlier == 0 {
-                        extended.push((saw_earlier, saw | view.saw, missed | read_missed));
+                    let goes_back = intersect(view.missed, choice.saw_in_earlier_statements);
+                    if goes_back && rule == Rule::MonotonicView {
+                        continue;
                     }
+                    extended.push(StateChoice {
+                        saw: choice.saw | view.saw,
+                        missed: choice.missed | view.missed,
+                        ..choice
+                    });
                 }
             }
             choices = sorted_once(extended);
 
             // Each further choice costs a try.
             let more = u32::try_from(choices.len().saturating_sub(1)).ok()?;
-            self.tries = self.tries.checked_sub(more)?;
+            self.tries_left = self.tries_left.checked_sub(more)?;
         }
 
-        let pasts = choices
+        let must_see = choices
             .into_iter()
-            .filter_map(|(_, saw, missed)| self.past(next, saw, missed));
-        Some(sorted_once(pasts))
+            .filter_map(|choice| self.required_commits(next, choice.saw, choice.missed));
+        Some(sorted_once(must_see))
     }
 
-    /// The transactions that the level requires `next` to see, given that its reads `saw` some
-    /// commits. `None` if its reads `missed` one of them.
-    ///
-    /// All these sets have a bit for each transaction.
-    fn past(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
+    /// Lists the states that give the answer of read `at` of `reader`, and that the level lets it
+    /// see.
+    fn allowed_states(&self, reader: usize, at: usize) -> Vec<View> {
+        let rule = self.level.rule();
+        let read = &self.micros[reader][at];
+        let mut views = self.matching_states(reader, at);
+
+        // Repeatable read lets a query miss rows.
+        let is_phantom =
+            rule == Rule::RepeatableRead && read.verb == Verb::Select && read.value == Value::Null;
+        let may_miss_own_writes = matches!(rule, Rule::ReadCommitted | Rule::ConsistentView);
+        if is_phantom {
+            for view in &mut views {
+                view.missed = NO_COMMITS;
+            }
+        } else if !may_miss_own_writes {
+            views.retain(|view| view.has_own_writes);
+        }
+        views
+    }
+
+    /// Returns the commits that the level requires `next` to see, given that its reads `saw` some.
+    /// `None` if its reads `missed` one of them. All sets are bit sets.
+    fn required_commits(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
         let rule = self.level.rule();
         let micros = &self.micros[next];
 
         // The earlier commits that `next` saw or must follow, and those whose keys it writes too.
-        let direct = saw | self.earlier(&|other| self.precedes(other, next));
-        let overwritten = self.earlier(&|other| {
+        let direct = saw | self.commits_where(&|other| self.precedes(other, next));
+        let overwritten = self.commits_where(&|other| {
             micros
                 .iter()
-                .filter(|micro| !micro.verb.reads() && !self.free.contains(&&micro.key))
-                .any(|write| !written(&self.micros[other], &write.key).is_empty())
+                .filter(|micro| {
+                    !micro.verb.reads() && !self.conflict_free_keys.contains(&&micro.key)
+                })
+                .any(|write| !values_written(&self.micros[other], &write.key).is_empty())
         });
 
         // Under a transitive rule, seeing a commit means seeing all that it had to see.
-        let with_pasts = |set: Subset| {
-            let members = self.order.iter().filter(|&member| set >> member & 1 == 1);
-            members.fold(set, |all, &member| all | self.pasts[member])
+        let transitive_closure = |set: Subset| {
+            let members = self.order.iter().filter(|&&member| contains(set, member));
+            members.fold(set, |all, &member| all | self.must_see[member])
         };
-        let past = match rule {
+        let required = match rule {
             Rule::ReadAtomic => direct,
-            Rule::Causal => with_pasts(direct),
-            Rule::ConsistentView => with_pasts(direct | overwritten),
+            Rule::Causal => transitive_closure(direct),
+            Rule::ConsistentView => transitive_closure(direct | overwritten),
             Rule::Snapshot => {
                 // A snapshot is a prefix of the order, up to the last of those commits.
                 self.order
                     .iter()
                     .rev()
-                    .skip_while(|&&member| (direct | overwritten) >> member & 1 == 0)
-                    .map(|member| 1 << member)
+                    .skip_while(|&&member| !contains(direct | overwritten, member))
+                    .map(|&member| singleton(member))
                     .sum()
             }
-            Rule::RepeatableRead | Rule::Serializable => Subset::MAX,
-            Rule::ReadUncommitted | Rule::ReadCommitted | Rule::MonotonicView => 0,
+            Rule::RepeatableRead | Rule::Serializable => ALL_COMMITS,
+            Rule::ReadUncommitted | Rule::ReadCommitted | Rule::MonotonicView => NO_COMMITS,
         };
 
-        (past & missed == 0).then_some(past)
+        if intersect(required, missed) {
+            return None;
+        }
+        Some(required)
     }
 
-    /// Every state of its key that gives the answer of read `at` of `reader`, as the commits that
-    /// the read then saw and those that it missed. The states are those after each commit, followed
-    /// by those after the transaction's own writes.
-    fn views(&self, reader: usize, at: usize) -> Vec<View> {
+    /// Replays the writes of a key, and lists each state that gives the answer of read `at` of
+    /// `reader`, with the commits that the read then saw and missed. The committed writes come
+    /// first, and then the reader's own.
+    fn matching_states(&self, reader: usize, at: usize) -> Vec<View> {
         let read = &self.micros[reader][at];
         let answer = self.shown(read);
         let is_register = self.is_register(&read.key);
-        let own_writes = written(&self.micros[reader][..at], &read.key);
+        let own_writes = values_written(&self.micros[reader][..at], &read.key);
 
-        // A change is the bit of its writer, or 0 for an own write, with the values written.
-        let writes = |writer: usize| written(&self.micros[writer], &read.key);
+        // Each change is the set of its commits, which is empty for an own write, and its values.
+        let writes = |writer: usize| values_written(&self.micros[writer], &read.key);
         let committed = self
             .order
             .iter()
-            .map(|&writer| (1 << writer, writes(writer)));
+            .map(|&writer| (singleton(writer), writes(writer)));
         let mut changes = committed
             .filter(|(_, values)| !values.is_empty())
-            .chain(own_writes.iter().map(|value| (0, vec![*value])));
+            .chain(own_writes.iter().map(|value| (NO_COMMITS, vec![*value])));
 
         let mut state = self.first_state(&read.key);
         let mut views = Vec::new();
-        let mut saw = 0;
-        let mut missed = self.earlier(&|writer| !writes(writer).is_empty());
+        let mut saw = NO_COMMITS;
+        let mut missed = self.commits_where(&|writer| !writes(writer).is_empty());
         loop {
             let change = changes.next();
+            let is_last_state = change.is_none();
             // A read that found nothing also fits a deleted row, or one that its query rejects.
             let gives_answer = state == answer
                 || (is_register
@@ -463,20 +523,21 @@ impl Oracle<'_> {
                 views.push(View {
                     saw,
                     missed,
-                    has_own_writes: own_writes.is_empty() || change.is_none(),
+                    has_own_writes: own_writes.is_empty() || is_last_state,
                 });
             }
 
-            let Some((writer, values)) = change else {
+            let Some((commits, values)) = change else {
                 return views;
             };
             state.extend(values);
-            saw |= writer;
-            missed &= !writer;
+            missed &= !commits;
             if is_register {
                 // A register shows only its last write.
                 state.drain(..state.len() - 1);
-                saw = writer;
+                saw = commits;
+            } else {
+                saw |= commits;
             }
         }
     }
@@ -496,8 +557,8 @@ impl Oracle<'_> {
         };
         lists().any(|read| {
             let list = self.shown(read);
-            let places = |of: usize| {
-                let elements = written(&self.micros[of], &read.key).into_iter();
+            let places = |owner: usize| {
+                let elements = values_written(&self.micros[owner], &read.key).into_iter();
                 elements.map(|element| list.iter().take_while(|listed| **listed != element).count())
             };
             let counts = |place| place < list.len() || !lists().any(is_forked);

@@ -104,12 +104,19 @@ pub(super) fn verify(
     }
 }
 
+/// Whether the execution of a transaction compares its reads with the state.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReadMode {
+    Compare,
+    Ignore,
+}
+
 impl Database<'_> {
     /// Executes the next entry of the order, and returns whether it is legal. Under snapshot
     /// isolation a transaction has two entries: its start and its commit.
     fn advance(&mut self, transaction: u32) -> bool {
         let steps = self.history.steps(transaction);
-        let writes = || {
+        let written_keys = || {
             steps
                 .iter()
                 .filter(|step| !step.reads())
@@ -120,24 +127,25 @@ impl Database<'_> {
             (ExecutionStage::Waiting, Rule::Snapshot) => {
                 // The answers are compared at the start. The writes are then undone until the
                 // commit, and their keys are locked against other writers.
-                let snapshot: Vec<_> = writes().map(|key| (key, self.current[key])).collect();
-                let is_alone = writes().all(|key| self.locks[key].is_none());
-                let is_right = self.start(transaction) && self.execute(transaction, true);
+                let snapshot: Vec<_> = written_keys().map(|key| (key, self.current[key])).collect();
+                let are_keys_unlocked = written_keys().all(|key| self.locks[key].is_none());
+                let is_right =
+                    self.start(transaction) && self.execute(transaction, ReadMode::Compare);
                 for (key, version) in snapshot {
                     self.current[key] = version;
                     self.locks[key] = Some(transaction);
                 }
-                is_alone && is_right
+                are_keys_unlocked && is_right
             }
             (ExecutionStage::Started, _) => {
-                for key in writes() {
+                for key in written_keys() {
                     self.locks[key] = None;
                 }
-                self.execute(transaction, false) && self.commit(transaction)
+                self.execute(transaction, ReadMode::Ignore) && self.commit(transaction)
             }
             (ExecutionStage::Waiting, _) => {
                 self.start(transaction)
-                    && self.execute(transaction, true)
+                    && self.execute(transaction, ReadMode::Compare)
                     && self.commit(transaction)
             }
             (ExecutionStage::Committed, _) => false,
@@ -165,7 +173,8 @@ impl Database<'_> {
             && (is_in_turn || !self.precedence.implies(Precedence::Session))
     }
 
-    fn execute(&mut self, transaction: u32, compares: bool) -> bool {
+    fn execute(&mut self, transaction: u32, reads: ReadMode) -> bool {
+        let compares = reads == ReadMode::Compare;
         if compares && self.history.has_open_reads() && !self.finds_nothing(transaction) {
             return false;
         }

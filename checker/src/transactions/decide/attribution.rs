@@ -53,34 +53,76 @@ struct AttributionSearch<'a, 'b> {
     /// Each transaction's position in an order that explains all reads whose version is known.
     ranks: Vec<u32>,
     /// For each read that found nothing, the version that it is assumed to have seen.
-    seen: Vec<u32>,
+    chosen_versions: Vec<u32>,
     /// For each read that found nothing, its version in the current trial; `NONE` between trials.
-    tried: Vec<u32>,
+    trial_versions: Vec<u32>,
     /// The known conflicts, by the last read of each.
     conflicts: BTreeMap<usize, Vec<ChoiceConflict>>,
     meter: &'a mut Meter<'b>,
 }
 
 /// Finds an order that also explains the open reads: those that found nothing, and may have seen
-/// any of several versions, as after two deletes of a key. `relaxed` is an order that explains all
-/// other reads.
+/// any of several versions, as after two deletes of a key. `order_without_open_reads` is an order
+/// that explains all other reads.
 ///
 /// The search chooses a version for each open read, lets `decide` judge the history with those
 /// choices, and changes a choice whenever that is refuted.
 pub(super) fn order(
     history: &Transactions,
     level: Level,
-    relaxed: &[u32],
+    order_without_open_reads: &[u32],
     decide: Decide<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<Vec<u32>, Setback> {
     meter.note(Algorithm::VersionSearch);
 
-    // Rank the transactions, so that each read can try the nearest writers first. Under snapshot
-    // isolation the order has each transaction twice, and its start counts.
+    // The ranks let each read try the nearest writers first.
+    let StartOrder { starts, ranks } = rank_by_start(history, order_without_open_reads);
+
+    let mut search = AttributionSearch {
+        history,
+        causes: Causes::at(history, level),
+        decide,
+        ranks,
+        chosen_versions: vec![NONE; history.absences().len()],
+        trial_versions: vec![NONE; history.absences().len()],
+        conflicts: BTreeMap::new(),
+        meter,
+    };
+    search.make_first_choices(&starts)?;
+
+    // Most conflicts are local, so windows are settled first, short ones before long ones.
+    let mut length = WINDOW;
+    while 2 * length < starts.len() {
+        for start in (0..starts.len()).step_by(length / 2) {
+            search.solve_window(&starts[start..starts.len().min(start + length)])?;
+        }
+        length *= GROWTH;
+    }
+
+    // Each refutation of the whole history changes a choice, until there is an order or a proof.
+    loop {
+        let reads = search.open_reads(history.numbers());
+        match search.decide_with_choices(None, &reads) {
+            Err(Setback::Broken(suspects)) => search.learn(&suspects, None)?,
+            decided => return decided,
+        }
+    }
+}
+
+/// The transactions in the order in which they start.
+struct StartOrder {
+    starts: Vec<u32>,
+    /// By transaction: its index in `starts`.
+    ranks: Vec<u32>,
+}
+
+/// Ranks all transactions by where they first appear in `order`.
+fn rank_by_start(history: &Transactions, order: &[u32]) -> StartOrder {
+    // Under snapshot isolation the order has each transaction twice, and its start counts.
     let mut ranks = vec![NONE; history.spans().len()];
     let mut starts = Vec::new();
-    for &transaction in relaxed {
+    for &transaction in order {
         if ranks[transaction as usize] == NONE {
             ranks[transaction as usize] = number(starts.len());
             starts.push(transaction);
@@ -96,47 +138,18 @@ pub(super) fn order(
         }
         previous_rank = *rank;
     }
-
-    let mut search = AttributionSearch {
-        history,
-        causes: Causes::at(history, level),
-        decide,
-        ranks,
-        seen: vec![NONE; history.absences().len()],
-        tried: vec![NONE; history.absences().len()],
-        conflicts: BTreeMap::new(),
-        meter,
-    };
-    search.guess(&starts)?;
-
-    // Most conflicts are local, so windows are settled first, short ones before long ones.
-    let mut length = WINDOW;
-    while 2 * length < starts.len() {
-        for start in (0..starts.len()).step_by(length / 2) {
-            search.settle(&starts[start..starts.len().min(start + length)])?;
-        }
-        length *= GROWTH;
-    }
-
-    // Each refutation of the whole history changes a choice, until there is an order or a proof.
-    loop {
-        let reads = search.open_reads(history.numbers());
-        match search.trial(None, &reads) {
-            Err(Setback::Broken(suspects)) => search.learn(&suspects, None)?,
-            decided => return decided,
-        }
-    }
+    StartOrder { starts, ranks }
 }
 
 impl AttributionSearch<'_, '_> {
     /// Makes a first guess for each ambiguous read that found nothing: the version that is current
     /// in `order` if that explains the read, or else the nearest one that does.
-    fn guess(&mut self, order: &[u32]) -> Result<(), Setback> {
+    fn make_first_choices(&mut self, order: &[u32]) -> Result<(), Setback> {
         let history = self.history;
         let mut current: Vec<u32> = history.keys().iter().map(|key| key.initial).collect();
         for &transaction in order {
             for (read, absence) in history.open_reads(transaction) {
-                self.seen[read] = match current[absence.step.key()] {
+                self.chosen_versions[read] = match current[absence.step.key()] {
                     version if history.explains(absence, version) => version,
                     _ => self.nearest_causes(read)?[0],
                 };
@@ -179,7 +192,9 @@ impl AttributionSearch<'_, '_> {
         let mut members = readers.to_vec();
         for &reader in readers.iter().filter(|&&reader| reader != NONE) {
             let certain = history.steps(reader).iter().filter(|step| step.reads());
-            let chosen = history.open_reads(reader).map(|(read, _)| self.seen[read]);
+            let chosen = history
+                .open_reads(reader)
+                .map(|(read, _)| self.chosen_versions[read]);
             let versions = certain.map(|step| step.version).chain(chosen);
             members.extend(versions.map(|version| history.writer(version)));
         }
@@ -189,21 +204,27 @@ impl AttributionSearch<'_, '_> {
 
     /// Decides some transactions, or all, with the choices for these reads and without the others.
     /// Whatever refutes that refutes the whole history with those choices.
-    fn trial(&mut self, members: Option<&[u32]>, reads: &[usize]) -> Result<Vec<u32>, Setback> {
+    fn decide_with_choices(
+        &mut self,
+        members: Option<&[u32]>,
+        reads: &[usize],
+    ) -> Result<Vec<u32>, Setback> {
         reads
             .iter()
-            .for_each(|&read| self.tried[read] = self.seen[read]);
+            .for_each(|&read| self.trial_versions[read] = self.chosen_versions[read]);
         let history = match members {
-            Some(members) => self.history.part_seeing(members, &self.tried),
-            None => self.history.seeing(&self.tried),
+            Some(members) => self.history.part_seeing(members, &self.trial_versions),
+            None => self.history.seeing(&self.trial_versions),
         };
-        reads.iter().for_each(|&read| self.tried[read] = NONE);
+        reads
+            .iter()
+            .for_each(|&read| self.trial_versions[read] = NONE);
         self.meter.spend(STEP_PRICE * history.all_steps().len());
         (self.decide)(&history, self.meter)
     }
 
     fn is_refuted(&mut self, members: Option<&[u32]>, reads: &[usize]) -> Result<bool, Setback> {
-        match self.trial(members, reads) {
+        match self.decide_with_choices(members, reads) {
             Err(Setback::Broken(_)) => Ok(true),
             decided => decided.map(|_| false),
         }
@@ -211,14 +232,14 @@ impl AttributionSearch<'_, '_> {
 
     /// Changes the versions assumed for reads that found nothing, until the transactions of
     /// `window` satisfy the isolation level.
-    fn settle(&mut self, window: &[u32]) -> Result<(), Setback> {
+    fn solve_window(&mut self, window: &[u32]) -> Result<(), Setback> {
         loop {
             let members = self.with_writers(window);
             let reads = self.open_reads(members.iter().copied());
             if reads.is_empty() {
                 return Ok(());
             }
-            let mut suspects = match self.trial(Some(&members), &reads) {
+            let mut suspects = match self.decide_with_choices(Some(&members), &reads) {
                 Err(Setback::Broken(suspects)) => suspects,
                 decided => return decided.map(drop),
             };
@@ -245,7 +266,30 @@ impl AttributionSearch<'_, '_> {
             };
         }
 
-        // Drop ever shorter runs of the reads, as long as the rest is still refuted.
+        let reads = self.minimize_reads(members, reads)?;
+
+        let choices = reads
+            .iter()
+            .map(|&read| ReadChoice {
+                read,
+                version: self.chosen_versions[read],
+            })
+            .collect();
+        let suspects = reads
+            .iter()
+            .map(|&read| self.history.absences()[read].transaction)
+            .chain(members.unwrap_or(&around_suspects).iter().copied())
+            .collect();
+        self.resolve_conflict(ChoiceConflict { choices, suspects })
+    }
+
+    /// Drops ever shorter runs of the `reads`, as long as the choices for the rest are still
+    /// refuted.
+    fn minimize_reads(
+        &mut self,
+        members: Option<&[u32]>,
+        mut reads: Vec<usize>,
+    ) -> Result<Vec<usize>, Setback> {
         let mut run_length = reads.len();
         while run_length > 1 {
             run_length = run_length.min(reads.len()).div_ceil(2);
@@ -260,24 +304,11 @@ impl AttributionSearch<'_, '_> {
                 }
             }
         }
-
-        let choices = reads
-            .iter()
-            .map(|&read| ReadChoice {
-                read,
-                version: self.seen[read],
-            })
-            .collect();
-        let suspects = reads
-            .iter()
-            .map(|&read| self.history.absences()[read].transaction)
-            .chain(members.unwrap_or(&around_suspects).iter().copied())
-            .collect();
-        self.avoid(ChoiceConflict { choices, suspects })
+        Ok(reads)
     }
 
     /// Files a conflict under its last read, which it returns. One without choices is a proof.
-    fn file(&mut self, conflict: ChoiceConflict) -> Result<usize, Setback> {
+    fn store_conflict(&mut self, conflict: ChoiceConflict) -> Result<usize, Setback> {
         let Some(&ReadChoice { read, .. }) = conflict.choices.last() else {
             return Err(Setback::Broken(vec![conflict.suspects]));
         };
@@ -288,12 +319,12 @@ impl AttributionSearch<'_, '_> {
     }
 
     /// The conflict that forbids a version to a read, given the choices for all earlier reads.
-    fn against(&self, read: usize, version: u32) -> Option<&ChoiceConflict> {
+    fn conflict_forbidding(&self, read: usize, version: u32) -> Option<&ChoiceConflict> {
         let is_made = |choice: &ReadChoice| {
             if choice.read == read {
                 choice.version == version
             } else {
-                choice.version == self.seen[choice.read]
+                choice.version == self.chosen_versions[choice.read]
             }
         };
         let mut conflicts = self.conflicts[&read].iter();
@@ -306,13 +337,16 @@ impl AttributionSearch<'_, '_> {
     ///
     /// Each conflict is filed under its last read. So the reads are mended in ascending order, and
     /// a read with no version left sends the search back to an earlier one.
-    fn avoid(&mut self, conflict: ChoiceConflict) -> Result<(), Setback> {
-        let mut next_read = self.file(conflict)?;
+    fn resolve_conflict(&mut self, conflict: ChoiceConflict) -> Result<(), Setback> {
+        let mut next_read = self.store_conflict(conflict)?;
         while let Some((&read, conflicts)) = self.conflicts.range(next_read..).next() {
             let conflict_count = conflicts.len();
             self.meter.spend(conflict_count);
             next_read = read + 1;
-            if self.against(read, self.seen[read]).is_none() {
+            if self
+                .conflict_forbidding(read, self.chosen_versions[read])
+                .is_none()
+            {
                 continue;
             }
 
@@ -322,9 +356,9 @@ impl AttributionSearch<'_, '_> {
                 .spend(conflict_count * conflict_count.min(causes.len()));
             if let Some(&allowed) = causes
                 .iter()
-                .find(|&&version| self.against(read, version).is_none())
+                .find(|&&version| self.conflict_forbidding(read, version).is_none())
             {
-                self.seen[read] = allowed;
+                self.chosen_versions[read] = allowed;
                 continue;
             }
 
@@ -334,13 +368,13 @@ impl AttributionSearch<'_, '_> {
             let mut choices = Vec::new();
             let mut suspects: Vec<u32> = overwriter.into_iter().collect();
             for &version in &causes {
-                let Some(reason) = self.against(read, version) else {
+                let Some(reason) = self.conflict_forbidding(read, version) else {
                     continue;
                 };
                 choices.extend(reason.choices.iter().filter(|choice| choice.read != read));
                 suspects.extend(&reason.suspects);
             }
-            next_read = self.file(ChoiceConflict {
+            next_read = self.store_conflict(ChoiceConflict {
                 choices: sorted_once(choices),
                 suspects: sorted_once(suspects),
             })?;

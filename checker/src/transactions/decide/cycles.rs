@@ -9,17 +9,17 @@ use super::graph::{BreadthFirst, EdgeAction, FROM, Graph, TO};
 use super::meter::{Setback, number};
 
 /// How many cycles are returned, so that the smallest counterexample can be chosen.
-const KEPT: usize = 6;
+const CYCLES_MAX: usize = 6;
 
 /// How many edges the search for short cycles may visit.
-const STEPS: usize = 1_000_000;
+const STEPS_MAX: usize = 1_000_000;
 
 /// A topological order that follows `times` where it can, or the transactions of short cycles.
 pub(super) fn sort(graph: &Graph, times: &[u32]) -> Result<Vec<u32>, Setback> {
     let suspects = || {
         short_cycles(graph)
             .iter()
-            .map(|cycle| graph.owners(cycle))
+            .map(|cycle| graph.transactions_along(cycle))
             .collect()
     };
     topological(graph, times).ok_or_else(|| Setback::Broken(suspects()))
@@ -38,7 +38,7 @@ pub(super) fn topological(graph: &Graph, times: &[u32]) -> Option<Vec<u32>> {
     let mut order = Vec::with_capacity(in_degree.len());
     while let Some(Reverse((_, node))) = ready.pop() {
         order.push(node);
-        for (_, next) in graph.around(node, FROM) {
+        for (_, next) in graph.edges_at(node, FROM) {
             in_degree[next as usize] -= 1;
             if in_degree[next as usize] == 0 {
                 ready.push(timed(next));
@@ -48,37 +48,40 @@ pub(super) fn topological(graph: &Graph, times: &[u32]) -> Option<Vec<u32>> {
     (order.len() == in_degree.len()).then_some(order)
 }
 
-/// The edges of up to [`KEPT`] cycles, those with the fewest transactions first, as candidates for
-/// a small counterexample. A breadth-first search from each commit looks for a way back to it that
-/// is no longer than the best so far.
+/// The edges of up to [`CYCLES_MAX`] cycles, those with the fewest transactions first, as
+/// candidates for a small counterexample. A breadth-first search from each commit looks for a way
+/// back to it that is no longer than the best so far.
 pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
     let components = components(graph);
     let mut walk = BreadthFirst::of(graph);
     let mut cycles = Vec::new();
-    // How many other transactions the shortest cycle so far has, and how many more are as short.
-    let mut fewest_others = u32::MAX;
+    // The length of a cycle counts its transactions other than the start.
+    let mut best_length = u32::MAX;
     let mut ties = 0;
 
     let commits = graph
         .nodes()
-        .take_while(|&node| graph.owner(node) == Some(node));
+        .take_while(|&node| graph.transaction_of(node) == Some(node));
     for start in commits {
         // A cycle stays within one strongly connected component.
-        let is_inside = |node: u32| components[node as usize] == components[start as usize];
-        if !graph.around(start, FROM).any(|(_, next)| is_inside(next)) {
+        let is_in_component = |node: u32| components[node as usize] == components[start as usize];
+        if !graph
+            .edges_at(start, FROM)
+            .any(|(_, next)| is_in_component(next))
+        {
             continue;
         }
 
         // Each cycle is found from its lowest commit. A helper node, which no transaction owns,
         // adds nothing to its length.
-        let found = walk.path(graph, start, FROM, |_, node, others_passed| {
+        let found = walk.path(graph, start, FROM, |_, node, length_so_far| {
             if node == start {
                 EdgeAction::Arrive
-            } else if node < start || !is_inside(node) {
+            } else if node < start || !is_in_component(node) {
                 EdgeAction::Skip
-            } else if graph.owner(node).is_none() {
+            } else if graph.transaction_of(node).is_none() {
                 EdgeAction::Free
-            } else if others_passed < fewest_others {
+            } else if length_so_far < best_length {
                 EdgeAction::Paid
             } else {
                 EdgeAction::Skip
@@ -86,15 +89,21 @@ pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
         });
         if let Some(cycle) = found {
             // Each transaction is listed twice, as the end of one edge and the start of the next.
-            let others = number(graph.owners(&cycle).len() / 2 - 1);
-            ties = if others < fewest_others { 0 } else { ties + 1 };
+            let length = number(graph.transactions_along(&cycle).len() / 2 - 1);
+            // The cycle goes behind those of the same length, and before all longer ones.
+            if length < best_length {
+                ties = 0;
+            } else {
+                ties += 1;
+            }
             cycles.insert(ties.min(cycles.len()), cycle);
-            cycles.truncate(KEPT);
-            fewest_others = others;
+            cycles.truncate(CYCLES_MAX);
+            best_length = length;
         }
 
         // No cycle is shorter than one of two transactions.
-        if walk.steps > STEPS || (fewest_others == 1 && ties >= KEPT) {
+        let cannot_improve = best_length == 1 && ties >= CYCLES_MAX;
+        if cannot_improve || walk.steps > STEPS_MAX {
             break;
         }
     }
@@ -108,11 +117,11 @@ fn components(graph: &Graph) -> Vec<u32> {
     let mut stack = Vec::new();
     for root in graph.nodes().rev() {
         if !std::mem::replace(&mut is_met[root as usize], true) {
-            stack.push((root, graph.around(root, FROM)));
+            stack.push((root, graph.edges_at(root, FROM)));
         }
         while let Some((_, edges)) = stack.last_mut() {
             match edges.find(|&(_, next)| !std::mem::replace(&mut is_met[next as usize], true)) {
-                Some((_, next)) => stack.push((next, graph.around(next, FROM))),
+                Some((_, next)) => stack.push((next, graph.edges_at(next, FROM))),
                 None => finished.extend(stack.pop().map(|(node, _)| node)),
             }
         }
@@ -124,7 +133,7 @@ fn components(graph: &Graph) -> Vec<u32> {
         while let Some(node) = open.pop() {
             if components[node as usize] == NONE {
                 components[node as usize] = root;
-                open.extend(graph.around(node, TO).map(|(_, source)| source));
+                open.extend(graph.edges_at(node, TO).map(|(_, source)| source));
             }
         }
     }

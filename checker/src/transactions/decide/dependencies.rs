@@ -17,10 +17,11 @@ use super::versions::Versions;
 pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
     let history = versions.history;
     let rule = level.rule();
-    let mut graph = Graph::new(history.numbers().end, rule == Rule::Snapshot);
+    let has_start_nodes = rule == Rule::Snapshot;
+    let mut graph = Graph::new(history.numbers().end, has_start_nodes);
     let members: Vec<u32> = history
         .numbers()
-        .filter(|&transaction| versions.takes_part(transaction, rule))
+        .filter(|&transaction| versions.counts_as_committed(transaction, rule))
         .collect();
 
     // Add the order of sessions and of real time, as far as the level heeds them.
@@ -29,14 +30,14 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
     }
     match level.precedence() {
         Precedence::Free | Precedence::Session => {}
-        Precedence::RealTime => link_in_time(&mut graph, history, &members),
+        Precedence::RealTime => link_in_real_time(&mut graph, history, &members),
         Precedence::PerKey => {
             let mut by_key = vec![Vec::new(); history.keys().len()];
             for access in &versions.accesses {
                 by_key[access.key as usize].push(access.transaction);
             }
             for members in &by_key {
-                link_in_time(&mut graph, history, members);
+                link_in_real_time(&mut graph, history, members);
                 link_sessions(&mut graph, history, members);
             }
         }
@@ -54,11 +55,11 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
 
     // Add the order of the writes, and for the strongest rules the anti-dependencies.
     match rule {
-        Rule::ConsistentView => link_versions(&mut graph, versions, false),
-        Rule::Snapshot | Rule::RepeatableRead | Rule::Serializable => {
-            link_versions(&mut graph, versions, true);
+        Rule::ConsistentView | Rule::Snapshot | Rule::RepeatableRead | Rule::Serializable => {
+            let with_anti_dependencies = rule != Rule::ConsistentView;
+            link_versions(&mut graph, versions, with_anti_dependencies);
         }
-        _ => link_elements(&mut graph, versions, rule, &members),
+        _ => link_list_appends(&mut graph, versions, rule, &members),
     }
     graph
 }
@@ -77,9 +78,9 @@ pub(super) fn link_sessions(graph: &mut Graph, history: &Transactions, members: 
 }
 
 /// Real time in a linear number of edges: a line of junctions, one for each call.
-fn link_in_time(graph: &mut Graph, history: &Transactions, members: &[u32]) {
+fn link_in_real_time(graph: &mut Graph, history: &Transactions, members: &[u32]) {
     let span = |member: u32| history.spans()[member as usize];
-    let calls: Vec<u32> = members.iter().map(|_| graph.junction()).collect();
+    let calls: Vec<u32> = members.iter().map(|_| graph.add_junction()).collect();
     for pair in calls.windows(2) {
         graph.link(pair[0], pair[1]);
     }
@@ -95,18 +96,18 @@ fn link_in_time(graph: &mut Graph, history: &Transactions, members: &[u32]) {
 /// Adds the write dependencies that lists show: a read of `[1, 2]` puts the writer of 1 before the
 /// writer of 2. A forked key, whose reads disagree about the order, shows none. `members` are the
 /// transactions that count as committed.
-fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members: &[u32]) {
+fn link_list_appends(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members: &[u32]) {
     let history = versions.history;
     let spines = &versions.spines;
 
     // Walk each key's longest list from its end, and link each writer to the one after it.
-    let mut last_writers = vec![NONE; spines.ends.len()];
-    for key in (0..spines.ends.len()).filter(|&key| !spines.is_forked[key]) {
-        let mut version = spines.ends[key];
+    let mut last_writers = vec![NONE; spines.last_versions.len()];
+    for key in (0..spines.last_versions.len()).filter(|&key| !spines.is_forked[key]) {
+        let mut version = spines.last_versions[key];
         let mut next_writer = NONE;
         while history.writer(version) != NONE {
             let writer = history.writer(version);
-            if versions.takes_part(writer, rule) {
+            if versions.counts_as_committed(writer, rule) {
                 if next_writer == NONE {
                     last_writers[key] = writer;
                 } else {
@@ -133,9 +134,10 @@ fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members
     }
 }
 
-/// Adds an edge from the writer of each version to the transaction that replaced it. `with_anti`
-/// also adds the anti-dependencies: each reader of a version comes before the one that replaced it.
-fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
+/// Adds an edge from the writer of each version to the transaction that replaced it.
+/// `with_anti_dependencies` also adds the anti-dependencies: each reader of a version comes before
+/// the one that replaced it.
+fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti_dependencies: bool) {
     let history = versions.history;
 
     // A write follows the writer and the readers of the version that it replaced.
@@ -145,7 +147,7 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
         }
         let writer = access.transaction;
         graph.link(history.writer(access.replaced), graph.start(writer));
-        if with_anti {
+        if with_anti_dependencies {
             for reader in versions.readers(access.replaced) {
                 graph.link(graph.start(reader), writer);
             }
@@ -155,20 +157,23 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
     // Each key has a chain of versions from its initial one, each known to replace the one before.
     // A write whose position no answer shows cannot be inside that chain, so it follows its end.
     let mut chain_ends = vec![None; history.keys().len()];
-    for access in versions.unplaced() {
+    for access in versions.unordered_writes() {
         let key = access.key as usize;
-        let (last, after_readers) = *chain_ends[key].get_or_insert_with(|| {
-            let last = versions.last_of_chain(history.keys()[key].initial);
-            // The junction saves an edge from each reader to each of these writes.
-            let after_readers = graph.junction();
-            if with_anti {
-                for reader in versions.readers(last) {
+        let (last_version, after_readers) = *chain_ends[key].get_or_insert_with(|| {
+            let last_version = versions.last_of_chain(history.keys()[key].initial);
+            // One helper node saves an edge from each reader to each of these writes.
+            let after_readers = graph.add_junction();
+            if with_anti_dependencies {
+                for reader in versions.readers(last_version) {
                     graph.link(graph.start(reader), after_readers);
                 }
             }
-            (last, after_readers)
+            (last_version, after_readers)
         });
-        graph.link(history.writer(last), graph.start(access.transaction));
+        graph.link(
+            history.writer(last_version),
+            graph.start(access.transaction),
+        );
         graph.link(after_readers, access.transaction);
     }
 }

@@ -57,7 +57,7 @@ impl Graph {
     }
 
     /// The transaction of a node that is no junction.
-    pub(super) fn owner(&self, node: u32) -> Option<u32> {
+    pub(super) fn transaction_of(&self, node: u32) -> Option<u32> {
         let owner = if node < self.transactions {
             node
         } else {
@@ -67,16 +67,16 @@ impl Graph {
     }
 
     /// The transactions along some edges.
-    pub(super) fn owners(&self, edges: &[u32]) -> Vec<u32> {
+    pub(super) fn transactions_along(&self, edges: &[u32]) -> Vec<u32> {
         let ends = edges
             .iter()
             .flat_map(|&edge| self.edges[edge as usize].ends);
-        ends.filter_map(|node| self.owner(node)).collect()
+        ends.filter_map(|node| self.transaction_of(node)).collect()
     }
 
     /// Adds a helper node that belongs to no transaction, and returns it. It connects many nodes to
     /// many others with few edges.
-    pub(super) fn junction(&mut self) -> u32 {
+    pub(super) fn add_junction(&mut self) -> u32 {
         self.first.push([NONE; 2]);
         self.nodes().end - 1
     }
@@ -104,7 +104,7 @@ impl Graph {
         let Edge { ends, next, .. } = self.edges[at as usize];
         for end in [FROM, TO] {
             let before = self
-                .around(ends[end], end)
+                .edges_at(ends[end], end)
                 .take_while(|&(edge, _)| edge != at)
                 .last();
             match before {
@@ -117,7 +117,7 @@ impl Graph {
 
     /// The edges that leave `node` if `end` is [`FROM`], or enter it if `end` is [`TO`], each with
     /// its other node.
-    pub(super) fn around(&self, node: u32, end: usize) -> impl Iterator<Item = (u32, u32)> {
+    pub(super) fn edges_at(&self, node: u32, end: usize) -> impl Iterator<Item = (u32, u32)> {
         let mut at = self.first[node as usize][end];
         std::iter::from_fn(move || {
             let edge = self.edges.get(at as usize)?;
@@ -132,7 +132,7 @@ impl Graph {
 /// A breadth-first search, which keeps its memory from one use to the next.
 pub(super) struct BreadthFirst {
     /// By node: the edge that reached it.
-    by: Vec<u32>,
+    reached_by: Vec<u32>,
     /// The start, and every node that was reached.
     pub(super) reached: Vec<u32>,
     queue: std::collections::VecDeque<(u32, u32)>,
@@ -152,7 +152,7 @@ pub(super) enum EdgeAction {
 impl BreadthFirst {
     pub(super) fn of(graph: &Graph) -> Self {
         BreadthFirst {
-            by: vec![NONE; graph.first.len()],
+            reached_by: vec![NONE; graph.first.len()],
             reached: Vec::new(),
             queue: Default::default(),
             steps: 0,
@@ -160,40 +160,42 @@ impl BreadthFirst {
     }
 
     /// Searches from `start` until `choose` says that an edge arrives, and returns the edges of
-    /// that path, last first. `None` if no edge arrives. The search follows edges forwards if `end`
-    /// is [`FROM`], and backwards if it is [`TO`].
+    /// that path, last first. `None` if no edge arrives. The search follows edges forwards if
+    /// `direction` is [`FROM`], and backwards if it is [`TO`].
     ///
-    /// `choose` gets an edge, the node behind it, and the price so far, which is the number of paid
+    /// `choose` gets an edge, the node behind it, and the cost so far, which is the number of paid
     /// edges. Cheaper paths are tried first.
     pub(super) fn path(
         &mut self,
         graph: &Graph,
         start: u32,
-        end: usize,
+        direction: usize,
         choose: impl Fn(u32, u32, u32) -> EdgeAction,
     ) -> Option<Vec<u32>> {
         // Forget the last search.
         for node in self.reached.drain(..) {
-            self.by[node as usize] = NONE;
+            self.reached_by[node as usize] = NONE;
         }
         self.reached.push(start);
         self.queue.clear();
         self.queue.push_back((start, 0));
 
-        // Free edges go to the front of the queue, so nodes leave it in the order of their prices.
-        while let Some((node, price)) = self.queue.pop_front() {
-            for (edge, next) in graph.around(node, end) {
+        // Free edges go to the front of the queue, so nodes leave it in the order of their costs.
+        while let Some((node, cost)) = self.queue.pop_front() {
+            for (edge, next) in graph.edges_at(node, direction) {
                 self.steps += 1;
-                if self.by[next as usize] != NONE {
+                if self.reached_by[next as usize] != NONE {
                     continue;
                 }
-                match choose(edge, next, price) {
+                match choose(edge, next, cost) {
                     EdgeAction::Skip => continue,
-                    EdgeAction::Free => self.queue.push_front((next, price)),
-                    EdgeAction::Paid => self.queue.push_back((next, price + 1)),
-                    EdgeAction::Arrive => return Some(self.trace_back(graph, edge, start, end)),
+                    EdgeAction::Free => self.queue.push_front((next, cost)),
+                    EdgeAction::Paid => self.queue.push_back((next, cost + 1)),
+                    EdgeAction::Arrive => {
+                        return Some(self.trace_back(graph, edge, start, direction));
+                    }
                 }
-                self.by[next as usize] = edge;
+                self.reached_by[next as usize] = edge;
                 self.reached.push(next);
             }
         }
@@ -210,7 +212,7 @@ impl BreadthFirst {
             if node == start {
                 return path;
             }
-            edge = self.by[node as usize];
+            edge = self.reached_by[node as usize];
         }
     }
 }

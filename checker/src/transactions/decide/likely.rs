@@ -35,8 +35,13 @@ fn sources(versions: &Versions<'_>) -> impl Iterator<Item = (u32, u32)> {
     let reads = versions
         .accesses
         .iter()
-        .filter(|access| access.found != NONE);
-    let all = reads.map(|access| (versions.history.writer(access.found), access.transaction));
+        .filter(|access| access.read_version != NONE);
+    let all = reads.map(|access| {
+        (
+            versions.history.writer(access.read_version),
+            access.transaction,
+        )
+    });
     all.filter(|&(writer, reader)| writer != NONE && writer != reader)
 }
 
@@ -70,7 +75,7 @@ fn from_reads(versions: &Versions<'_>) -> Option<Vec<u32>> {
     let move_down = |times: &mut [u32]| {
         for &node in &sorted {
             let behind = graph
-                .around(node, TO)
+                .edges_at(node, TO)
                 .map(|(_, source)| times[source as usize] + 1);
             times[node as usize] = behind.max().unwrap_or(times[node as usize]);
         }
@@ -79,7 +84,7 @@ fn from_reads(versions: &Versions<'_>) -> Option<Vec<u32>> {
     move_down(&mut late);
     for &node in sorted.iter().rev() {
         let before = graph
-            .around(node, FROM)
+            .edges_at(node, FROM)
             .map(|(_, target)| late[target as usize] - 1);
         late[node as usize] = before.min().unwrap_or(late[node as usize]);
     }

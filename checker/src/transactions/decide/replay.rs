@@ -21,9 +21,9 @@ const TRIES: usize = 32;
 #[derive(Clone, Copy)]
 struct VersionSlot {
     /// How many reads of the version have not happened yet.
-    left: u32,
+    pending_reads: u32,
     /// The first transaction in the list of those that wait.
-    waiting: u32,
+    first_waiter: u32,
 }
 
 struct TransactionReplay<'a> {
@@ -34,15 +34,15 @@ struct TransactionReplay<'a> {
     /// By key: its current version.
     current: Vec<u32>,
     /// For each waiting transaction, the next one that waits for the same version.
-    behind: Vec<u32>,
-    has_happened: Vec<bool>,
+    next_waiter: Vec<u32>,
+    is_executed: Vec<bool>,
     /// The transactions that wait for a completed one of their client.
-    followers: FxHashMap<u32, Vec<u32>>,
-    woken: Vec<u32>,
+    session_waiters: FxHashMap<u32, Vec<u32>>,
+    ready: Vec<u32>,
     /// For each read or write of the transaction being tried, its key's previous version, for
     /// rolling back.
     undo: Vec<u32>,
-    tries: usize,
+    tries_left: usize,
     order: Vec<u32>,
 }
 
@@ -73,7 +73,7 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         {
             waiters.pop();
             // Real time puts the waiter before this transaction.
-            if !replay.has_happened[waiter as usize] {
+            if !replay.is_executed[waiter as usize] {
                 return None;
             }
         }
@@ -83,22 +83,22 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         if span.returned != NEVER {
             last_of_client[history.client(transaction)] = transaction;
         }
-        let previous_waits = replay.has_happened.get(previous as usize) == Some(&false);
+        let previous_waits = previous != NONE && !replay.is_executed[previous as usize];
         if previous_waits && precedence != Precedence::Free {
             replay
-                .followers
+                .session_waiters
                 .entry(previous)
                 .or_default()
                 .push(transaction);
         } else {
-            replay.woken.push(transaction);
+            replay.ready.push(transaction);
         }
 
         // Each transaction that happens may wake others.
-        while let Some(woken) = replay.woken.pop() {
-            replay.attempt(woken)?;
+        while let Some(ready) = replay.ready.pop() {
+            replay.execute_or_wait(ready)?;
         }
-        if precedence == Precedence::RealTime && !replay.has_happened[transaction as usize] {
+        if precedence == Precedence::RealTime && !replay.is_executed[transaction as usize] {
             waiters.push(Reverse((span.returned, transaction)));
         }
     }
@@ -115,12 +115,12 @@ impl<'a> TransactionReplay<'a> {
 
         // A version may be replaced only after all its reads, so they are counted.
         let unread = VersionSlot {
-            left: 0,
-            waiting: NONE,
+            pending_reads: 0,
+            first_waiter: NONE,
         };
         let mut slots = vec![unread; versions.len()];
         for step in history.all_steps() {
-            slots[step.version as usize].left += u32::from(step.reads());
+            slots[step.version as usize].pending_reads += u32::from(step.reads());
         }
 
         // An append that no read shows must not slip in between two elements that a read shows.
@@ -134,12 +134,12 @@ impl<'a> TransactionReplay<'a> {
             slots,
             is_followed,
             current: history.keys().iter().map(|key| key.initial).collect(),
-            behind: vec![0; count],
-            has_happened: vec![false; count],
-            followers: FxHashMap::default(),
-            woken: Vec::new(),
+            next_waiter: vec![0; count],
+            is_executed: vec![false; count],
+            session_waiters: FxHashMap::default(),
+            ready: Vec::new(),
             undo: Vec::new(),
-            tries: TRIES * history.all_steps().len(),
+            tries_left: TRIES * history.all_steps().len(),
             order: Vec::with_capacity(count),
         }
     }
@@ -147,7 +147,7 @@ impl<'a> TransactionReplay<'a> {
     /// A transaction of unknown outcome has committed if an answer shows one of its writes.
     fn is_committed(&self, transaction: u32) -> bool {
         let is_seen = |step: &Step| {
-            self.slots[step.version as usize].left > 0
+            self.slots[step.version as usize].pending_reads > 0
                 || self.history.previous(step.version) != NONE
         };
         match self.history.fate(transaction) {
@@ -158,62 +158,63 @@ impl<'a> TransactionReplay<'a> {
 
     /// Executes a transaction if all its steps can happen now. Otherwise it waits for the version
     /// that is in its way. `None` if the replay has used up its tries and must give up.
-    ///
-    /// The waiters of a version are a linked list, which starts at the `waiting` of its slot and
-    /// goes on through `behind`.
-    fn attempt(&mut self, transaction: u32) -> Option<()> {
+    fn execute_or_wait(&mut self, transaction: u32) -> Option<()> {
         let steps = self.history.steps(transaction);
-        self.tries = self.tries.checked_sub(steps.len())?;
+        self.tries_left = self.tries_left.checked_sub(steps.len())?;
 
         // If a step has to wait for a version, roll back the earlier steps and join its waiters.
         self.undo.clear();
-        if let Err(awaited) = steps.iter().try_for_each(|step| self.take(*step)) {
+        if let Err(awaited) = steps.iter().try_for_each(|step| self.execute_step(*step)) {
             for (step, &version_before) in steps.iter().zip(&self.undo).rev() {
                 self.current[step.key()] = version_before;
-                self.slots[version_before as usize].left += u32::from(step.reads());
+                if step.reads() {
+                    self.slots[version_before as usize].pending_reads += 1;
+                }
             }
-            let waiting = &mut self.slots[awaited as usize].waiting;
-            self.behind[transaction as usize] = std::mem::replace(waiting, transaction);
+            let slot = &mut self.slots[awaited as usize];
+            self.next_waiter[transaction as usize] = slot.first_waiter;
+            slot.first_waiter = transaction;
             return Some(());
         }
 
-        self.has_happened[transaction as usize] = true;
+        self.is_executed[transaction as usize] = true;
         self.order.push(transaction);
 
         // Wake the waiters of each version that the transaction touched, and its client's next
         // transactions.
         for (step, &version_before) in steps.iter().zip(&self.undo) {
             for version in [version_before, step.version] {
-                let mut waiter = std::mem::replace(&mut self.slots[version as usize].waiting, NONE);
+                let mut waiter =
+                    std::mem::replace(&mut self.slots[version as usize].first_waiter, NONE);
                 while waiter != NONE {
-                    self.woken.push(waiter);
-                    waiter = self.behind[waiter as usize];
+                    self.ready.push(waiter);
+                    waiter = self.next_waiter[waiter as usize];
                 }
             }
         }
-        if !self.followers.is_empty()
-            && let Some(followers) = self.followers.remove(&transaction)
+        if !self.session_waiters.is_empty()
+            && let Some(session_waiters) = self.session_waiters.remove(&transaction)
         {
-            self.woken.extend(followers);
+            self.ready.extend(session_waiters);
         }
         Some(())
     }
 
     /// Carries a step out, or names the version that it waits for.
     #[inline]
-    fn take(&mut self, step: Step) -> Result<(), u32> {
+    fn execute_step(&mut self, step: Step) -> Result<(), u32> {
         let current = self.current[step.key()];
         let slot = &mut self.slots[current as usize];
         if step.reads() {
             if current != step.version {
                 return Err(step.version);
             }
-            slot.left -= 1;
+            slot.pending_reads -= 1;
         } else {
             match (step.verb(), self.history.previous(step.version)) {
                 (Verb::Append, NONE) if self.is_followed[current as usize] => return Err(current),
                 (_, previous) if previous != NONE && previous != current => return Err(previous),
-                _ if slot.left > 0 => return Err(current),
+                _ if slot.pending_reads > 0 => return Err(current),
                 _ => self.current[step.key()] = step.version,
             }
         }

@@ -60,10 +60,10 @@ pub(super) fn order(
     sorted: &[u32],
     meter: &mut Meter<'_>,
 ) -> Result<Vec<u32>, Setback> {
-    let chains = versions.unplaced().map(|access| Chain {
+    let chains = versions.unordered_writes().map(|access| Chain {
         key: access.key,
         writer: access.transaction,
-        last: versions.last_of_chain(access.made),
+        last: versions.last_of_chain(access.written_version),
     });
     let mut chains: Vec<Chain> = chains.collect();
     let mut search = VersionSearch {
@@ -205,7 +205,7 @@ impl VersionSearch<'_, '_> {
             .filter_map(|&edge| ground(order.graph.edges[edge as usize].cause));
         Some(
             self.grounds
-                .derive(order.graph.owners(&path), premises.collect()),
+                .derive(order.graph.transactions_along(&path), premises.collect()),
         )
     }
 

@@ -14,9 +14,9 @@ pub(crate) struct Spines {
     /// For each key, whether its reads disagree, so that they are not all prefixes of one list.
     pub(crate) is_forked: Vec<bool>,
     /// For each key, the last version of the longest list that was read.
-    pub(super) ends: Vec<u32>,
+    pub(super) last_versions: Vec<u32>,
     /// By version: the length of the list that it ends; `NONE` if it is unread.
-    pub(super) places: Vec<u32>,
+    pub(super) list_lengths: Vec<u32>,
     /// By version: a transaction that saw it.
     pub(crate) witnesses: Vec<u32>,
 }
@@ -41,44 +41,26 @@ impl Spines {
                 .map(|transaction| history.fate(transaction).happened())
                 .collect(),
             is_forked: vec![false; history.keys().len()],
-            ends: history.keys().iter().map(|key| key.initial).collect(),
-            places: vec![NONE; version_count],
+            last_versions: history.keys().iter().map(|key| key.initial).collect(),
+            list_lengths: vec![NONE; version_count],
             witnesses: vec![NONE; version_count],
         };
         for key in history.keys() {
-            spines.places[key.initial as usize] = 0;
+            spines.list_lengths[key.initial as usize] = 0;
         }
 
         let mut new_elements = Vec::new();
         for (reader, read) in reads(history) {
-            let key = read.key();
-            let mut version = read.version;
             // A number beyond all versions stands for a list whose order contradicts another read.
-            if version as usize >= version_count {
-                spines.take_odd(history, reader, read, flaws);
-                continue;
-            }
-
-            // Go back through the elements that no earlier read has shown. The list has forked
-            // unless they continue its longest answer.
-            while spines.places.get(version as usize) == Some(&NONE) {
-                new_elements.push(version);
-                version = history.previous(version);
-            }
-            if !new_elements.is_empty() && history.keys()[key].is_list {
-                spines.is_forked[key] |= spines.ends[key] != version;
-                spines.ends[key] = read.version;
-            }
-
-            let known_length = spines.places.get(version as usize).copied().unwrap_or(0);
-            for (place, version) in (known_length + 1..).zip(new_elements.drain(..).rev()) {
-                spines.places[version as usize] = place;
-                spines.see(history, reader, key, version, flaws);
+            if read.version as usize >= version_count {
+                spines.record_conflicting_read(history, reader, read, flaws);
+            } else {
+                spines.record_read(history, reader, read, &mut new_elements, flaws);
             }
         }
 
         // Report at most two keys whose reads disagree, because each takes a pass over the history.
-        for key in (0..spines.ends.len())
+        for key in (0..spines.last_versions.len())
             .filter(|key| spines.is_forked[*key])
             .take(2)
         {
@@ -87,13 +69,61 @@ impl Spines {
         spines
     }
 
+    /// Records the elements that `read` is the first to show. Each version is one element, and
+    /// links to the one before it. `new_elements` is an empty buffer, which saves allocations.
+    fn record_read(
+        &mut self,
+        history: &Transactions,
+        reader: u32,
+        read: Step,
+        new_elements: &mut Vec<u32>,
+        flaws: &mut Flaws,
+    ) {
+        let key = read.key();
+
+        // Go back to the prefix that earlier reads have shown.
+        let mut prefix_end = read.version;
+        while self.is_unread(prefix_end) {
+            new_elements.push(prefix_end);
+            prefix_end = history.previous(prefix_end);
+        }
+
+        // The list has forked unless the new elements continue its longest answer.
+        if !new_elements.is_empty() && history.keys()[key].is_list {
+            self.is_forked[key] |= self.last_versions[key] != prefix_end;
+            self.last_versions[key] = read.version;
+        }
+
+        let mut length = self
+            .list_lengths
+            .get(prefix_end as usize)
+            .copied()
+            .unwrap_or(0);
+        while let Some(version) = new_elements.pop() {
+            length += 1;
+            self.list_lengths[version as usize] = length;
+            self.record_seen(history, reader, key, version, flaws);
+        }
+    }
+
+    /// Whether a version exists, and no read has shown it yet.
+    fn is_unread(&self, version: u32) -> bool {
+        self.list_lengths.get(version as usize) == Some(&NONE)
+    }
+
     /// Handles a list read that does not fit the key's order of versions: marks the key as forked,
     /// records each element as seen, and reports duplicates.
-    fn take_odd(&mut self, history: &Transactions, reader: u32, read: Step, flaws: &mut Flaws) {
+    fn record_conflicting_read(
+        &mut self,
+        history: &Transactions,
+        reader: u32,
+        read: Step,
+        flaws: &mut Flaws,
+    ) {
         self.is_forked[read.key()] = true;
         let mut met = FxHashSet::default();
         for version in history.elements(read) {
-            self.see(history, reader, read.key(), version, flaws);
+            self.record_seen(history, reader, read.key(), version, flaws);
             if !met.insert(version) {
                 let suspects = [reader, history.writer(version)];
                 flaws.note(Kind::Duplicate, read.key(), version, &suspects);
@@ -102,7 +132,7 @@ impl Spines {
     }
 
     /// Notes that `reader` saw a version. That shows that its writer committed, or else is a flaw.
-    fn see(
+    fn record_seen(
         &mut self,
         history: &Transactions,
         reader: u32,

@@ -16,13 +16,13 @@ pub(crate) struct Access {
     pub(crate) transaction: u32,
     pub(crate) key: u32,
     /// The version that the transaction read, without its own elements.
-    pub(crate) found: u32,
+    pub(crate) read_version: u32,
     /// The last version that the transaction wrote.
-    pub(crate) made: u32,
+    pub(crate) written_version: u32,
     /// The version that the transaction's first write replaced.
     pub(crate) replaced: u32,
     /// The next access that found the same version.
-    next_finder: u32,
+    next_reader: u32,
 }
 
 /// The versions of a history, as far as their order is certain.
@@ -32,11 +32,11 @@ pub(crate) struct Versions<'a> {
     pub(crate) flaws: Flaws,
     /// The accesses of committed transactions, by transaction and then by key.
     pub(crate) accesses: Vec<Access>,
-    starts: Vec<u32>,
+    access_starts: Vec<u32>,
     /// By version: the one that replaced it.
-    pub(super) next: Vec<u32>,
+    pub(super) replaced_by: Vec<u32>,
     /// By version: an access that found it.
-    found_by: Vec<u32>,
+    first_reader: Vec<u32>,
     stages: Vec<WriteStage>,
 }
 
@@ -60,9 +60,9 @@ impl<'a> Versions<'a> {
             spines: Spines::find(history, &mut flaws),
             flaws,
             accesses: Vec::new(),
-            starts: vec![0],
-            next: vec![NONE; count],
-            found_by: vec![NONE; count],
+            access_starts: vec![0],
+            replaced_by: vec![NONE; count],
+            first_reader: vec![NONE; count],
             stages: vec![WriteStage::Unwritten; count],
         };
 
@@ -82,24 +82,24 @@ impl<'a> Versions<'a> {
             // The sort is stable, so the steps on one key keep their order.
             steps.sort_by_key(|step| step.key());
             for on_key in steps.chunk_by(|a, b| a.key() == b.key()) {
-                let access = versions.follow(transaction, on_key);
-                versions.enter(access);
+                let access = versions.summarize_steps(transaction, on_key);
+                versions.record_access(access);
             }
-            versions.starts.push(number(versions.accesses.len()));
+            versions.access_starts.push(number(versions.accesses.len()));
         }
 
         versions.note_intermediates();
         versions
     }
 
-    /// Sums up a transaction's `steps` on one key: the version that it `found` there, the last one
-    /// that it `made`, and the one that its first write `replaced`. Each is `NONE` if the steps do
-    /// not show it. Notes a flaw where the steps contradict each other.
-    fn follow(&mut self, transaction: u32, steps: &[Step]) -> Access {
+    /// Sums up a transaction's `steps` on one key: the version that it read, the last one that it
+    /// wrote, and the one that its first write replaced. Each is `NONE` if the steps do not show
+    /// it. Notes a flaw where the steps contradict each other.
+    fn summarize_steps(&mut self, transaction: u32, steps: &[Step]) -> Access {
         let history = self.history;
         let key = steps[0].key();
-        let mut found = NONE;
-        let mut made = NONE;
+        let mut read_version = NONE;
+        let mut written_version = NONE;
         let mut replaced = NONE;
 
         for step in steps {
@@ -108,94 +108,103 @@ impl<'a> Versions<'a> {
             // Each write after the first must directly follow the transaction's previous one.
             if !step.reads() {
                 let previous = history.previous(version);
-                if made == NONE {
+                if written_version == NONE {
                     replaced = previous;
                 } else {
-                    self.stages[made as usize] = WriteStage::Intermediate;
-                    if previous != NONE && previous != made {
+                    self.stages[written_version as usize] = WriteStage::Intermediate;
+                    if previous != NONE && previous != written_version {
                         let suspects = [transaction, history.writer(previous)];
                         self.flaws.note(Kind::Torn, key, version, &suspects);
                     }
                 }
                 self.stages[version as usize] = WriteStage::Final;
-                made = version;
+                written_version = version;
                 continue;
             }
 
             // A read must show the transaction's last write, and none that it has yet to make.
-            let is_own = history.writer(version) == transaction;
-            if is_own && self.stages[version as usize] == WriteStage::Unwritten {
+            let is_own_write = history.writer(version) == transaction;
+            if is_own_write && self.stages[version as usize] == WriteStage::Unwritten {
                 self.flaws.note(Kind::Future, key, version, &[transaction]);
-            } else if made != NONE && version != made {
-                self.flaws.note(Kind::OwnUnseen, key, made, &[transaction]);
+            } else if written_version != NONE && version != written_version {
+                self.flaws
+                    .note(Kind::OwnUnseen, key, written_version, &[transaction]);
             }
 
             // Apart from the transaction's own writes, all its reads must show the same version.
-            let foreign = if is_own { replaced } else { version };
-            if found == NONE {
-                found = foreign;
-            } else if foreign != NONE && foreign != found {
-                let suspects = [transaction, history.writer(found), history.writer(foreign)];
-                self.flaws.note(Kind::Unrepeatable, key, found, &suspects);
+            let external_version = if is_own_write { replaced } else { version };
+            if read_version == NONE {
+                read_version = external_version;
+            } else if external_version != NONE && external_version != read_version {
+                let suspects = [
+                    transaction,
+                    history.writer(read_version),
+                    history.writer(external_version),
+                ];
+                self.flaws
+                    .note(Kind::Unrepeatable, key, read_version, &suspects);
             }
         }
 
         Access {
             transaction,
             key: number(key),
-            found,
-            made,
+            read_version,
+            written_version,
             replaced,
-            next_finder: NONE,
+            next_reader: NONE,
         }
     }
 
-    /// Stores what one transaction did with one key: it `found` a version unless that is `NONE`,
-    /// and likewise `made` one. Notes a flaw if another writer has read or replaced the same
-    /// version.
-    fn enter(&mut self, mut access: Access) {
+    /// Stores what one transaction did with one key. Notes a flaw if another writer has read or
+    /// replaced the same version.
+    fn record_access(&mut self, mut access: Access) {
         let Access {
             transaction,
-            found,
-            made,
+            read_version,
+            written_version,
             ..
         } = access;
         let history = self.history;
         let key = access.key as usize;
+        let has_read = read_version != NONE;
+        let has_written = written_version != NONE;
 
         // A transaction that reads a key and writes it replaces the version that it read.
-        if made != NONE && access.replaced == NONE {
-            access.replaced = found;
+        if has_written && access.replaced == NONE {
+            access.replaced = read_version;
         }
 
         // If two writers have read the same version, one update is lost.
-        if made != NONE && found != NONE && self.flaws.wants(Kind::LostUpdate) {
-            let rival = self.finders(found).find(|other| other.made != NONE);
+        if has_written && has_read && self.flaws.wants(Kind::LostUpdate) {
+            let rival = self
+                .reading_accesses(read_version)
+                .find(|other| other.written_version != NONE);
             if let Some(rival) = rival.map(|other| other.transaction) {
                 self.flaws
-                    .note(Kind::LostUpdate, key, found, &[rival, transaction]);
+                    .note(Kind::LostUpdate, key, read_version, &[rival, transaction]);
             }
         }
 
-        // A version has one successor, and a writer must not have read another one than it
-        // replaced.
         if access.replaced != NONE {
-            let rival = std::mem::replace(&mut self.next[access.replaced as usize], made);
-            let changed_since_read = found != NONE && found != access.replaced;
-            if rival != NONE || changed_since_read {
-                let other = history.writer(if rival == NONE {
-                    access.replaced
-                } else {
-                    rival
-                });
+            let rival_version = self.replaced_by[access.replaced as usize];
+            self.replaced_by[access.replaced as usize] = written_version;
+            if rival_version != NONE {
+                // Two writers have replaced the same version.
+                let suspects = [transaction, history.writer(rival_version)];
                 self.flaws
-                    .note(Kind::Overtaken, key, made, &[transaction, other]);
+                    .note(Kind::Overtaken, key, written_version, &suspects);
+            } else if has_read && read_version != access.replaced {
+                // The key changed between the read and the write.
+                let suspects = [transaction, history.writer(access.replaced)];
+                self.flaws
+                    .note(Kind::Overtaken, key, written_version, &suspects);
             }
         }
 
         // Put the access at the head of the list of those that found its version.
-        if let Some(first) = self.found_by.get_mut(found as usize) {
-            access.next_finder = std::mem::replace(first, number(self.accesses.len()));
+        if let Some(first) = self.first_reader.get_mut(read_version as usize) {
+            access.next_reader = std::mem::replace(first, number(self.accesses.len()));
         }
         self.accesses.push(access);
     }
@@ -227,7 +236,7 @@ impl<'a> Versions<'a> {
     }
 
     /// Whether a transaction counts as committed. Read uncommitted shows writes that never commit.
-    pub(crate) fn takes_part(&self, transaction: u32, rule: Rule) -> bool {
+    pub(crate) fn counts_as_committed(&self, transaction: u32, rule: Rule) -> bool {
         match rule {
             Rule::ReadUncommitted => self.history.fate(transaction).happened(),
             _ => self.spines.is_committed[transaction as usize],
@@ -237,7 +246,7 @@ impl<'a> Versions<'a> {
     /// The accesses of a transaction, by key.
     pub(crate) fn of_transaction(&self, transaction: u32) -> &[Access] {
         let at = transaction as usize;
-        &self.accesses[self.starts[at] as usize..self.starts[at + 1] as usize]
+        &self.accesses[self.access_starts[at] as usize..self.access_starts[at + 1] as usize]
     }
 
     /// A transaction's access to a key.
@@ -250,30 +259,31 @@ impl<'a> Versions<'a> {
         )
     }
 
-    fn finders(&self, version: u32) -> impl Iterator<Item = &Access> {
+    fn reading_accesses(&self, version: u32) -> impl Iterator<Item = &Access> {
         let access = |at: u32| self.accesses.get(at as usize);
-        std::iter::successors(access(self.found_by[version as usize]), move |finder| {
-            access(finder.next_finder)
+        std::iter::successors(access(self.first_reader[version as usize]), move |reader| {
+            access(reader.next_reader)
         })
     }
 
     /// The transactions that found a version.
     pub(super) fn readers(&self, version: u32) -> impl Iterator<Item = u32> {
-        self.finders(version).map(|access| access.transaction)
+        self.reading_accesses(version)
+            .map(|access| access.transaction)
     }
 
     /// The last of the versions that follow each other from one that replaced none.
     pub(super) fn last_of_chain(&self, mut version: u32) -> u32 {
-        while self.next[version as usize] != NONE {
-            version = self.next[version as usize];
+        while self.replaced_by[version as usize] != NONE {
+            version = self.replaced_by[version as usize];
         }
         version
     }
 
     /// The writes whose place no answer shows: blind writes, and unread appends.
-    pub(super) fn unplaced(&self) -> impl Iterator<Item = &Access> {
+    pub(super) fn unordered_writes(&self) -> impl Iterator<Item = &Access> {
         self.accesses
             .iter()
-            .filter(|access| access.made != NONE && access.replaced == NONE)
+            .filter(|access| access.written_version != NONE && access.replaced == NONE)
     }
 }

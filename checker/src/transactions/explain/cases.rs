@@ -4,7 +4,7 @@
 use testimony_core::compact::transactions::NONE;
 use testimony_core::{Level, Transactions};
 
-use super::words::{Account, found_nothing, t, wrote_version};
+use super::words::{ViolationText, describe_empty_read, describe_write_of, transaction_name};
 use crate::transactions::decide::attribution::causes::Causes;
 
 /// The most cases that an explanation lists.
@@ -14,21 +14,21 @@ const CASES_MAX: usize = 8;
 #[derive(Clone)]
 struct CauseCase {
     /// For each read that found nothing, the version that it saw in this case.
-    seen: Vec<u32>,
+    chosen_versions: Vec<u32>,
     /// The choices in words.
     premises: Vec<String>,
 }
 
 /// Explains a violation that depends on open reads: those that found nothing, and may have seen any
-/// of several versions. Each choice of versions is a case, which `tell` explains. The result has
-/// the sentences of all cases, and the name and the dependencies of the last.
+/// of several versions. Each choice of versions is a case, which `explain_case` explains. The
+/// result has the sentences of all cases, and the name and the dependencies of the last.
 ///
-/// `None` if there is no open read, there are too many cases, or `tell` cannot explain one.
-pub(super) fn account(
+/// `None` if there is no open read, there are too many cases, or `explain_case` cannot explain one.
+pub(super) fn describe_violation(
     history: &Transactions,
     level: Level,
-    tell: &dyn Fn(&Transactions) -> Option<Account>,
-) -> Option<Account> {
+    explain_case: &dyn Fn(&Transactions) -> Option<ViolationText>,
+) -> Option<ViolationText> {
     let open_reads: Vec<_> = history
         .absences()
         .iter()
@@ -43,32 +43,37 @@ pub(super) fn account(
     let causes = Causes::at(history, level);
     let mut sentences = Vec::new();
     let mut cases = vec![CauseCase {
-        seen: vec![NONE; history.absences().len()],
+        chosen_versions: vec![NONE; history.absences().len()],
         premises: Vec::new(),
     }];
     for &(read, absence) in &open_reads {
-        let reader = t(absence.transaction);
+        let reader = transaction_name(absence.transaction);
         let key = absence.step.key();
-        let possible = causes.of(absence);
-        if cases.len() * possible.len() > CASES_MAX {
+        let possible_versions = causes.of(absence);
+        if cases.len() * possible_versions.len() > CASES_MAX {
             return None;
         }
 
-        let said = found_nothing(history, absence.transaction, absence.step);
-        sentences.push(if possible.len() < history.causes(absence).count() {
-            format!("{said}. Its other causes were overwritten before, or came later.")
-        } else {
-            format!("{said}.")
-        });
+        let read_text = describe_empty_read(history, absence.transaction, absence.step);
+        sentences.push(
+            if possible_versions.len() < history.causes(absence).count() {
+                format!("{read_text}. Its other causes were overwritten before, or came later.")
+            } else {
+                format!("{read_text}.")
+            },
+        );
 
         let mut split_cases = Vec::new();
         for case in &cases {
-            for &version in &possible {
+            for &version in &possible_versions {
                 let mut case = case.clone();
-                case.seen[read] = version;
+                case.chosen_versions[read] = version;
                 case.premises.push(match history.writer(version) {
                     NONE => format!("{reader} saw the key as it was at first"),
-                    _ => format!("{reader} saw that {}", wrote_version(history, key, version)),
+                    _ => format!(
+                        "{reader} saw that {}",
+                        describe_write_of(history, key, version)
+                    ),
                 });
                 split_cases.push(case);
             }
@@ -79,18 +84,22 @@ pub(super) fn account(
     // Every case must lead to a contradiction. A single case needs no premises.
     let mut last = None;
     let is_single_case = cases.len() == 1;
-    for CauseCase { seen, premises } in cases {
-        let mut told = tell(&history.seeing(&seen))?;
+    for CauseCase {
+        chosen_versions,
+        premises,
+    } in cases
+    {
+        let mut explanation = explain_case(&history.seeing(&chosen_versions))?;
         if is_single_case {
-            sentences.append(&mut told.sentences);
+            sentences.append(&mut explanation.sentences);
         } else {
             let premises = premises.join(" and ");
-            let reasons = told.sentences.join(" ");
-            sentences.push(format!("If {premises}, {}. {reasons}", told.gist));
-            told.gist =
+            let reasons = explanation.sentences.join(" ");
+            sentences.push(format!("If {premises}, {}. {reasons}", explanation.summary));
+            explanation.summary =
                 "every way to explain what was found absent leads to a contradiction".into();
         }
-        last = Some(told);
+        last = Some(explanation);
     }
-    Some(Account { sentences, ..last? })
+    Some(ViolationText { sentences, ..last? })
 }

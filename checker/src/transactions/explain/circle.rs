@@ -7,7 +7,7 @@ use testimony_core::compact::transactions::Step;
 use testimony_core::{Level, Rule, Verb};
 
 use super::facts::{Fact, Facts};
-use super::words::{Account, t};
+use super::words::{ViolationText, transaction_name};
 use crate::spec::explanation::Why;
 use crate::transactions::assessment::Dependency;
 use crate::transactions::decide::versions::Versions;
@@ -18,7 +18,7 @@ const PAIRS_MAX: usize = 60;
 /// Explains a violation by a cycle of dependencies that the level forbids; `None` if it finds none.
 /// The cycle may rely on lemmas, which are told first. A lemma orders two writes whose order no
 /// answer shows, because the other order would close a cycle too.
-pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> {
+pub(super) fn describe_violation(versions: &Versions<'_>, level: Level) -> Option<ViolationText> {
     let facts = Facts::of(versions, level);
     let rule = level.rule();
     let mut lemmas = forced_orders(&facts, rule)?;
@@ -26,19 +26,19 @@ pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> 
     // Drop the lemmas that the argument can do without.
     for at in (0..lemmas.len()).rev() {
         let lemma = lemmas.remove(at);
-        if argue(&facts, &lemmas, rule).is_none() {
+        if derive_cycle(&facts, &lemmas, rule).is_none() {
             lemmas.insert(at, lemma);
         }
     }
 
-    let (mut sentences, cycle) = argue(&facts, &lemmas, rule)?;
+    let (mut sentences, cycle) = derive_cycle(&facts, &lemmas, rule)?;
     let mut dependencies = Vec::new();
     for fact in &cycle {
         sentences.push(format!(
             "{}; so {} came before {}.",
             fact.text,
-            t(fact.from),
-            t(fact.to)
+            transaction_name(fact.from),
+            transaction_name(fact.to)
         ));
         dependencies.push(Dependency {
             from: fact.from,
@@ -48,19 +48,22 @@ pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> 
         });
     }
 
-    let (name, anomaly) = names(&cycle, rule);
-    let members: Vec<String> = cycle.iter().map(|fact| t(fact.from)).collect();
-    let gist = match &members[..] {
+    let (name, anomaly) = anomaly_names(&cycle, rule);
+    let members: Vec<String> = cycle
+        .iter()
+        .map(|fact| transaction_name(fact.from))
+        .collect();
+    let summary = match &members[..] {
         [one, other] => format!("{one} and {other} must each come before the other"),
         _ => format!(
             "each of {} must come before the next, and the last before the first",
             members.join(", ")
         ),
     };
-    Some(Account {
+    Some(ViolationText {
         name,
         anomalies: vec![anomaly],
-        gist,
+        summary,
         sentences,
         dependencies,
     })
@@ -108,7 +111,11 @@ fn cycle_if_reversed(
 }
 
 /// A sentence for each lemma, and the cycle that they lead to.
-fn argue(facts: &Facts<'_>, lemmas: &[[Step; 2]], rule: Rule) -> Option<(Vec<String>, Vec<Fact>)> {
+fn derive_cycle(
+    facts: &Facts<'_>,
+    lemmas: &[[Step; 2]],
+    rule: Rule,
+) -> Option<(Vec<String>, Vec<Fact>)> {
     let mut known = facts.certain();
     let mut sentences = Vec::new();
     for &lemma in lemmas {
@@ -205,7 +212,9 @@ fn may_follow(rule: Rule, first: &Fact, last: &Fact, next: &Fact) -> bool {
         Rule::ConsistentView => closes || !is_anti,
         Rule::Causal => closes || is_seen,
         Rule::ReadAtomic => closes || (is_after_anti && is_seen),
-        Rule::MonotonicView => closes || (is_after_anti && is_read && next.at < last.at),
+        Rule::MonotonicView => {
+            closes || (is_after_anti && is_read && next.read_index < last.read_index)
+        }
     }
 }
 
@@ -219,7 +228,7 @@ fn count(cycle: &[Fact], why: Why) -> usize {
 }
 
 /// The common name of a cycle's anomaly, and Adya's name for it with Elle's suffix.
-fn names(cycle: &[Fact], rule: Rule) -> (&'static str, String) {
+fn anomaly_names(cycle: &[Fact], rule: Rule) -> (&'static str, String) {
     let has = |why| count(cycle, why) > 0;
     let is_anti = |at: usize| cycle[at % cycle.len()].why == Why::Missed;
     let steps = || cycle.iter().filter_map(|fact| fact.step);

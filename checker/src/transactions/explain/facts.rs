@@ -3,7 +3,7 @@
 use testimony_core::compact::transactions::{NONE, Step};
 use testimony_core::{Level, Precedence, Rule, Value, Verb};
 
-use super::words::{did, key, t, value, wrote};
+use super::words::{describe_step, describe_write, key, transaction_name, value};
 use crate::spec::explanation::Why;
 use crate::transactions::decide::spines::reads;
 use crate::transactions::decide::versions::Versions;
@@ -17,7 +17,7 @@ pub(super) struct Fact {
     /// The read or write that shows the dependency.
     pub(super) step: Option<Step>,
     /// The index, among all reads, of the read that shows the dependency; 0 if none does.
-    pub(super) at: usize,
+    pub(super) read_index: usize,
     pub(super) text: String,
 }
 
@@ -34,7 +34,7 @@ impl<'a> Facts<'a> {
         let history = versions.history;
         let members = history
             .numbers()
-            .filter(|&transaction| versions.takes_part(transaction, level.rule()));
+            .filter(|&transaction| versions.counts_as_committed(transaction, level.rule()));
         let writes = members
             .flat_map(|transaction| history.steps(transaction))
             .filter(|step| !step.reads());
@@ -58,13 +58,14 @@ impl<'a> Facts<'a> {
     pub(super) fn certain(&self) -> Vec<Fact> {
         let history = self.versions.history;
         let mut facts = Vec::new();
-        for (at, &(reader, read)) in self.reads.iter().enumerate() {
-            self.shown_by(reader, read, at, &mut facts);
+        for (read_index, &(reader, read)) in self.reads.iter().enumerate() {
+            self.add_facts_of_read(reader, read, read_index, &mut facts);
         }
         let members = || {
-            history
-                .numbers()
-                .filter(|&transaction| self.versions.takes_part(transaction, self.level.rule()))
+            history.numbers().filter(|&transaction| {
+                self.versions
+                    .counts_as_committed(transaction, self.level.rule())
+            })
         };
         for to in members() {
             facts.extend(
@@ -78,15 +79,15 @@ impl<'a> Facts<'a> {
     }
 
     /// Adds to `facts` the dependencies that one read of the transaction `reader` shows, each with
-    /// its sentence. `at` is the read's index among all reads.
-    fn shown_by(&self, reader: u32, read: Step, at: usize, facts: &mut Vec<Fact>) {
+    /// its sentence. `read_index` is the read's index among all reads.
+    fn add_facts_of_read(&self, reader: u32, read: Step, read_index: usize, facts: &mut Vec<Fact>) {
         let history = self.versions.history;
-        let shown = history.elements(read);
+        let answer = history.elements(read);
         let is_list = history.keys()[read.key()].is_list;
 
         // A write that the read does not show has its place after all that it shows.
-        let place_in_answer = |write: Step| {
-            shown
+        let index_in_answer = |write: Step| {
+            answer
                 .iter()
                 .take_while(|version| **version != write.version)
                 .count()
@@ -98,14 +99,14 @@ impl<'a> Facts<'a> {
             .filter(|write| write.key() == read.key());
 
         // Where the level allows phantoms, a row that a query missed orders nothing.
-        let mut note = |from, to, why, text| {
+        let mut add_fact = |from, to, why, text| {
             if why != Why::Missed || self.is_binding(read) {
                 facts.push(Fact {
                     from,
                     to,
                     why,
                     step: Some(read),
-                    at,
+                    read_index,
                     text,
                 });
             }
@@ -115,35 +116,35 @@ impl<'a> Facts<'a> {
         } else {
             ""
         };
-        let reader_name = t(reader) + query;
+        let reader_name = transaction_name(reader) + query;
 
         for write in writes.clone() {
             let writer = self.writer(write);
-            let write_text = wrote(history, write);
+            let write_text = describe_write(history, write);
             let replaced = self
                 .versions
                 .access(writer, read.key())
-                .map_or(NONE, |access| access.found);
+                .map_or(NONE, |access| access.read_version);
 
             // The read comes after a write that it shows. It comes before one that is certainly
             // newer than its answer.
-            let is_shown = place_in_answer(write) < shown.len();
+            let is_shown = index_in_answer(write) < answer.len();
             if is_shown {
                 let text = if read.is_left_out() {
                     format!(
                         "{}, so it saw that {write_text}",
-                        did(history, reader, read)
+                        describe_step(history, reader, read)
                     )
                 } else {
                     format!("{reader_name} saw that {write_text}")
                 };
-                note(writer, reader, Why::ReadsFrom, text);
-            } else if is_list || shown.is_empty() {
+                add_fact(writer, reader, Why::ReadsFrom, text);
+            } else if is_list || answer.is_empty() {
                 let text = format!("{reader_name} did not see that {write_text}");
-                note(reader, writer, Why::Missed, text);
+                add_fact(reader, writer, Why::Missed, text);
             } else if replaced == read.version {
-                let text = self.overwritten(reader, read, write);
-                note(reader, writer, Why::Missed, text);
+                let text = self.describe_overwrite(reader, read, write);
+                add_fact(reader, writer, Why::Missed, text);
             }
 
             // Only a list also shows the order of its writes.
@@ -152,27 +153,27 @@ impl<'a> Facts<'a> {
             }
             for later in writes
                 .clone()
-                .filter(|later| place_in_answer(write) < place_in_answer(*later))
+                .filter(|later| index_in_answer(write) < index_in_answer(*later))
             {
                 let text = format!(
                     "{write_text} before {} appended {}, as {reader_name}'s read of {} shows",
-                    t(self.writer(later)),
+                    transaction_name(self.writer(later)),
                     value(&history.value(later.version)),
                     value(&history.micro(read).value)
                 );
-                note(writer, self.writer(later), Why::WriteOrder, text);
+                add_fact(writer, self.writer(later), Why::WriteOrder, text);
             }
         }
     }
 
-    fn overwritten(&self, reader: u32, read: Step, write: Step) -> String {
+    fn describe_overwrite(&self, reader: u32, read: Step, write: Step) -> String {
         let history = self.versions.history;
-        let writer = t(self.writer(write));
+        let writer = transaction_name(self.writer(write));
         let new = value(&history.value(write.version));
-        let found = did(history, reader, read);
+        let read_text = describe_step(history, reader, read);
         match history.value(write.version) {
-            Value::Null => format!("{found}, which {writer} deleted afterwards"),
-            _ => format!("{found}, which {writer} overwrote with {new}"),
+            Value::Null => format!("{read_text}, which {writer} deleted afterwards"),
+            _ => format!("{read_text}, which {writer} overwrote with {new}"),
         }
     }
 
@@ -188,28 +189,36 @@ impl<'a> Facts<'a> {
         let precedence = self.level.precedence();
         let spans = history.spans();
         let is_earlier = spans[from as usize].returned < spans[to as usize].called;
-        let is_session =
+        let is_same_session =
             history.client(from) == history.client(to) && history.fate(from).happened();
         let why = match precedence {
-            Precedence::Session | Precedence::RealTime if is_session => Why::Session,
+            Precedence::Session | Precedence::RealTime if is_same_session => Why::Session,
             Precedence::RealTime | Precedence::PerKey if is_earlier => Why::RealTime,
-            Precedence::PerKey if is_session => Why::Session,
+            Precedence::PerKey if is_same_session => Why::Session,
             _ => return None,
         };
         let mut text = if why == Why::Session {
-            format!("One process ran {} and then {}", t(from), t(to))
+            format!(
+                "One process ran {} and then {}",
+                transaction_name(from),
+                transaction_name(to)
+            )
         } else {
-            format!("{} returned before {} was called", t(from), t(to))
+            format!(
+                "{} returned before {} was called",
+                transaction_name(from),
+                transaction_name(to)
+            )
         };
 
         // A level that holds per key orders only the transactions that share one.
         if precedence == Precedence::PerKey {
-            let shared = history
+            let shared_key = history
                 .steps(from)
                 .iter()
                 .map(|step| step.key())
                 .find(|&key| self.versions.access(to, key).is_some())?;
-            text = format!("{text}, and both use {}", key(history, shared));
+            text = format!("{text}, and both use {}", key(history, shared_key));
         }
 
         Some(Fact {
@@ -217,7 +226,7 @@ impl<'a> Facts<'a> {
             to,
             why,
             step: None,
-            at: 0,
+            read_index: 0,
             text,
         })
     }
@@ -226,7 +235,7 @@ impl<'a> Facts<'a> {
     pub(super) fn open_pairs(&self) -> Vec<[Step; 2]> {
         let is_open = |write: &Step| {
             let access = self.versions.access(self.writer(*write), write.key());
-            access.is_some_and(|access| access.made == write.version)
+            access.is_some_and(|access| access.written_version == write.version)
                 && self.versions.history.previous(write.version) == NONE
         };
         let open = || self.writes.iter().copied().filter(is_open);
@@ -241,24 +250,28 @@ impl<'a> Facts<'a> {
         let from = self.writer(earlier);
         let to = self.writer(later);
         let key = key(self.versions.history, later.key());
-        let text = format!("{} wrote {key} before {} did", t(from), t(to));
+        let text = format!(
+            "{} wrote {key} before {} did",
+            transaction_name(from),
+            transaction_name(to)
+        );
         let mut facts = vec![Fact {
             from,
             to,
             why: Why::WriteOrder,
             step: Some(later),
-            at: 0,
+            read_index: 0,
             text,
         }];
-        for (at, &(from, read)) in self.reads.iter().enumerate() {
+        for (read_index, &(from, read)) in self.reads.iter().enumerate() {
             if read.version == earlier.version && from != to && self.is_binding(read) {
-                let text = self.overwritten(from, read, later);
+                let text = self.describe_overwrite(from, read, later);
                 facts.push(Fact {
                     from,
                     to,
                     why: Why::Missed,
                     step: Some(read),
-                    at,
+                    read_index,
                     text,
                 });
             }

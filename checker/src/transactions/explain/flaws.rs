@@ -2,15 +2,15 @@
 
 use testimony_core::{Transactions, Value};
 
-use super::words::{Account, did, key, t, value};
+use super::words::{ViolationText, describe_step, key, transaction_name, value};
 use crate::spec::explanation::Why;
 use crate::transactions::assessment::Dependency;
 use crate::transactions::decide::flaw::{Flaw, Kind};
 
 /// Explains an anomaly that shows on a single key and needs no cycle, such as a read of an aborted
 /// write. The history must be shrunk, since every transaction on that key gets a sentence.
-pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
-    let (name, gist) = headline(history, flaw);
+pub(super) fn describe_violation(history: &Transactions, flaw: &Flaw) -> ViolationText {
+    let (name, summary) = headline(history, flaw);
     let mut sentences = Vec::new();
     let mut dependencies = Vec::new();
     let mut add_dependency = |from, to, why| {
@@ -31,12 +31,12 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
             .steps(transaction)
             .iter()
             .filter(|step| step.key() == flaw.key);
-        let deeds: Vec<String> = steps
+        let step_texts: Vec<String> = steps
             .clone()
-            .map(|step| did(history, transaction, *step))
+            .map(|step| describe_step(history, transaction, *step))
             .collect();
-        if !deeds.is_empty() {
-            sentences.push(deeds.join(", then ") + ".");
+        if !step_texts.is_empty() {
+            sentences.push(step_texts.join(", then ") + ".");
         }
 
         if flaw.kind == Kind::LostUpdate {
@@ -60,7 +60,7 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
             "If that failure was not certain, such as a time-out at COMMIT, record it as \"info\"."
                 .to_owned(),
         ),
-        (Kind::Garbage, _) if is_loss(history, flaw) => {}
+        (Kind::Garbage, _) if lacks_initial_value(history, flaw) => {}
         (Kind::Garbage, _) => sentences.push(
             "If the value is older than the history, record its write, or give --initial or \
              --excerpt."
@@ -75,17 +75,17 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
         .iter()
         .map(|&name| name.to_owned())
         .collect();
-    Account {
+    ViolationText {
         name,
         anomalies,
-        gist,
+        summary,
         sentences,
         dependencies,
     }
 }
 
 /// Whether a garbage read lacks the key's initial value, rather than showing an unwritten one.
-fn is_loss(history: &Transactions, flaw: &Flaw) -> bool {
+fn lacks_initial_value(history: &Transactions, flaw: &Flaw) -> bool {
     let is_list = history.keys()[flaw.key].is_list;
     history.lacks_first_elements(flaw.key, flaw.version)
         || (!is_list && history.value(flaw.version) == Value::Null)
@@ -93,8 +93,8 @@ fn is_loss(history: &Transactions, flaw: &Flaw) -> bool {
 
 /// The name of a flaw's anomaly, and the clause that follows it in the headline.
 fn headline(history: &Transactions, flaw: &Flaw) -> (&'static str, String) {
-    let one = t(flaw.suspects[0]);
-    let other = || t(flaw.suspects[1]);
+    let one = transaction_name(flaw.suspects[0]);
+    let other = || transaction_name(flaw.suspects[1]);
     let key = key(history, flaw.key);
     let what = value(&history.value(flaw.version));
     let is_delete = history.value(flaw.version) == Value::Null;
@@ -105,7 +105,7 @@ fn headline(history: &Transactions, flaw: &Flaw) -> (&'static str, String) {
     };
 
     match flaw.kind {
-        Kind::Garbage if is_loss(history, flaw) => (
+        Kind::Garbage if lacks_initial_value(history, flaw) => (
             "lost first value",
             format!("{one} missed what {key} held at first, and no transaction had removed that"),
         ),

@@ -37,6 +37,38 @@ struct TransactionShrinker<'a> {
     spent: u64,
 }
 
+/// A counterexample of at most this many transactions ends the search for a smaller one.
+const SMALL_ENOUGH: usize = 2;
+
+/// Which further writers join the suspects of a violation.
+#[derive(Clone, Copy)]
+struct ExtraWriters {
+    /// The earlier writers of the registers that the suspects read, which show the versions' order.
+    version_chains: bool,
+    /// The writers that may explain why a read found nothing.
+    absence_causes: bool,
+}
+
+/// The choices of further writers, the smallest first.
+const EXTRAS_TO_TRY: [ExtraWriters; 4] = [
+    ExtraWriters {
+        version_chains: false,
+        absence_causes: false,
+    },
+    ExtraWriters {
+        version_chains: true,
+        absence_causes: false,
+    },
+    ExtraWriters {
+        version_chains: false,
+        absence_causes: true,
+    },
+    ExtraWriters {
+        version_chains: true,
+        absence_causes: true,
+    },
+];
+
 /// Finds a small history that still breaks the level, and returns it with its keys' first values.
 /// Each list of `suspects` is completed by the transactions that its answers depend on, and then
 /// reduced. The smallest result wins.
@@ -71,25 +103,22 @@ pub(super) fn shrink(
         spent: 0,
     };
 
-    // Add as little to the suspects as will do, since the proof is then far shorter. Chains are the
-    // earlier writers of the registers that they read. Causes are the writes that may explain their
-    // reads which found nothing.
-    let ways = [(false, false), (true, false), (false, true), (true, true)];
+    // Add as little to the suspects as will do, since the proof is then far shorter.
     let mut best: Option<Vec<Transaction>> = None;
-    for (with_chains, with_causes) in ways {
-        if with_causes && !history.has_open_reads() {
+    for extras in EXTRAS_TO_TRY {
+        if extras.absence_causes && !history.has_open_reads() {
             break;
         }
         for suspects in suspects {
-            let members = shrinker.with_witnesses(suspects, with_chains, with_causes);
+            let members = shrinker.with_witnesses(suspects, extras);
             let part = shrinker.extract(&members);
-            if let Some(refuted) = shrinker.refuted(&part) {
+            if let Some(refuted) = shrinker.erase_if_still_broken(&part) {
                 let reduced = shrinker.reduce(refuted);
                 if best.as_ref().is_none_or(|best| reduced.len() < best.len()) {
                     best = Some(reduced);
                 }
             }
-            if best.as_ref().is_some_and(|part| part.len() <= 2) {
+            if best.as_ref().is_some_and(|part| part.len() <= SMALL_ENOUGH) {
                 break;
             }
         }
@@ -103,25 +132,22 @@ pub(super) fn shrink(
         let whole = shrinker.extract(&history.numbers().collect::<Vec<_>>());
         shrinker.reduce(whole)
     });
-    let first_values = shrinker.eraser.first_values_of(&part, true);
+    let with_rows = true;
+    let first_values = shrinker.eraser.first_values_of(&part, with_rows);
     (part, first_values)
 }
 
 impl TransactionShrinker<'_> {
-    /// The suspects and the transactions needed to show their violation, sorted: the writers of
-    /// what they read, and a reader of what they wrote.
-    ///
-    /// `with_chains` also follows each register back through the versions that its writers had
-    /// read, which shows their order. `with_causes` adds the writers that may explain why a read
-    /// found nothing.
-    fn with_witnesses(&self, suspects: &[u32], with_chains: bool, with_causes: bool) -> Vec<u32> {
+    /// Returns the suspects and the transactions needed to show their violation, sorted: the
+    /// writers of what they read, a reader of what they wrote, and the `extras`.
+    fn with_witnesses(&self, suspects: &[u32], extras: ExtraWriters) -> Vec<u32> {
         let versions = self.versions;
         let history = self.versions.history;
         let mut members = suspects.to_vec();
         let mut visited_versions = FxHashSet::default();
 
         for &suspect in suspects.iter().filter(|&&suspect| suspect != NONE) {
-            if with_causes {
+            if extras.absence_causes {
                 for (_, absence) in history.open_reads(suspect) {
                     let causes = self.causes.of(absence).into_iter().take(CAUSES_MAX);
                     members.extend(causes.map(|version| history.writer(version)));
@@ -150,7 +176,7 @@ impl TransactionShrinker<'_> {
                     members.push(read.writer);
                     let access = versions.access(read.writer, step.key());
                     version = match access {
-                        Some(access) if with_chains && !is_list => access.found,
+                        Some(access) if extras.version_chains && !is_list => access.read_version,
                         _ => NONE,
                     };
                 }
@@ -179,13 +205,13 @@ impl TransactionShrinker<'_> {
         for &member in members {
             let mut transaction = history.transaction(member);
 
-            let mut needs = FxHashMap::<_, Vec<_>>::default();
+            let mut absence_causes = FxHashMap::<_, Vec<_>>::default();
             for (_, absence) in history.absences_of(member) {
                 let read = (transaction.call.index, history.asked(absence));
-                let causes = needed(history, absence, &self.causes.of(absence));
-                needs.entry(read).or_default().extend(causes);
+                let causes = writes_to_keep(history, absence, &self.causes.of(absence));
+                absence_causes.entry(read).or_default().extend(causes);
             }
-            self.eraser.needs.extend(needs);
+            self.eraser.absence_causes.extend(absence_causes);
 
             for &step in history.steps(member) {
                 if !history.keys()[step.key()].is_list {
@@ -211,7 +237,7 @@ impl TransactionShrinker<'_> {
     }
 
     /// The part with its answers erased, if it still breaks the level.
-    fn refuted(&mut self, part: &[Transaction]) -> Option<Vec<Transaction>> {
+    fn erase_if_still_broken(&mut self, part: &[Transaction]) -> Option<Vec<Transaction>> {
         let erased = self.eraser.erase(part);
         let first_values = self.eraser.first_values_of(&erased, true);
         let columns = Transactions::starting_as(&first_values, &erased).ok()?;
@@ -279,7 +305,7 @@ impl TransactionShrinker<'_> {
                 retain(&mut smaller, &mut || {
                     places.next().is_some_and(|at| !run.contains(&at))
                 });
-                match self.refuted(&smaller) {
+                match self.erase_if_still_broken(&smaller) {
                     Some(smaller) => *part = smaller,
                     None => start += length,
                 }
@@ -289,7 +315,7 @@ impl TransactionShrinker<'_> {
 }
 
 /// The writes that must stay for a read that found nothing to stay.
-fn needed(history: &Transactions, absence: &Absence, causes: &[u32]) -> Vec<CauseNeeded> {
+fn writes_to_keep(history: &Transactions, absence: &Absence, causes: &[u32]) -> Vec<CauseNeeded> {
     let key = absence.step.key();
     let cause = |writer, value, times| CauseNeeded {
         writer,

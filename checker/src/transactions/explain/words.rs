@@ -13,17 +13,17 @@ const VALUE_MAX: usize = 60;
 const FIRST_VALUES_MAX: usize = 8;
 
 /// A contradiction in words.
-pub(super) struct Account {
+pub(super) struct ViolationText {
     pub(super) name: &'static str,
     pub(super) anomalies: Vec<String>,
     /// The text after the name in the headline.
-    pub(super) gist: String,
+    pub(super) summary: String,
     pub(super) sentences: Vec<String>,
     pub(super) dependencies: Vec<Dependency>,
 }
 
 /// The name of a transaction in a sentence: T1, T2, and so on.
-pub(super) fn t(transaction: u32) -> String {
+pub(super) fn transaction_name(transaction: u32) -> String {
     format!("T{}", transaction + 1)
 }
 
@@ -46,8 +46,8 @@ pub(super) fn key(history: &Transactions, key: usize) -> String {
 }
 
 /// A write in words, such as `T1 appended 3 to key x`.
-pub(super) fn wrote(history: &Transactions, write: Step) -> String {
-    let writer = t(history.writer(write.version));
+pub(super) fn describe_write(history: &Transactions, write: Step) -> String {
+    let writer = transaction_name(history.writer(write.version));
     let key = key(history, write.key());
     let what = value(&history.value(write.version));
     match write.verb() {
@@ -59,15 +59,15 @@ pub(super) fn wrote(history: &Transactions, write: Step) -> String {
 }
 
 /// The write that made a version, in words. The version must have a writer.
-pub(super) fn wrote_version(history: &Transactions, key: usize, version: u32) -> String {
+pub(super) fn describe_write_of(history: &Transactions, key: usize, version: u32) -> String {
     let mut steps = history.steps(history.writer(version)).iter();
     let write = steps.find(|step| !step.reads() && (step.key(), step.version) == (key, version));
-    write.map_or_else(String::new, |step| wrote(history, *step))
+    write.map_or_else(String::new, |step| describe_write(history, *step))
 }
 
 /// A read that found nothing in words, such as `T1 found key x absent`.
-pub(super) fn found_nothing(history: &Transactions, reader: u32, read: Step) -> String {
-    let reader = t(reader);
+pub(super) fn describe_empty_read(history: &Transactions, reader: u32, read: Step) -> String {
+    let reader = transaction_name(reader);
     let key = key(history, read.key());
     if read.is_left_out() {
         format!("{reader}'s query left out {key}")
@@ -81,7 +81,7 @@ pub(super) fn found_nothing(history: &Transactions, reader: u32, read: Step) -> 
 pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
     let mut sentences = Vec::new();
 
-    let held: Vec<String> = history
+    let initial_values: Vec<String> = history
         .keys()
         .iter()
         .map(|column| history.value(column.initial))
@@ -90,23 +90,24 @@ pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
         .take(FIRST_VALUES_MAX)
         .map(|(at, first)| format!("{} held {}", key(history, at), value(&first)))
         .collect();
-    if !held.is_empty() {
-        sentences.push(format!("At first {}.", held.join(", and ")));
+    if !initial_values.is_empty() {
+        sentences.push(format!("At first {}.", initial_values.join(", and ")));
     }
 
     for number in history.numbers() {
         if history.fate(number) != Fate::Unknown {
             continue;
         }
-        let name = t(number);
-        let call = history.transaction(number).call;
+        let name = transaction_name(number);
+        // A transaction that is not in the file has line 0.
+        let is_stand_in = history.transaction(number).call.line == 0;
         // The writes that may be why a read found nothing, where no answer tells which.
         let mut causes = history
             .absences()
             .iter()
             .filter(|absence| absence.step.version == NONE)
             .flat_map(|absence| history.causes(absence));
-        let sentence = if call.line == 0 {
+        let sentence = if is_stand_in {
             format!("{name} is not in the file; it stands for the write that a read shows.")
         } else if causes.any(|cause| history.writer(cause) == number) {
             format!("The outcome of {name} is unknown, and either outcome was tried.")
@@ -119,17 +120,17 @@ pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
 }
 
 /// Any step in words, such as `T1 read [3] from key x`.
-pub(super) fn did(history: &Transactions, transaction: u32, step: Step) -> String {
+pub(super) fn describe_step(history: &Transactions, transaction: u32, step: Step) -> String {
     if !step.reads() {
-        return wrote(history, step);
+        return describe_write(history, step);
     }
     if step.is_left_out() {
-        return found_nothing(history, transaction, step);
+        return describe_empty_read(history, transaction, step);
     }
     let answer = value(&history.micro(step).value);
     format!(
         "{} read {answer} from {}",
-        t(transaction),
+        transaction_name(transaction),
         key(history, step.key())
     )
 }

@@ -1,5 +1,7 @@
 //! A topological order that is repaired as edges come (Pearce and Kelly, 2006).
 
+use std::ops::Range;
+
 use crate::transactions::decide::graph::{BreadthFirst, EdgeAction, FROM, Graph, TO};
 
 /// An acyclic graph with a rank for each node. Taking an edge back leaves the ranks right.
@@ -69,19 +71,8 @@ impl<'a> RankedGraph<'a> {
 
         // Within these ranks, the ancestors of `from` move before the descendants of `to`.
         let mut ranks = Vec::new();
-        for (start, end) in [(from, TO), (to, FROM)] {
-            // This walk has no goal. It only collects the nodes that it reaches.
-            self.walk.path(self.graph, start, end, |_, node, _| {
-                if between.contains(&self.ranks[node as usize]) {
-                    EdgeAction::Free
-                } else {
-                    EdgeAction::Skip
-                }
-            });
-            let group_start = ranks.len();
-            ranks.extend(self.walk.reached.iter().map(|&node| self.rank(node)));
-            ranks[group_start..].sort_unstable();
-        }
+        self.push_reachable_ranks(from, TO, &between, &mut ranks);
+        self.push_reachable_ranks(to, FROM, &between, &mut ranks);
 
         // The moved nodes share out the ranks that they had, so all others keep theirs.
         let moved: Vec<u32> = ranks
@@ -95,5 +86,28 @@ impl<'a> RankedGraph<'a> {
         }
 
         self.graph.add([from, to], cause)
+    }
+
+    /// Appends to `ranks`, in ascending order, those of `start` and of the nodes that it reaches
+    /// through the ranks `within`. These are its ancestors if `direction` is [`TO`], and its
+    /// descendants if it is [`FROM`].
+    fn push_reachable_ranks(
+        &mut self,
+        start: u32,
+        direction: usize,
+        within: &Range<u32>,
+        ranks: &mut Vec<u32>,
+    ) {
+        // This walk has no goal. It only collects the nodes that it reaches.
+        self.walk.path(self.graph, start, direction, |_, node, _| {
+            if within.contains(&self.ranks[node as usize]) {
+                EdgeAction::Free
+            } else {
+                EdgeAction::Skip
+            }
+        });
+        let group_start = ranks.len();
+        ranks.extend(self.walk.reached.iter().map(|&node| self.rank(node)));
+        ranks[group_start..].sort_unstable();
     }
 }
