@@ -88,18 +88,22 @@ pub(crate) fn compare(commit: &str) -> Result<()> {
     Ok(())
 }
 
+/// Measures the processor time of each kind of build in two source trees: first from an empty
+/// `target` folder, and then after each of the small `EDITS`.
 fn measure(trees: [&Path; 2]) -> Result<Vec<Figure>> {
-    let in_both = |arguments: &str| toolbox::side_by_side(trees, |tree| cost_of(tree, arguments));
-    in_both("fetch")?;
-    // A constant that has gone is to be noticed before the builds.
+    let time_cargo =
+        |arguments: &str| toolbox::side_by_side(trees, |tree| cost_of(tree, arguments));
+    time_cargo("fetch")?;
+
+    // Fail before the long builds if a tree lacks the constant that an edit changes.
     for edit in &EDITS {
-        toolbox::side_by_side(trees, |tree| edit.file_in(tree))?;
+        toolbox::side_by_side(trees, |tree| edit.find_file(tree))?;
     }
 
     let mut figures = vec![
         Figure {
             what: "`cargo build --release`, from an empty `target`".to_owned(),
-            seconds: in_both(RELEASE)?,
+            seconds: time_cargo(RELEASE)?,
             ratio_max: COLD_BUILD_MAX,
         },
         Figure {
@@ -109,7 +113,7 @@ fn measure(trees: [&Path; 2]) -> Result<Vec<Figure>> {
         },
         Figure {
             what: "building all tests, from an empty `target`".to_owned(),
-            seconds: in_both(ALL_TESTS)?,
+            seconds: time_cargo(ALL_TESTS)?,
             ratio_max: COLD_BUILD_MAX,
         },
     ];
@@ -120,12 +124,13 @@ fn measure(trees: [&Path; 2]) -> Result<Vec<Figure>> {
             ("its crate's", &*own_tests, OWN_TESTS_MAX),
             ("all", ALL_TESTS, edit.all_tests_max),
         ] {
-            // One crate's tests may need other features of its dependencies than all tests do.
-            in_both(arguments)?;
+            // Build once before the edit, since one crate's tests may need other features of its
+            // dependencies than all tests do.
+            time_cargo(arguments)?;
             toolbox::side_by_side(trees, |tree| edit.apply(tree))?;
             figures.push(Figure {
                 what: format!("building {whose} tests, after an edit of {}", edit.what),
-                seconds: in_both(arguments)?,
+                seconds: time_cargo(arguments)?,
                 ratio_max,
             });
         }
@@ -136,13 +141,13 @@ fn measure(trees: [&Path; 2]) -> Result<Vec<Figure>> {
 impl Edit {
     /// Adds one to the constant.
     fn apply(&self, tree: &Path) -> Result<()> {
-        let file = tree.join(self.file_in(tree)?);
+        let file = tree.join(self.find_file(tree)?);
         let text = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
         let edited = text.replace(self.declaration, &format!("{}1 + ", self.declaration));
         fs::write(&file, edited).with_context(|| file.display().to_string())
     }
 
-    fn file_in(&self, tree: &Path) -> Result<String> {
+    fn find_file(&self, tree: &Path) -> Result<String> {
         let search = ["grep", "-lF", self.declaration, "--", "*.rs", ":!ci"];
         let files = git_in(tree, &search).with_context(|| {
             let declaration = self.declaration;

@@ -28,9 +28,9 @@ const SEEDS: u64 = 100;
 /// Every client asks the node beside it, and writes as often as it reads.
 const WORKLOAD: &str = "[workload]\nname = \"register\"\nroam = 0\n";
 /// The scenario's line for a run without faults.
-const CALM: &str = "nemesis = \"none\"\n";
+const NO_FAULTS: &str = "nemesis = \"none\"\n";
 /// Two sites in one region, and one far away.
-const FAR: &str = "site_delays = { a-b = \"2ms\", a-c = \"40ms\", b-c = \"40ms\" }\n";
+const SITE_DELAYS: &str = "site_delays = { a-b = \"2ms\", a-c = \"40ms\", b-c = \"40ms\" }\n";
 
 /// The settings of `cargo xtask costs`.
 pub(crate) struct Costs {
@@ -78,7 +78,7 @@ impl Costs {
             let deaths = format!("nemesis = \"{kill}\"\n");
             for nodes in NODES {
                 let cluster = Cluster { protocol, nodes };
-                let calm = self.run(folder, cluster, CALM, "", 1)?;
+                let calm = self.run(folder, cluster, NO_FAULTS, "", 1)?;
                 let deadly = self.run(folder, cluster, &deaths, "", 1)?;
                 let line = format!(
                     "| `{protocol}` | {nodes} | {} | {} | {} | {} |\n",
@@ -94,6 +94,9 @@ impl Costs {
         Ok(table)
     }
 
+    /// Simulates each protocol and cluster size across three sites without faults, and returns a
+    /// Markdown table of the clients' latencies. A protocol with a leader gets a row for each site
+    /// that can lead.
     fn three_sites(&self, folder: &Path) -> Result<String> {
         let mut table = format!(
             "### Three sites, {} each\n\n\
@@ -103,21 +106,24 @@ impl Costs {
             self.time
         );
 
-        for (protocol, kill) in PROTOCOLS {
+        for (protocol, kill_fault) in PROTOCOLS {
             for nodes in NODES {
                 let cluster = Cluster { protocol, nodes };
-                let has_leader = kill == "kill-leader";
+                let has_leader = kill_fault == "kill-leader";
                 let rows = if has_leader {
-                    self.by_leader(folder, cluster)
+                    self.run_with_leader_in_each_site(folder, cluster)
                 } else {
-                    vec![("no leader", self.run(folder, cluster, CALM, FAR, 1)?)]
+                    vec![(
+                        "no leader",
+                        self.run(folder, cluster, NO_FAULTS, SITE_DELAYS, 1)?,
+                    )]
                 };
 
                 for (leader, run) in rows {
                     let line = format!(
                         "| `{protocol}` | {nodes} | {leader} | {} | {} |\n",
-                        run.by_site("median"),
-                        run.by_site("p99")
+                        run.latency_by_site("median"),
+                        run.latency_by_site("p99")
                     );
                     toolbox::say(line.trim_end());
                     table.push_str(&line);
@@ -129,13 +135,18 @@ impl Costs {
 
     /// For each site, a run in which the site's first node takes over as the leader and stays it. A
     /// site is left out if no seed gives such a run, as may happen far from a majority.
-    fn by_leader(&self, folder: &Path, cluster: Cluster) -> Vec<(&'static str, Measured)> {
+    fn run_with_leader_in_each_site(
+        &self,
+        folder: &Path,
+        cluster: Cluster,
+    ) -> Vec<(&'static str, Measured)> {
         let led_from = |(node, site): (usize, &'static str)| {
             let transfer = format!(
                 "warm_up = \"0s\"\ninjections = [{{ at = \"0s\", kind = \"transfer-leader\", \
                  fault = {{ do = \"transfer\", to = \"n{node}\" }} }}]\n"
             );
-            let mut runs = (1..=SEEDS).map(|seed| self.run(folder, cluster, &transfer, FAR, seed));
+            let mut runs =
+                (1..=SEEDS).map(|seed| self.run(folder, cluster, &transfer, SITE_DELAYS, seed));
             let led = runs.find_map(|run| run.ok().filter(|run| run.has_led(node)));
             Some((site, led?))
         };
@@ -193,7 +204,7 @@ impl Measured {
         spans.collect::<Vec<_>>().join(" | ")
     }
 
-    fn by_site(&self, name: &str) -> String {
+    fn latency_by_site(&self, name: &str) -> String {
         let sites = &self.summary["costs"]["sites"];
         let spans = SITES.map(|site| millis(sites[site][name].as_u64().unwrap_or(0)));
         spans.join(" | ")

@@ -60,19 +60,26 @@ impl Listed {
         bail!("json_reference.txt: {file} has no struct {name}")
     }
 
-    fn rows(&self, all: &[Listed]) -> Result<String> {
+    /// Renders a Markdown table row for each field of the struct, with its name in JSON, its type
+    /// and its doc comment. A field whose type is one of `documented_structs` links to that
+    /// struct's table.
+    fn rows(&self, documented_structs: &[Listed]) -> Result<String> {
         let mut rows = String::new();
         for field in &self.fields {
             let options = serde_options(&field.attrs)?;
-            let option = |name: &str| options.iter().find(|option| option.path().is_ident(name));
+            let serde_option = |name: &str| options.iter().find(|meta| meta.path().is_ident(name));
             let shape = Shape::from_type(&field.ty);
-            let inner = all.iter().find(|listed| listed.name == shape.name);
+            let nested = documented_structs
+                .iter()
+                .find(|listed| listed.name == shape.name);
 
             // The fields of a flattened struct appear among those of its parent.
-            if option("flatten").is_some() {
-                match inner {
-                    Some(inner) if inner.heading.is_empty() => rows += &inner.rows(all)?,
-                    Some(inner) => writeln!(rows, "| … | | The fields of {}. |", inner.link())?,
+            if serde_option("flatten").is_some() {
+                match nested {
+                    Some(nested) if nested.heading.is_empty() => {
+                        rows += &nested.rows(documented_structs)?;
+                    }
+                    Some(nested) => writeln!(rows, "| … | | The fields of {}. |", nested.link())?,
                     // Skip a type parameter, whose fields depend on the command.
                     None if shape.name == "T" => {}
                     None => bail!("list {} in json_reference.txt", shape.name),
@@ -80,12 +87,14 @@ impl Listed {
                 continue;
             }
 
-            let own_name = field
+            let rust_name = field
                 .ident
                 .as_ref()
                 .context("a field has no name")?
                 .to_string();
-            let name = option("rename").and_then(text_of).unwrap_or(own_name);
+            let name = serde_option("rename")
+                .and_then(text_of)
+                .unwrap_or(rust_name);
             let meaning = documentation(&field.attrs);
             ensure!(
                 !meaning.is_empty(),
@@ -93,14 +102,14 @@ impl Listed {
                 self.name
             );
 
-            let mut kind = inner.map_or_else(|| shape.in_json().to_owned(), Listed::link);
+            let mut json_type = nested.map_or_else(|| shape.in_json().to_owned(), Listed::link);
             if shape.is_list {
-                kind = format!("list of {kind}");
+                json_type = format!("list of {json_type}");
             }
-            if shape.is_optional || option("skip_serializing_if").is_some() {
-                kind.push('?');
+            if shape.is_optional || serde_option("skip_serializing_if").is_some() {
+                json_type.push('?');
             }
-            writeln!(rows, "| `{name}` | {kind} | {meaning} |")?;
+            writeln!(rows, "| `{name}` | {json_type} | {meaning} |")?;
         }
         Ok(rows)
     }

@@ -18,6 +18,7 @@ const FIRST_SEEDS: [&str; 3] = ["0", "1000", "2000"];
 const REPLAYS: usize = 20;
 /// The time in which a hunt has to find a race. The pace is measured in a hunt of this length too.
 const HUNT_TIME: &str = "2m";
+const HUNT_SECONDS: f64 = 120.0;
 /// The least share of its runs that a hunt keeps when it has breakpoints.
 const PACE_MIN: f64 = 0.8;
 
@@ -134,7 +135,7 @@ impl Races {
             if let Some(store) = store
                 && self.part.contains(&RaceClaim::Found)
             {
-                let red = trial.find()?;
+                let red = trial.hunt_race()?;
                 trial.replay(&red)?;
                 let shrunk = trial.shrink(&red)?;
                 trial.rebuild(store, &shrunk)?;
@@ -194,17 +195,18 @@ impl<'a> RaceTrial<'a> {
         launch.run()
     }
 
-    fn note(&mut self, column: &str, cell: &str, holds: bool) -> Result<()> {
+    fn record_result(&mut self, column: &str, cell: &str, holds: bool) -> Result<()> {
         let remark = if holds { "" } else { " (WRONG)" };
         toolbox::print(&format!("{}, {column}: {cell}{remark}", self.name));
         self.failures += usize::from(!holds);
         region::set_cell(FILE, self.name, column, cell)
     }
 
-    /// Hunts the race three times, and returns the folder of a red run.
-    fn find(&mut self) -> Result<String> {
+    /// Switches the system's planted race on, hunts it from each of the `FIRST_SEEDS`, and records
+    /// how long each hunt took. Returns the folder of a run that shows the race.
+    fn hunt_race(&mut self) -> Result<String> {
         let mut times = Vec::new();
-        let mut reds = Vec::new();
+        let mut failing_runs = Vec::new();
         for seed in FIRST_SEEDS {
             let out = format!("hunt-{seed}");
             let options = [
@@ -219,17 +221,18 @@ impl<'a> RaceTrial<'a> {
             ];
             let hunt = self.testimony(&[&HUNT[..], &[self.scenario], &options].concat())?;
 
-            if hunt.code == Some(VIOLATION) && hunt.seconds <= 120.0 {
+            if hunt.code == Some(VIOLATION) && hunt.seconds <= HUNT_SECONDS {
                 times.push(format!("{:.0} s", hunt.seconds));
-                reds.push(format!("{out}/latest"));
+                failing_runs.push(format!("{out}/latest"));
             } else {
                 times.push("missed".to_owned());
             }
         }
 
-        let is_always_found = reds.len() == FIRST_SEEDS.len();
-        self.note("found after", &times.join(", "), is_always_found)?;
-        reds.into_iter()
+        let is_always_found = failing_runs.len() == FIRST_SEEDS.len();
+        self.record_result("found after", &times.join(", "), is_always_found)?;
+        failing_runs
+            .into_iter()
             .next()
             .context("no hunt has found the race")
     }
@@ -245,7 +248,7 @@ impl<'a> RaceTrial<'a> {
                 replay.code == Some(VIOLATION) && self.bytes_of("replays/latest")? == recorded,
             );
         }
-        self.note(
+        self.record_result(
             "equal replays",
             &format!("{equal} of {REPLAYS}"),
             equal == REPLAYS,
@@ -278,13 +281,13 @@ impl<'a> RaceTrial<'a> {
         let shrunk = "shrunk/latest";
         let before = self.breakpoints_of(red)?;
         let after = self.breakpoints_of(shrunk)?;
-        self.note("breakpoints", &format!("{before} to {after}"), after == 1)?;
+        self.record_result("breakpoints", &format!("{before} to {after}"), after == 1)?;
         let holds = fs::read_to_string(self.path(&format!("{shrunk}/holds.jsonl")))?;
         let holds = holds.lines().flat_map(serde_json::from_str::<Value>);
         let frame = holds
             .filter_map(|hold| Some(hold["frames"][0].as_str()?.to_owned()))
             .next();
-        self.note(
+        self.record_result(
             "held in",
             &format!("`{}`", frame.as_deref().unwrap_or("?")),
             frame.is_some(),
@@ -297,7 +300,7 @@ impl<'a> RaceTrial<'a> {
         let confirmed = self.testimony(&["confirm", red])?;
         let rate = confirmed.field("rate");
         let cell = format!("{} of {}", rate["hits"], rate["runs"]);
-        self.note("rate", &cell, confirmed.code == Some(VIOLATION))?;
+        self.record_result("rate", &cell, confirmed.code == Some(VIOLATION))?;
         let source = fs::read_to_string(self.path(store.source))?;
         let [old, new] = store.unrelated_change;
         ensure!(source.contains(old), "{} has no line {old:?}", store.source);
@@ -311,7 +314,7 @@ impl<'a> RaceTrial<'a> {
             let json: Value = tested.json().unwrap_or_default();
             let result = json["result"].as_str().unwrap_or("no result");
             let cell = format!("{result} after {} runs", json["made"]);
-            self.note(column, &cell, result == expected)?;
+            self.record_result(column, &cell, result == expected)?;
         }
         Ok(())
     }
@@ -330,7 +333,7 @@ impl<'a> RaceTrial<'a> {
         let json: Value = hunt.json().unwrap_or_default();
         let outcome = json["outcome"].as_str().unwrap_or("no result");
         let cell = format!("{outcome}, {} runs", json["runs"]);
-        self.note("ten minutes", &cell, hunt.code == Some(PASS))
+        self.record_result("ten minutes", &cell, hunt.code == Some(PASS))
     }
 
     /// Compares how many seeds a hunt runs with breakpoints and without. Both hunts go on at the
@@ -346,7 +349,7 @@ impl<'a> RaceTrial<'a> {
             toolbox::side_by_side(scenarios, |scenario| self.count_seeds(scenario))?;
         let pace = with / without;
         let cell = format!("{with} to {without}: {pace:.2}");
-        self.note("pace", &cell, pace >= PACE_MIN)
+        self.record_result("pace", &cell, pace >= PACE_MIN)
     }
 
     /// How many seeds a hunt with one job runs in its time.

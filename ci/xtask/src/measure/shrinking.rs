@@ -19,7 +19,7 @@ const RUN: &str = "run --lab virtual --nemesis all --nodes 3 --rate 50 --jobs 1 
 /// A run is small enough with at most this many injections.
 const INJECTIONS_MAX: usize = 4;
 /// The seconds of each call of `shrink`, five minutes in all, until the run is small enough.
-const TURNS: [u32; 5] = [15, 15, 30, 60, 180];
+const TIME_LIMITS: [u32; 5] = [15, 15, 30, 60, 180];
 
 /// What to measure.
 #[derive(Args)]
@@ -52,45 +52,54 @@ impl Shrinking {
         Ok(())
     }
 
+    /// Finds a run that shows a planted bug, and shrinks it until few faults are left or the time
+    /// is up. Returns the table's cell, such as `12 to 3, within 30 s`.
     fn measure(&self, program: &Path, target: &str, bug: &str) -> Result<String> {
         let folder = toolbox::root().join("target").join("shrinking").join(bug);
         // Delete earlier results, or `shrink` would resume from them.
         let _ = fs::remove_dir_all(&folder);
-        let [red, small] = ["red", "small"].map(|name| folder.join(name).display().to_string());
+        let [failing, shrunk] =
+            ["red", "small"].map(|name| folder.join(name).display().to_string());
 
-        // Find a red run to shrink.
+        // Find a failing run to shrink.
         let seeds = format!("0..{}", self.seeds);
-        let mut words: Vec<&str> = RUN.split(' ').collect();
-        words.extend(["--target", target, "--bug", bug]);
-        words.extend(["--seeds", &seeds, "--out", &red]);
-        match launcher::run(program, &words, &[])?.code {
+        let mut arguments: Vec<&str> = RUN.split(' ').collect();
+        arguments.extend(["--target", target, "--bug", bug]);
+        arguments.extend(["--seeds", &seeds, "--out", &failing]);
+        match launcher::run(program, &arguments, &[])?.code {
             Some(VIOLATION) => {}
             Some(PASS) => return Ok("not found".to_owned()),
-            _ => anyhow::bail!("`testimony {}` has no verdict", words.join(" ")),
+            _ => anyhow::bail!("`testimony {}` has no verdict", arguments.join(" ")),
         }
 
-        // Each turn resumes from the one before, until the run is small enough.
-        let red = format!("{red}/latest");
+        // Each call of `shrink` resumes from the one before, until the run is small enough.
+        let failing = format!("{failing}/latest");
         let mut seconds = 0;
-        let before = injections(&red)?;
-        let mut after = before;
-        for turn in TURNS {
-            let within = format!("{turn}s");
-            let words = ["--within", &within, "--jobs", "1", "--out", &small];
-            launcher::run(program, &[&["shrink", &red], &words[..]].concat(), &[])?;
-            seconds += turn;
+        let faults_before = count_injections(&failing)?;
+        let mut faults_after = faults_before;
+        for time_limit in TIME_LIMITS {
+            let within = format!("{time_limit}s");
+            let arguments = ["--within", &within, "--jobs", "1", "--out", &shrunk];
+            launcher::run(
+                program,
+                &[&["shrink", &failing], &arguments[..]].concat(),
+                &[],
+            )?;
+            seconds += time_limit;
             // A call of `shrink` that finds no smaller plan may record no run.
-            after = injections(&format!("{small}/latest")).unwrap_or(after);
-            if after <= INJECTIONS_MAX {
+            faults_after = count_injections(&format!("{shrunk}/latest")).unwrap_or(faults_after);
+            if faults_after <= INJECTIONS_MAX {
                 break;
             }
         }
 
-        Ok(format!("{before} to {after}, within {seconds} s"))
+        Ok(format!(
+            "{faults_before} to {faults_after}, within {seconds} s"
+        ))
     }
 }
 
-fn injections(run: &str) -> Result<usize> {
+fn count_injections(run: &str) -> Result<usize> {
     let path = format!("{run}/plan.toml");
     let plan: Value = toml::from_str(&fs::read_to_string(&path).context(path)?)?;
     let injections = plan["injections"].as_array();

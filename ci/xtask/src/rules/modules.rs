@@ -71,12 +71,14 @@ impl Modules {
         };
         let syntax = syn::parse_file(&text).with_context(|| file.display().to_string())?;
         if !only_in_tests(&syntax.attrs) {
-            self.add(path, file, false, &syntax.items, folder, files)?;
+            self.add_module(path, file, false, &syntax.items, folder, files)?;
         }
         Ok(true)
     }
 
-    fn add(
+    /// Adds the module that consists of `items`, and then its child modules recursively, except
+    /// those for tests. `folder` is where the children's files are.
+    fn add_module(
         &mut self,
         path: &[String],
         file: &Path,
@@ -103,11 +105,12 @@ impl Modules {
             let path = [path, &[child.ident.to_string()]].concat();
             let folder = folder.join(child.ident.to_string());
             if let Some((_, items)) = &child.content {
-                self.add(&path, file, true, items, &folder, files)?;
+                let inline = true;
+                self.add_module(&path, file, inline, items, &folder, files)?;
                 continue;
             }
 
-            // Besides the usual file, attributes may name one for each platform.
+            // Besides the usual file, attributes may name one for each platform, with `path`.
             let mut found = self.add_file(&path, &folder.with_extension("rs"), &folder, files)?
                 || self.add_file(&path, &folder.join("mod.rs"), &folder, files)?;
             for name in named_files(&child.attrs) {

@@ -21,6 +21,9 @@ const ID_FIELDS: [&str; 7] = [
     "variants",
 ];
 
+/// The `crate_id` of the items that a document's own crate defines.
+const LOCAL_CRATE: usize = 0;
+
 /// The JSON of each crate, by the name that Rust code uses for it.
 type Documents = BTreeMap<String, Json>;
 
@@ -40,59 +43,76 @@ pub(crate) fn inline(folder: &Path) -> Result<()> {
     ensure!(!documents.is_empty(), "{} has no JSON", folder.display());
 
     for name in documents.keys() {
-        let whole = with_others(name, &documents);
+        let whole = merge_reexported_crates(name, &documents);
         fs::write(folder.join(format!("{name}.json")), whole.to_string())?;
     }
     Ok(())
 }
 
-/// The JSON of one crate, in which the items of the crates that it re-exports from are its own.
-fn with_others(name: &str, documents: &Documents) -> Json {
+/// Merges into a crate's rustdoc JSON the items of the crates that it re-exports from, as if it
+/// defined them itself. Each file numbers its items and crates in its own way, so all get new ids.
+fn merge_reexported_crates(name: &str, documents: &Documents) -> Json {
     let mut numbering = Numbering::default();
-    let mut crates = BTreeMap::new();
+    let mut external_ids = BTreeMap::new();
     let mut index = Map::new();
     let mut paths = Map::new();
-    let mut whole = documents[name].clone();
+    let mut result = documents[name].clone();
 
-    let parts = sources_of(name, documents);
-    for part in &parts {
-        let document = &documents[part];
-        let mut renumber = |id| numbering.id_of(part, document, id);
-        let mut crate_of = |number: &Json| match crate_name(document, number) {
-            Some(other) if !parts.iter().any(|part| part == other) => {
-                let next = crates.len() + 1;
-                *crates.entry(other.to_owned()).or_insert(next)
-            }
-            _ => 0,
-        };
+    let sources = sources_of(name, documents);
+    for source in &sources {
+        let document = &documents[source];
+        let mut renumber = |id| numbering.id_of(source, document, id);
+
         for (table, merged) in [("index", &mut index), ("paths", &mut paths)] {
             for (id, entry) in document[table].as_object().into_iter().flatten() {
                 let mut entry = entry.clone();
-                let is_own = entry["crate_id"] == 0;
-                entry["crate_id"] = crate_of(&entry["crate_id"]).into();
+                let is_defined_here = entry["crate_id"] == LOCAL_CRATE;
+                let owner = crate_name(document, &entry["crate_id"]);
+                entry["crate_id"] = merged_crate_id(owner, &sources, &mut external_ids).into();
                 renumber_in(&mut entry, false, &mut renumber);
 
-                // A crate also describes some traits of others, but only their own crate in full.
+                // An item may be in several files, but is complete only in that of its own crate.
                 let id = renumber(id.parse().unwrap_or_default()).to_string();
-                if is_own || !merged.contains_key(&id) {
+                if is_defined_here || !merged.contains_key(&id) {
                     merged.insert(id, entry);
                 }
             }
         }
-        if part == name {
-            renumber_in(&mut whole["root"], true, &mut renumber);
+        if source == name {
+            renumber_in(&mut result["root"], true, &mut renumber);
         }
     }
 
+    result["external_crates"] = external_crates_json(external_ids);
+    result["index"] = index.into();
+    result["paths"] = paths.into();
+    result
+}
+
+/// Returns the id that the crate `owner` has in the merged JSON. All `sources` become the local
+/// crate, and any other is numbered in `external_ids` on its first use.
+fn merged_crate_id(
+    owner: Option<&str>,
+    sources: &[String],
+    external_ids: &mut BTreeMap<String, usize>,
+) -> usize {
+    match owner {
+        Some(name) if !sources.iter().any(|source| source == name) => {
+            let next = external_ids.len() + 1;
+            *external_ids.entry(name.to_owned()).or_insert(next)
+        }
+        _ => LOCAL_CRATE,
+    }
+}
+
+/// Builds rustdoc's table of external crates from their names and ids.
+fn external_crates_json(external_ids: BTreeMap<String, usize>) -> Json {
     let mut external = Map::new();
-    for (other, number) in crates {
+    for (other, number) in external_ids {
         let entry = json!({ "name": other, "html_root_url": null, "path": "" });
         external.insert(number.to_string(), entry);
     }
-    whole["external_crates"] = external.into();
-    whole["index"] = index.into();
-    whole["paths"] = paths.into();
-    whole
+    external.into()
 }
 
 /// A crate, and those of ours from which it re-exports, directly or through another.
@@ -191,7 +211,7 @@ mod tests {
         });
         let documents = Documents::from([("facade".into(), facade), ("base".into(), base)]);
 
-        let whole = with_others("facade", &documents);
+        let whole = merge_reexported_crates("facade", &documents);
         let item = |id: &Json| &whole["index"][id.to_string()];
         let export = item(&item(&whole["root"])["inner"]["module"]["items"][0]);
         let thing = item(&export["inner"]["use"]["id"]);

@@ -71,19 +71,22 @@ pub(super) fn write(manual: &[PathBuf], source: &Path) -> Result<Vec<LinkedPage>
     Ok(others)
 }
 
-/// Reads a page, and points its links at pages of the site. Adds their targets to `linked`.
+/// Reads a Markdown page, and rewrites each link to a file of the repository so that it points at
+/// that file's page on the site. Adds those files to `linked`.
 fn relink(root: &Path, page: &Path, linked: &mut Vec<PathBuf>) -> Result<String> {
     let file = root.join(page);
     let text = fs::read_to_string(&file).with_context(|| page.display().to_string())?;
+
+    // Each piece but the first begins with the destination of a link: `[text](link#anchor)`.
     let mut pieces = text.split("](");
-    let mut written = pieces.next().unwrap_or_default().to_owned();
+    let mut output = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        written += "](";
+        output += "](";
         let (link, rest) = piece.split_at(piece.find([')', '#']).unwrap_or(0));
         let target = file.with_file_name(link);
         // This is an anchor, another site, or code. If it is a broken link, the check finds it.
         if link.is_empty() || !target.exists() {
-            written += piece;
+            output += piece;
             continue;
         }
 
@@ -94,15 +97,16 @@ fn relink(root: &Path, page: &Path, linked: &mut Vec<PathBuf>) -> Result<String>
         let target = target
             .strip_prefix(root)
             .with_context(|| format!("{}: {link} is outside the repository", page.display()))?;
-        written += &"../".repeat(page.components().count() - 1);
-        written += &target.to_string_lossy();
+        let page_depth = page.components().count() - 1;
+        output += &"../".repeat(page_depth);
+        output += &target.to_string_lossy();
         if Rendering::of(target) == Rendering::Quotation {
-            written += ".md";
+            output += ".md";
         }
-        written += rest;
+        output += rest;
         linked.push(target.to_owned());
     }
-    Ok(written)
+    Ok(output)
 }
 
 /// A page with the text of a file, or of each file that git tracks in a folder.

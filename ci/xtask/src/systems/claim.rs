@@ -63,10 +63,13 @@ impl ClaimArgs {
 }
 
 impl Claim {
+    /// Tests this claim about the virtual lab on the run that `arguments` describes: that its
+    /// replays are equal, that it is faster than real time, or that it finds a race which replays.
+    /// The runs go into a new folder in `out`.
     pub(super) fn measure(
         self,
         runner: &Runner,
-        row: &[&str],
+        arguments: &[&str],
         replays: u64,
         out: &Path,
     ) -> Result<ClaimResult> {
@@ -75,30 +78,30 @@ impl Claim {
             .tempdir_in(out)
             .with_context(|| out.display().to_string())?
             .keep();
-        let first = out.join("first");
+        let first_run = out.join("first");
         let trial = Trial {
             runner,
-            recording: Recording::latest_in(&first),
+            recording: Recording::latest_in(&first_run),
             replays,
             out,
         };
 
         match self {
             Claim::Equal => {
-                let ended = runner.run(row, VIRTUAL, &first)?;
-                if let Some(wrong) = wrong_code(&ended, PASS) {
-                    return Ok(wrong);
+                let ended = runner.run(arguments, VIRTUAL, &first_run)?;
+                if let Some(failure) = failure_unless_exit_code(&ended, PASS) {
+                    return Ok(failure);
                 }
 
                 // A replay must not depend on the load of the machine.
                 while_cores_are_busy(|| trial.replay(PASS))
             }
-            Claim::Fast => trial.time(|| runner.run(row, VIRTUAL, &first)),
+            Claim::Fast => trial.time(|| runner.run(arguments, VIRTUAL, &first_run)),
             Claim::Race => {
                 let options = [VIRTUAL, &["--interleavings", "0..200"]].concat();
-                let ended = runner.run(row, &options, &first)?;
-                if let Some(wrong) = wrong_code(&ended, VIOLATION) {
-                    return Ok(wrong);
+                let ended = runner.run(arguments, &options, &first_run)?;
+                if let Some(failure) = failure_unless_exit_code(&ended, VIOLATION) {
+                    return Ok(failure);
                 }
 
                 let interleaving = trial.recording.interleaving()?;
@@ -127,7 +130,7 @@ impl Trial<'_> {
             let replayed = self
                 .runner
                 .replay(&self.recording.0, Path::new("."), &out)?;
-            if let Some(wrong) = wrong_code(&replayed, code) {
+            if let Some(wrong) = failure_unless_exit_code(&replayed, code) {
                 return Ok(wrong);
             }
             let folders =
@@ -153,7 +156,7 @@ impl Trial<'_> {
         let mut holds = false;
         while !holds && tries.len() < TRIES {
             let ended = run()?;
-            if let Some(wrong) = wrong_code(&ended, PASS) {
+            if let Some(wrong) = failure_unless_exit_code(&ended, PASS) {
                 return Ok(wrong);
             }
             let simulated = self.recording.seconds()?;
@@ -167,7 +170,7 @@ impl Trial<'_> {
 }
 
 /// Shows the end of the output of a command that did not end with `code`.
-fn wrong_code(ended: &Ended, code: i32) -> Option<ClaimResult> {
+fn failure_unless_exit_code(ended: &Ended, code: i32) -> Option<ClaimResult> {
     (ended.code != Some(code)).then(|| {
         let lines = Vec::from_iter(ended.log.lines());
         toolbox::say(&lines[lines.len().saturating_sub(LOG_LINES)..].join("\n"));

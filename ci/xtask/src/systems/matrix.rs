@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use super::claim::Claim;
 use super::recording::Recording;
 use super::runner::Runner;
-use crate::launcher::NOT_RUN;
+use crate::launcher::{Ended, NOT_RUN};
 use crate::toolbox;
 
 const TABLES: [&str; 5] = ["rows", "protocols", "power", "recipes", "virtual"];
@@ -52,7 +52,7 @@ struct Row {
 #[derive(Default)]
 struct Tally {
     /// The outcome of each run.
-    came: Vec<String>,
+    outcomes: Vec<String>,
     seconds: Vec<String>,
     losses: u64,
     wrong: usize,
@@ -90,12 +90,12 @@ impl Matrix {
             ran += tally.seconds.len();
             wrong += tally.wrong;
 
-            let came = tally.came.join(",");
+            let outcomes = tally.outcomes.join(",");
             let seconds = tally.seconds.join(" ");
             let losses = tally.losses.to_string();
             lines.push(line([
                 &row.expected,
-                &came,
+                &outcomes,
                 &seconds,
                 &losses,
                 &row.arguments,
@@ -111,6 +111,8 @@ impl Matrix {
         Ok((lines.join("\n"), wrong))
     }
 
+    /// Reads the rows of the chosen table, or of all tables, that have the chosen word in their
+    /// arguments.
     fn rows(&self) -> Result<Vec<Row>> {
         let tables = match self.table.as_deref() {
             Some(table) => vec![table],
@@ -151,13 +153,15 @@ impl Matrix {
             timed(|| claim.measure(runner, &row.words(), self.replays.get(), out));
         let measured = measured?;
         Ok(Tally {
-            came: vec![measured.words],
+            outcomes: vec![measured.words],
             seconds: vec![seconds],
             losses: 0,
             wrong: usize::from(!measured.holds),
         })
     }
 
+    /// Runs a row with seeds from 1 on, and compares each outcome with the expected one. A row that
+    /// passes under power losses gets further seeds until it has survived enough of them.
     fn run_seeds(&self, row: &Row, runner: &Runner, out: &Path) -> Result<Tally> {
         let mut tally = Tally::default();
         let recording = Recording::latest_in(out);
@@ -168,43 +172,68 @@ impl Matrix {
             let ended = ended?;
             if ended.code == Some(NOT_RUN) && ended.log.contains(TOO_OLD) {
                 toolbox::say(ended.log.trim_end());
-                tally.came = vec!["skipped: the server is too old".to_owned()];
+                tally.outcomes = vec!["skipped: the server is too old".to_owned()];
                 break;
             }
 
-            let mut came = ended.outcome();
-            let mut needs_more = false;
-            // A recipe that only runs `cargo test` leaves no run folder.
-            let is_recorded = recording.0.exists() || row.words().first() != Some(&"recipe");
-            if is_recorded && ended.has_verdict() {
-                let losses = recording.power_losses()?;
-                tally.losses += losses;
-                if came == "violation" && recording.is_unavailable()? {
-                    came = "unavailable".to_owned();
-                } else if came == "pass" && row.expected == came && recording.plans_power_loss()? {
-                    // A pass counts only after enough power losses that could lose an update.
-                    needs_more = losses > 0 && tally.losses < self.losses.get();
-                    if losses == 0 {
-                        came = "nothing to lose".to_owned();
-                    }
-                }
-            }
+            let run = RunResult::read(&ended, row, &recording)?;
+            tally.losses += run.power_losses;
+            let needs_more_losses = run.survived_power_loss && tally.losses < self.losses.get();
 
-            if came != row.expected {
+            let outcome = run.outcome;
+            if outcome != row.expected {
                 tally.wrong += 1;
                 toolbox::say(&format!(
-                    "expected {}, but came {came}:\n{}",
+                    "expected {}, but came {outcome}:\n{}",
                     row.expected, ended.log
                 ));
             }
-            tally.came.push(came);
+            tally.outcomes.push(outcome);
             tally.seconds.push(seconds);
 
-            if seed >= self.seeds.get() && !needs_more {
+            if seed >= self.seeds.get() && !needs_more_losses {
                 break;
             }
         }
         Ok(tally)
+    }
+}
+
+/// The result of running a row with one seed.
+struct RunResult {
+    outcome: String,
+    /// How many power losses could have lost an update.
+    power_losses: u64,
+    /// Whether the run passed as expected, after at least one such power loss.
+    survived_power_loss: bool,
+}
+
+impl RunResult {
+    /// Takes the outcome from the exit code, and refines it by what the run has recorded.
+    fn read(ended: &Ended, row: &Row, recording: &Recording) -> Result<Self> {
+        let mut run = RunResult {
+            outcome: ended.outcome(),
+            power_losses: 0,
+            survived_power_loss: false,
+        };
+        // A recipe that only runs `cargo test` leaves no run folder.
+        let is_recorded = recording.0.exists() || row.words().first() != Some(&"recipe");
+        if !is_recorded || !ended.has_verdict() {
+            return Ok(run);
+        }
+
+        run.power_losses = recording.power_losses()?;
+        let is_expected_pass = run.outcome == "pass" && row.expected == "pass";
+        if run.outcome == "violation" && recording.is_unavailable()? {
+            run.outcome = "unavailable".to_owned();
+        } else if is_expected_pass && recording.plans_power_loss()? {
+            if run.power_losses == 0 {
+                run.outcome = "nothing to lose".to_owned();
+            } else {
+                run.survived_power_loss = true;
+            }
+        }
+        Ok(run)
     }
 }
 
@@ -214,8 +243,8 @@ impl Row {
     }
 }
 
-fn line([expected, came, seconds, losses, arguments]: [&str; 5]) -> String {
-    format!("{expected:11} | {came:40} | {seconds:12} | {losses:>6} | {arguments}")
+fn line([expected, outcomes, seconds, losses, arguments]: [&str; 5]) -> String {
+    format!("{expected:11} | {outcomes:40} | {seconds:12} | {losses:>6} | {arguments}")
 }
 
 /// Does the work, and also returns the whole seconds that it took.

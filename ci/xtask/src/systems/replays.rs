@@ -34,6 +34,9 @@ pub(crate) fn write(only: &str) -> Result<bool> {
     Ok(all_hold)
 }
 
+/// Runs a system in the virtual lab, replays that run, and writes the results into the row `name`
+/// of the documentation's table. Returns whether the run had a verdict and the replay was
+/// identical.
 fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     toolbox::say(&format!("{name}: testimony run{arguments}"));
     let folder_name = name.replace(|letter: char| !letter.is_alphanumeric(), "");
@@ -48,18 +51,19 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     }
     let recording = Recording::latest_in(&out.join("first"));
 
-    // A run's folder lacks what only the checker needs of a recipe, such as its model program.
+    // Replay a recipe in its own folder, which has files that the run's folder lacks, such as the
+    // model program.
     let folder = match words[..] {
         ["recipe", recipe, ..] => toolbox::root().join("examples").join(recipe),
         _ => toolbox::root(),
     };
-    let second = runner.replay(&recording.0, &folder, &out.join("replay"))?;
+    let replay = runner.replay(&recording.0, &folder, &out.join("replay"))?;
     let replayed = Recording::latest_in(&out.join("replay"));
 
     // A run in which a thread was preempted has no exact digest, and is not repeatable.
-    let history = |run: &Path| fs::read(run.join("history.jsonl")).ok();
-    let is_equal = second.code == first.code
-        && history(&replayed.0) == history(&recording.0)
+    let read_history = |run: &Path| fs::read(run.join("history.jsonl")).ok();
+    let is_equal = replay.code == first.code
+        && read_history(&replayed.0) == read_history(&recording.0)
         && replayed.exact_digest()?.is_some()
         && replayed.exact_digest()? == recording.exact_digest()?;
 
@@ -70,7 +74,7 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
             if is_equal { "equal" } else { "differs" }.to_owned(),
         ),
         ("virtual time", format!("{:.0} s", recording.seconds()?)),
-        ("processor time", format!("{:.1} s", second.cpu_seconds)),
+        ("processor time", format!("{:.1} s", replay.cpu_seconds)),
     ];
     for (column, cell) in &cells {
         region::set_cell(FILE, name, column, cell)?;

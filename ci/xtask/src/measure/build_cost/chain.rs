@@ -47,9 +47,9 @@ struct Work {
 #[derive(Clone, Copy, Default)]
 struct Ready {
     /// A library that uses it can begin.
-    for_library: f64,
+    usable_at: f64,
     /// It can be linked, with all that it uses.
-    for_link: f64,
+    linkable_at: f64,
 }
 
 type Graph = BTreeMap<PackageId, Work>;
@@ -131,41 +131,54 @@ impl Work {
 
 fn longest(graph: &Graph, program: &PackageId) -> f64 {
     let binary = graph.get(program).map_or(0.0, |work| work.binary);
-    ready(graph, program, &mut BTreeMap::new()).for_link + binary
+    finish_times(graph, program, &mut BTreeMap::new()).linkable_at + binary
 }
 
-fn ready(graph: &Graph, package: &PackageId, known: &mut BTreeMap<PackageId, Ready>) -> Ready {
-    if let Some(ready) = known.get(package) {
+/// Computes the earliest times at which a package is built, given any number of cores. A library
+/// can start once the metadata of its dependencies exists, but linking also needs their machine
+/// code.
+fn finish_times(
+    graph: &Graph,
+    package: &PackageId,
+    cache: &mut BTreeMap<PackageId, Ready>,
+) -> Ready {
+    if let Some(ready) = cache.get(package) {
         return *ready;
     }
-    // The metadata also has the dependencies of other platforms and features.
+    // Cargo also lists dependencies that were not built, such as those of other platforms.
     let Some(work) = graph.get(package) else {
         return Ready::default();
     };
 
     let mut start = work.build_script;
     for dependency in &work.build_dependencies {
-        start = start.max(ready(graph, dependency, known).for_link + work.build_script);
+        let dependency = finish_times(graph, dependency, cache);
+        start = start.max(dependency.linkable_at + work.build_script);
     }
-    let mut linkable: f64 = 0.0;
+    let mut dependencies_linkable_at: f64 = 0.0;
     for dependency in &work.dependencies {
-        let dependency = ready(graph, dependency, known);
-        start = start.max(dependency.for_library);
-        linkable = linkable.max(dependency.for_link);
+        let dependency = finish_times(graph, dependency, cache);
+        start = start.max(dependency.usable_at);
+        dependencies_linkable_at = dependencies_linkable_at.max(dependency.linkable_at);
     }
-    // A macro is linked and loaded, so it needs its dependencies whole, and is needed whole.
+    // The compiler links and loads a procedural macro, so metadata is enough neither for the macro
+    // nor for its users.
     if work.is_macro {
-        start = start.max(linkable);
+        start = start.max(dependencies_linkable_at);
     }
 
-    let checked = start + work.front_end;
-    let for_link = linkable.max(checked + work.code_generation);
-    let for_library = if work.is_macro { for_link } else { checked };
-    let ready = Ready {
-        for_library,
-        for_link,
+    let front_end_done_at = start + work.front_end;
+    let linkable_at = dependencies_linkable_at.max(front_end_done_at + work.code_generation);
+    let usable_at = if work.is_macro {
+        linkable_at
+    } else {
+        front_end_done_at
     };
-    known.insert(package.clone(), ready);
+    let ready = Ready {
+        usable_at,
+        linkable_at,
+    };
+    cache.insert(package.clone(), ready);
     ready
 }
 

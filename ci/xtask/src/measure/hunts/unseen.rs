@@ -7,7 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::{Hunts, Starts, hunt, set};
+use super::{Hunts, Starts, hunt, write_cell};
 use crate::toolbox;
 
 const COLUMN: &str = "found in 30 s of a core";
@@ -22,13 +22,13 @@ impl Hunts {
     pub(super) fn unseen(&self, program: &Path, list: &Path) -> Result<()> {
         let text = std::fs::read_to_string(list).with_context(|| list.display().to_string())?;
         let row = list.file_stem().unwrap_or_default().to_string_lossy();
-        let mut starts = Starts::read(&self.known(&row, COLUMN)?);
+        let mut starts = Starts::read(&self.read_cell(&row, COLUMN)?);
         for line in text.lines().skip(usize::try_from(starts.made)?) {
             let words = line.split_once(' ');
             let (bug, target) =
                 words.with_context(|| format!("`{line}` is not a bug and its target"))?;
             starts.add(time_to_find(program, bug, target)?);
-            set(&row, COLUMN, &starts.to_string())?;
+            write_cell(&row, COLUMN, &starts.to_string())?;
         }
         Ok(())
     }

@@ -79,19 +79,20 @@ impl Generated {
             .map(|process| (process, Phase::Call))
             .collect();
         let mut events = Vec::new();
-        let mut called = 0;
+        let mut calls_started = 0;
         let mut now = 0;
 
         // Each call has two events: its invocation and its end.
         while events.len() < 2 * load.calls {
             let client = rng.random_range(0..load.clients);
             let (process, phase) = &mut phases[client];
+            // A client goes back to `Phase::Call`, unless its arm sets another phase.
             match std::mem::replace(phase, Phase::Call) {
-                Phase::Call if called == load.calls => {}
+                Phase::Call if calls_started == load.calls => {}
                 Phase::Call => {
                     // The store chooses the call when it takes effect, so its line is only reserved
                     // here.
-                    called += 1;
+                    calls_started += 1;
                     *phase = Phase::TakeEffect { line: events.len() };
                     events.push(Event {
                         process: *process,
@@ -100,6 +101,7 @@ impl Generated {
                 }
                 Phase::TakeEffect { line } => {
                     now += 1;
+                    // Half of the calls whose outcome stays unknown take effect.
                     let is_known = !rng.random_bool(load.unknown);
                     let happens = is_known || rng.random_bool(0.5);
                     let process = *process;
@@ -112,11 +114,11 @@ impl Generated {
                         happens,
                     });
 
-                    events[line].fields = typed("invoke", &call);
+                    events[line].fields = with_event_type("invoke", &call);
                     let end = if is_known {
-                        typed("ok", &answer)
+                        with_event_type("ok", &answer)
                     } else {
-                        typed("info", &call)
+                        with_event_type("info", &call)
                     };
                     *phase = Phase::Return {
                         fields: end,
@@ -154,7 +156,10 @@ impl Generated {
             .max()
             .unwrap_or(0);
         for Exchange { call, answer } in exchanges {
-            let both = [typed("invoke", &call), typed("ok", &answer)];
+            let both = [
+                with_event_type("invoke", &call),
+                with_event_type("ok", &answer),
+            ];
             self.events
                 .extend(both.map(|fields| Event { process, fields }));
         }
@@ -184,6 +189,6 @@ impl Generated {
     }
 }
 
-fn typed(kind: &str, fields: &str) -> String {
+fn with_event_type(kind: &str, fields: &str) -> String {
     format!(r#""type":"{kind}",{fields}"#)
 }

@@ -265,28 +265,35 @@ pub(super) fn busy_registers(calls: usize) -> Generated {
     registers(load, 20)
 }
 
-/// Serializable transactions of one to four reads and blind writes. Those that only read lag by up
-/// to sixteen calls of each client.
+/// Generates a serializable history of random transactions that read and write registers. A
+/// read-only transaction may see an old snapshot, so the history need not be strictly serializable.
 fn registers(load: Load, keys: usize) -> Generated {
+    const STEPS_MAX: usize = 4;
+    const LAG_PER_CLIENT: usize = 16;
+
     let header = r#""model":"txn","level":"serializable","real-time":false"#;
     let mut log = LaggingLog::default();
     Generated::record(header, load, &mut |mut turn| {
-        let count = turn.rng.random_range(1..=4);
-        let steps: Vec<(usize, bool)> = (0..count)
-            .map(|_| (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5)))
+        let count = turn.rng.random_range(1..=STEPS_MAX);
+        let steps: Vec<RegisterStep> = (0..count)
+            .map(|_| RegisterStep {
+                key: turn.rng.random_range(0..keys),
+                writes: turn.rng.random_bool(0.5),
+            })
             .collect();
 
-        let lag = if steps.iter().any(|&(_, writes)| writes) {
+        let lag = if steps.iter().any(|step| step.writes) {
             0
         } else {
-            16 * load.clients
+            LAG_PER_CLIENT * load.clients
         };
-        let seen = log.catch_up(&mut turn, lag);
+        let snapshot_time = log.catch_up(&mut turn, lag);
 
-        // A transaction has at most four steps, so no value is written twice.
+        // Each transaction has a range of values of its own, so no value is written twice.
+        let fresh_values = STEPS_MAX * turn.now..;
         let mut invoked = Vec::new();
         let mut returned = Vec::new();
-        for (value, (key, writes)) in (4 * turn.now..).zip(steps) {
+        for (value, RegisterStep { key, writes }) in fresh_values.zip(steps) {
             if writes {
                 log.write(&turn, key, value);
                 let step = format!(r#"["w",{key},{value}]"#);
@@ -294,7 +301,10 @@ fn registers(load: Load, keys: usize) -> Generated {
                 returned.push(step);
             } else {
                 invoked.push(format!(r#"["r",{key},null]"#));
-                returned.push(format!(r#"["r",{key},{}]"#, json(log.value(key, seen))));
+                returned.push(format!(
+                    r#"["r",{key},{}]"#,
+                    json(log.value(key, snapshot_time))
+                ));
             }
         }
 
@@ -303,6 +313,12 @@ fn registers(load: Load, keys: usize) -> Generated {
             answer: format!(r#""f":"txn","value":[{}]"#, returned.join(",")),
         }
     })
+}
+
+/// A read or a write of one register.
+struct RegisterStep {
+    key: usize,
+    writes: bool,
 }
 
 /// A linearizable text that thirty clients read and append to, and overwrite once in twenty calls.

@@ -58,23 +58,25 @@ pub(super) fn with_queries(rows: usize, calls: usize) -> Generated {
     table.history(calls)
 }
 
-fn pairs(rows: &mut dyn Iterator<Item = (&usize, &usize)>) -> String {
+fn to_json_object(rows: &mut dyn Iterator<Item = (&usize, &usize)>) -> String {
     let rows = rows.map(|(key, value)| format!(r#""k{key}":{value}"#));
     format!("{{{}}}", Vec::from_iter(rows).join(","))
 }
 
 impl TableShape {
+    /// Generates a history of `calls` transactions on this table. Each reads one row or queries by
+    /// a predicate, and then writes or deletes one row.
     fn history(self, calls: usize) -> Generated {
         let mut values: BTreeMap<usize, usize> = BTreeMap::new();
         if self.is_filled {
             values.extend((0..self.rows).map(|key| (key, 0)));
         }
-        let beginning = if self.is_excerpt {
+        let initial_state = if self.is_excerpt {
             r#""excerpt":true"#.to_owned()
         } else {
-            format!(r#""initial-by-key":{}"#, pairs(&mut values.iter()))
+            format!(r#""initial-by-key":{}"#, to_json_object(&mut values.iter()))
         };
-        let header = format!(r#""model":"txn","level":"strict-serializable",{beginning}"#);
+        let header = format!(r#""model":"txn","level":"strict-serializable",{initial_state}"#);
 
         // With one client, the transactions run one after the other.
         let load = Load {
@@ -83,30 +85,36 @@ impl TableShape {
             unknown: 0.0,
         };
         Generated::record(&header, load, &mut |turn| {
-            let read = turn.rng.random_range(0..self.rows);
-            let written = turn.rng.random_range(0..self.rows);
+            let read_key = turn.rng.random_range(0..self.rows);
+            let written_key = turn.rng.random_range(0..self.rows);
 
-            let (asked, answer) = if self.has_queries && turn.now % 10 == 0 {
+            let (read, answer) = if self.has_queries && turn.now % 10 == 0 {
                 // About ten rows match this predicate.
                 let divisor = self.rows / 10;
                 let mut found = values.iter().filter(|&(_, value)| value % divisor == 1);
-                (format!(r#""rp",["mod",{divisor},1]"#), pairs(&mut found))
+                (
+                    format!(r#""rp",["mod",{divisor},1]"#),
+                    to_json_object(&mut found),
+                )
             } else {
-                let found = values.get(&read).map(usize::to_string);
-                (format!(r#""r","k{read}""#), found.unwrap_or("null".into()))
+                let found = values.get(&read_key).map(usize::to_string);
+                (
+                    format!(r#""r","k{read_key}""#),
+                    found.unwrap_or("null".into()),
+                )
             };
 
             let write = if self.has_deletes && turn.rng.random_bool(0.2) {
-                values.remove(&written);
-                format!(r#"["delete","k{written}"]"#)
+                values.remove(&written_key);
+                format!(r#"["delete","k{written_key}"]"#)
             } else {
-                values.insert(written, turn.now);
-                format!(r#"["w","k{written}",{}]"#, turn.now)
+                values.insert(written_key, turn.now);
+                format!(r#"["w","k{written_key}",{}]"#, turn.now)
             };
 
             Exchange {
-                call: format!(r#""f":"txn","value":[[{asked},null],{write}]"#),
-                answer: format!(r#""f":"txn","value":[[{asked},{answer}],{write}]"#),
+                call: format!(r#""f":"txn","value":[[{read},null],{write}]"#),
+                answer: format!(r#""f":"txn","value":[[{read},{answer}],{write}]"#),
             }
         })
     }
