@@ -118,9 +118,11 @@ impl<'a> Pairing<'a> {
         Ok(())
     }
 
-    /// Opens the operation that `process` invokes with the event at `index`. Returns the step by
-    /// which the call gets its position later. Fails if the process has an open call already, or if
-    /// the model has no such call.
+    /// Starts an operation for the invocation at `index`. Fails if `process` has an open call
+    /// already, or if the model has no such call.
+    ///
+    /// Events may share a timestamp, so their positions in the history are assigned later, from the
+    /// returned `RankStep`.
     fn call(
         &mut self,
         index: usize,
@@ -132,7 +134,7 @@ impl<'a> Pairing<'a> {
             let line = self.recording.line(self.invocations[open as usize]);
             return Err(self.error(index, two_open_calls(process, line)));
         }
-        let input = self.with_place(index, vocabulary::call(self.model, event))?;
+        let input = self.locate_error(index, vocabulary::call(self.model, event))?;
 
         let operation = index32(self.operations.len());
         let caller = self.processes.call(process, operation);
@@ -145,7 +147,7 @@ impl<'a> Pairing<'a> {
             self.drains.note(operation);
         }
 
-        // The outcome stays unknown unless a completion follows. Positions are ranked later.
+        // The outcome stays unknown unless a completion follows.
         self.invocations.push(index);
         self.callers.push(caller.code);
         self.operations.push(Operation {
@@ -164,9 +166,9 @@ impl<'a> Pairing<'a> {
         })
     }
 
-    /// Gives the open operation of `process` the outcome of the event at `index`. Returns the step
-    /// by which its return gets a position later, or `None` for an unknown outcome, which never
-    /// returns.
+    /// Ends the open operation of `process` with the outcome of the event at `index`. Returns the
+    /// `RankStep` from which its return later gets a position in the history, or `None` for an
+    /// unknown outcome, which never returns.
     fn end(
         &mut self,
         index: usize,
@@ -178,21 +180,7 @@ impl<'a> Pairing<'a> {
         };
         let open = operation as usize;
 
-        // The completion must match its invocation, and have its answer in the right field.
-        let call_event = &self.recording.events[self.invocations[open]];
-        let invocation = Invocation {
-            f: &call_event.f,
-            call: &self.operations[open].input,
-            unused: call_event.value.as_ref(),
-            line: self.recording.line(self.invocations[open]),
-        };
-        self.with_place(index, same_call(self.model, event, process, &invocation))?;
-        if event.kind == Kind::Ok
-            && self.is_our_format(index, invocation.line)
-            && let Some(complaint) = vocabulary::misplaced(self.model, &invocation, event)
-        {
-            return Err(self.error(index, complaint));
-        }
+        self.check_completion(index, event, process, open)?;
 
         let origin = self.origin(index);
         self.operations[open].end = Some(origin);
@@ -207,6 +195,32 @@ impl<'a> Pairing<'a> {
         self.processes.end(process, event.kind == Kind::Ok);
         self.operations[open].outcome = outcome;
         Ok(Some(RankStep::Return { operation }))
+    }
+
+    /// Checks that the completion at `index` matches the invocation of the operation `open`, and
+    /// has its answer in the right field.
+    fn check_completion(
+        &self,
+        index: usize,
+        event: &Event,
+        process: u64,
+        open: usize,
+    ) -> Result<(), HistoryError> {
+        let call_event = &self.recording.events[self.invocations[open]];
+        let invocation = Invocation {
+            f: &call_event.f,
+            call: &self.operations[open].input,
+            unused: call_event.value.as_ref(),
+            line: self.recording.line(self.invocations[open]),
+        };
+        self.locate_error(index, same_call(self.model, event, process, &invocation))?;
+        if event.kind == Kind::Ok
+            && self.is_our_format(index, invocation.line)
+            && let Some(complaint) = vocabulary::misplaced(self.model, &invocation, event)
+        {
+            return Err(self.error(index, complaint));
+        }
+        Ok(())
     }
 
     /// Whether a completion is in our own format, where each answer has a fixed field. Only there
@@ -233,7 +247,7 @@ impl<'a> Pairing<'a> {
         {
             self.oddities.answer_is_unjudged(self.recording.line(index));
         }
-        self.with_place(index, vocabulary::answer(self.model, call, event))
+        self.locate_error(index, vocabulary::answer(self.model, call, event))
     }
 
     fn finish(mut self) -> (RecordedHistory, Vec<Warning>) {
@@ -260,7 +274,7 @@ impl<'a> Pairing<'a> {
         }
     }
 
-    fn with_place<T>(&self, index: usize, of: Result<T, Complaint>) -> Result<T, HistoryError> {
+    fn locate_error<T>(&self, index: usize, of: Result<T, Complaint>) -> Result<T, HistoryError> {
         of.map_err(|complaint| self.error(index, complaint))
     }
 

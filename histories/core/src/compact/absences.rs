@@ -55,8 +55,35 @@ pub(crate) struct Absences {
     classes: Vec<AbsenceClass>,
     /// Each predicate as the file spells it, and in parsed form.
     pub(crate) predicates: Vec<(Value, Predicate)>,
-    has_open: bool,
+    has_open_reads: bool,
     pub(crate) queries: Queries,
+}
+
+/// The numbers that keys and versions get in a part of a history, in the order of their first use.
+#[derive(Default)]
+struct Renumbering {
+    keys: FxHashMap<usize, u32>,
+    versions: FxHashMap<u32, u32>,
+}
+
+impl Renumbering {
+    /// Appends a step to `part`, and adds its key and its version if they are new there. `writer`
+    /// is the transaction of `part` that wrote the version.
+    fn push_step(&mut self, part: &mut Transactions, step: Step, key: Key, writer: u32) {
+        let initial = *self
+            .versions
+            .entry(key.initial)
+            .or_insert_with(|| part.add_blank_version(NONE));
+        let version = *self
+            .versions
+            .entry(step.version)
+            .or_insert_with(|| part.add_blank_version(writer));
+        let key = *self.keys.entry(step.key()).or_insert_with(|| {
+            part.keys.push(Key { initial, ..key });
+            index32(part.keys.len() - 1)
+        });
+        part.steps.push(step.renumbered(key, version));
+    }
 }
 
 impl Transactions {
@@ -82,7 +109,7 @@ impl Transactions {
     /// Whether the steps lack a read, because several versions could explain it.
     #[inline]
     pub fn has_open_reads(&self) -> bool {
-        self.absences.has_open
+        self.absences.has_open_reads
     }
 
     /// The versions that an open read may have seen, the initial one first.
@@ -148,11 +175,12 @@ impl Transactions {
         history
     }
 
-    /// A small history in which to try out choices for the reads that found nothing. It has only
-    /// the transactions `members`, which must be ascending, and only their registers. Each
-    /// ambiguous read saw the version that `seen` has at its index, as in [`Transactions::seeing`].
+    /// Extracts a small history in which to test a guess about ambiguous reads. A read that found
+    /// nothing is ambiguous if several versions explain it, and `seen` has the guessed version for
+    /// each, as in [`Transactions::seeing`].
     ///
-    /// Reads of other transactions' writes are left out. The result has no values or origins.
+    /// The result has only the transactions `members`, which must be ascending, and only their
+    /// steps on registers. It has no values or origins.
     #[must_use]
     pub fn part_seeing(&self, members: &[u32], seen: &[u32]) -> Self {
         let mut part = Transactions {
@@ -162,9 +190,7 @@ impl Transactions {
             ..Transactions::default()
         };
 
-        // The part numbers its keys and versions anew, in the order of their first use.
-        let mut new_keys = FxHashMap::default();
-        let mut new_versions = FxHashMap::default();
+        let mut renumbering = Renumbering::default();
         for &member in members {
             let first_step = index32(part.steps.len());
             for step in self.steps_seeing(member, seen) {
@@ -172,23 +198,15 @@ impl Transactions {
                 if key.is_list {
                     continue;
                 }
+                // A transaction's new number is its index in `members`. An initial version has no
+                // writer, and a read whose writer is no member is left out.
                 let writer = match members.binary_search(&self.writer(step.version)) {
                     Ok(writer) => index32(writer),
                     Err(_) if step.version == key.initial => NONE,
                     Err(_) => continue,
                 };
 
-                let initial = *new_versions
-                    .entry(key.initial)
-                    .or_insert_with(|| part.blank(NONE));
-                let version = *new_versions
-                    .entry(step.version)
-                    .or_insert_with(|| part.blank(writer));
-                let key = *new_keys.entry(step.key()).or_insert_with(|| {
-                    part.keys.push(Key { initial, ..key });
-                    index32(part.keys.len() - 1)
-                });
-                part.steps.push(step.renumbered(key, version));
+                renumbering.push_step(&mut part, step, key, writer);
             }
 
             part.fates.push(self.fate(member));
@@ -203,7 +221,7 @@ impl Transactions {
     }
 
     /// Adds a version without a value.
-    fn blank(&mut self, writer: u32) -> u32 {
+    fn add_blank_version(&mut self, writer: u32) -> u32 {
         self.versions.push(Version {
             value: ValueId::NULL,
             writer,
@@ -212,53 +230,51 @@ impl Transactions {
         index32(self.versions.len() - 1)
     }
 
-    /// Finds the version of each read that found nothing, or removes the read from the steps if
-    /// several versions fit. `pending` must be sorted by step, and the steps by transaction.
+    /// Decides which version each read that found nothing (an absence) has seen. `pending` lists
+    /// those reads by step, and the steps must be sorted by transaction.
     ///
-    /// A read of null from a key that starts empty and is deleted once, for example, may have seen
-    /// either state. Such a read is kept only in `absences`, for the checker to choose its version.
+    /// Several versions may fit: a key that starts empty and is deleted once is absent in two. Such
+    /// a read is removed from the steps and kept only in `absences`, for the checker to choose its
+    /// version.
     pub(crate) fn explain_absences(&mut self, pending: &[PendingAbsence]) {
         if pending.is_empty() {
             return;
         }
 
-        let writes = self.writes_by_key();
+        let writes_by_key = self.writes_by_key();
         let mut classes = FxHashMap::default();
         let mut pending = pending.iter().peekable();
         let mut old_steps = std::mem::take(&mut self.steps).into_iter().enumerate();
         for transaction in self.numbers() {
             let first_step = self.steps.len();
-            let count = self.spans[transaction as usize].steps as usize;
+            let step_count = self.spans[transaction as usize].steps as usize;
             let mut own_writes = Vec::new();
-            for (at, mut step) in old_steps.by_ref().take(count) {
+            for (step_index, mut step) in old_steps.by_ref().take(step_count) {
                 if !step.reads() {
                     own_writes.push(step);
                 }
 
                 if let Some(&PendingAbsence { predicate, .. }) =
-                    pending.next_if(|read| read.step == at)
+                    pending.next_if(|read| read.step == step_index)
                 {
                     let key = step.key();
-                    // Reads of one key with one predicate share a class, which lists their causes.
+                    // Reads of one key with one predicate share a class, which lists the versions
+                    // that they may have seen.
                     let class = *classes
                         .entry((key, predicate))
-                        .or_insert_with(|| self.class(key, predicate, &writes[key]));
-                    let mut absence = Absence {
+                        .or_insert_with(|| self.add_class(key, predicate, &writes_by_key[key]));
+                    let absence = Absence {
                         transaction,
                         place: index32(self.steps.len() - first_step),
                         step,
                         class,
                     };
-                    step.version = self.only_cause(&absence, &own_writes);
-                    absence.step = step;
-                    if step.version != self.keys[key].initial {
-                        self.absences.all.push(absence);
-                    }
+                    step.version = self.resolve_absence(absence, &own_writes);
                 }
 
-                // Every step names its version, so a read with several causes is no step.
-                if step.version == NONE {
-                    self.absences.has_open = true;
+                let is_ambiguous = step.version == NONE;
+                if is_ambiguous {
+                    self.absences.has_open_reads = true;
                 } else {
                     self.steps.push(step);
                 }
@@ -268,6 +284,17 @@ impl Transactions {
             span.first_step = index32(first_step);
             span.steps = index32(self.steps.len() - first_step);
         }
+    }
+
+    /// Returns the version that the read saw, or [`NONE`] if several fit. Records the absence
+    /// unless the initial state explains it.
+    fn resolve_absence(&mut self, mut absence: Absence, own_writes: &[Step]) -> u32 {
+        let version = self.only_cause(&absence, own_writes);
+        if version != self.keys[absence.step.key()].initial {
+            absence.step.version = version;
+            self.absences.all.push(absence);
+        }
+        version
     }
 
     /// By key: its versions in the order of their writers.
@@ -284,7 +311,7 @@ impl Transactions {
     }
 
     /// Adds the class of reads that found nothing in `key` with `predicate`; returns its number.
-    fn class(&mut self, key: usize, predicate: u32, writes: &[u32]) -> u32 {
+    fn add_class(&mut self, key: usize, predicate: u32, writes: &[u32]) -> u32 {
         let initial =
             Some(self.keys[key].initial).filter(|&version| self.hides(predicate, version));
         let mut causes = Vec::from_iter(initial);
@@ -329,7 +356,7 @@ impl Transactions {
             [only] => only,
             [] => match dirty.find(|&&version| self.writer(version) != absence.transaction) {
                 Some(&version) => version,
-                None => self.blank(NONE),
+                None => self.add_blank_version(NONE),
             },
             _ => NONE,
         }

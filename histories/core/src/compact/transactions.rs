@@ -353,31 +353,12 @@ impl Transactions {
         Micro::new(step.verb(), self.name(step.key()), value)
     }
 
-    /// Expands a transaction into an operation with its micro-operations.
+    /// Rebuilds a transaction from the columns, as an operation with its reads and writes.
     pub fn transaction(&self, number: u32) -> Transaction {
-        // Steps cannot restore a predicate read, so such a transaction is kept as it was recorded.
-        let input = if let Some(recorded) = self.selecting.get(&number) {
-            recorded.clone()
-        } else {
-            let mut micros: Vec<_> = self
-                .steps(number)
-                .iter()
-                .map(|step| self.micro(*step))
-                .collect();
-
-            // A read of null that several versions could explain has no step. Inserting the last
-            // one first keeps the places of the others valid.
-            for (_, open) in self.open_reads(number).rev() {
-                let read = Micro::new(Verb::Read, self.name(open.step.key()), Value::Null);
-                micros.insert(open.place as usize, read);
-            }
-            micros
-        };
-
         let span = self.spans[number as usize];
         Operation {
             process: self.processes[span.session as usize],
-            input,
+            input: self.restore_micros(number),
             outcome: match self.fate(number) {
                 Fate::Failed => Outcome::Failed,
                 Fate::Unknown => Outcome::Unknown,
@@ -389,6 +370,28 @@ impl Transactions {
             call: self.origins.of_call(number as usize),
             end: self.origins.of_end(number as usize),
         }
+    }
+
+    /// Rebuilds the micro-operations of a transaction, in their order.
+    fn restore_micros(&self, number: u32) -> Vec<Micro> {
+        // Steps cannot restore a predicate read, so such a transaction is kept as it was recorded.
+        if let Some(recorded) = self.selecting.get(&number) {
+            return recorded.clone();
+        }
+
+        let mut micros: Vec<_> = self
+            .steps(number)
+            .iter()
+            .map(|step| self.micro(*step))
+            .collect();
+
+        // A read of null that several versions could explain has no step. Inserting the last
+        // one first keeps the places of the others valid.
+        for (_, open) in self.open_reads(number).rev() {
+            let read = Micro::new(Verb::Read, self.name(open.step.key()), Value::Null);
+            micros.insert(open.place as usize, read);
+        }
+        micros
     }
 
     /// The least time of all events; 0 if one has none. O(n).

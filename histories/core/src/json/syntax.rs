@@ -1,6 +1,7 @@
 //! JSON, read from one line in a single pass and without looking back.
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::events::place::excerpt;
@@ -8,6 +9,9 @@ use crate::json::entries::Entries;
 use crate::json::strings::Strings;
 use crate::read_error::{ReadError, ReadProblem};
 use crate::value::{DEPTH_MAX, Value};
+
+const HIGH_SURROGATES: Range<u32> = 0xd800..0xdc00;
+const LOW_SURROGATES: Range<u32> = 0xdc00..0xe000;
 
 /// A problem in a line, and its byte offset.
 #[derive(Debug)]
@@ -192,52 +196,56 @@ impl<'a, 's> JsonSyntax<'a, 's> {
             Some(b'b') => '\u{8}',
             Some(b'f') => '\u{c}',
             Some(byte @ (b'"' | b'\\' | b'/')) => char::from(byte),
-            Some(b'u') => return self.unicode(start),
+            Some(b'u') => return self.unicode_escape(start),
             _ => return Err(self.unexpected("an escape", "an escape: one of \"\\/bfnrtu")),
         };
         self.at += 1;
         Ok(plain)
     }
 
-    /// `\uXXXX`, or two of them that make one character.
-    fn unicode(&mut self, start: usize) -> Parsed<char> {
-        let first = self.unit()?;
+    /// Parses the escape `\uXXXX` that begins at `start`, or two of them that form a UTF-16
+    /// surrogate pair.
+    fn unicode_escape(&mut self, start: usize) -> Parsed<char> {
+        let first = self.code_unit()?;
         if let Some(plain) = char::from_u32(first) {
             return Ok(plain);
         }
 
         // Only a surrogate is no character. It must be a high one, and a low one must follow.
-        let lone = LineError {
+        let lone_surrogate = LineError {
             at: start,
             problem: ReadProblem::Expected {
                 expected: "a pair of surrogates",
                 found: "half of one".into(),
             },
         };
-        if !(0xd800..0xdc00).contains(&first) {
-            return Err(lone);
+        if !HIGH_SURROGATES.contains(&first) {
+            return Err(lone_surrogate);
         }
         for expected in [b'\\', b'u'] {
             match self.peek() {
                 None => return Err(self.unexpected("an escape", "an escape")),
                 Some(byte) if byte == expected => self.at += 1,
-                Some(_) => return Err(lone),
+                Some(_) => return Err(lone_surrogate),
             }
         }
 
-        // Step back, because `unit` starts at the `u`.
+        // Step back, because `code_unit` starts at the `u`.
         self.at -= 1;
-        let second = self.unit()?;
-        if !(0xdc00..0xe000).contains(&second) {
-            return Err(lone);
+        let second = self.code_unit()?;
+        if !LOW_SURROGATES.contains(&second) {
+            return Err(lone_surrogate);
         }
 
-        let code = 0x1_0000 + ((first - 0xd800) << 10) + (second - 0xdc00);
-        char::from_u32(code).ok_or(lone)
+        // Each surrogate holds ten bits of the distance from U+10000.
+        let high_bits = first - HIGH_SURROGATES.start;
+        let low_bits = second - LOW_SURROGATES.start;
+        let code = 0x1_0000 + (high_bits << 10) + low_bits;
+        char::from_u32(code).ok_or(lone_surrogate)
     }
 
     /// The four hexadecimal digits after a `u`.
-    fn unit(&mut self) -> Parsed<u32> {
+    fn code_unit(&mut self) -> Parsed<u32> {
         self.at += 1;
         let mut unit = 0;
         for _ in 0..4 {

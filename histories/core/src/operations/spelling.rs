@@ -8,9 +8,9 @@ use crate::models::function::Function;
 use crate::operations::history::{Outcome, RecordedHistory};
 use crate::value::Value;
 
-/// Converts every number in the history to a string. Returns `None` unless some number also occurs
-/// as a string. If a map has additions, numeric strings become numbers instead, since only numbers
-/// can be added to.
+/// Makes `5` and `"5"` the same value, for a store that returns numbers as strings. Every number
+/// becomes a string, unless the history adds to numbers: then numeric strings become numbers.
+/// Returns `None` if no number also occurs as a string.
 ///
 /// ```
 /// # use testimony_core as testimony_history;
@@ -28,21 +28,7 @@ use crate::value::Value;
 /// assert_eq!(alike.operations()[0].input.value, Some("5".into()));
 /// ```
 pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
-    let mut spellings = Spellings::default();
-    for operation in history.operations() {
-        if let Some(argument) = &operation.input.value {
-            spellings.note(argument);
-        }
-        if let Outcome::Completed(answer) = &operation.outcome {
-            spellings.has_read_lists |= matches!(answer.value, Some(Value::List(_)));
-            for value in [&answer.value, &answer.actual, &answer.result]
-                .into_iter()
-                .flatten()
-            {
-                spellings.note(value);
-            }
-        }
-    }
+    let spellings = Spellings::collect(history);
 
     // A read with an argument reads a log at an offset, which must stay a number. Leave such a
     // history alone.
@@ -83,6 +69,26 @@ struct Spellings {
 }
 
 impl Spellings {
+    /// Collects the numbers and the strings in all arguments and answers.
+    fn collect(history: &RecordedHistory) -> Self {
+        let mut spellings = Spellings::default();
+        for operation in history.operations() {
+            if let Some(argument) = &operation.input.value {
+                spellings.note(argument);
+            }
+            if let Outcome::Completed(answer) = &operation.outcome {
+                spellings.has_read_lists |= matches!(answer.value, Some(Value::List(_)));
+                for value in [&answer.value, &answer.actual, &answer.result]
+                    .into_iter()
+                    .flatten()
+                {
+                    spellings.note(value);
+                }
+            }
+        }
+        spellings
+    }
+
     fn note(&mut self, value: &Value) {
         match value {
             Value::Int(_) | Value::Number(_) => {

@@ -54,7 +54,7 @@ impl Drains {
         let places = Places::new(&operations, &self.0, &taken);
         let mut unfolded = Unfolded {
             operations: Vec::with_capacity(operations.len()),
-            last: Vec::with_capacity(operations.len()),
+            link_targets: Vec::with_capacity(operations.len()),
             unused: first_unused(indices),
         };
         let mut drains = self.0.iter().zip(taken).peekable();
@@ -63,7 +63,7 @@ impl Drains {
             operation.returned = operation.returned.map(|at| places.moved(at));
             operation.after = operation
                 .after
-                .and_then(|earlier| unfolded.last[earlier as usize]);
+                .and_then(|earlier| unfolded.link_targets[earlier as usize]);
             match drains.next_if(|(drain, _)| **drain as usize == number) {
                 None => unfolded.push(operation),
                 Some((_, taken)) => unfolded.drain(&operation, taken),
@@ -96,7 +96,7 @@ impl Drains {
         let drains = self.0.iter().map(|&drain| &operations[drain as usize]);
         let is_unknown = |op: &Op| op.outcome == Outcome::Unknown;
         let mut left = if drains.clone().any(is_unknown) {
-            self.left(operations, initial)
+            self.count_remaining_elements(operations, initial)
         } else {
             FxHashMap::default()
         };
@@ -108,63 +108,89 @@ impl Drains {
         drains.map(taken).map(index32).collect()
     }
 
-    /// How many elements of each queue no dequeue certainly took. A drain of unknown outcome may
-    /// have taken that many.
-    fn left(&self, operations: &[Op], initial: Option<&Value>) -> FxHashMap<Option<Value>, usize> {
-        let mut queues: FxHashMap<&Option<Value>, Copies> = FxHashMap::default();
-        let mut drains = self.0.iter().peekable();
+    /// Counts, for each queue, the elements that may have been enqueued and were not certainly
+    /// dequeued. A drain of unknown outcome may have taken that many.
+    fn count_remaining_elements(
+        &self,
+        operations: &[Op],
+        initial: Option<&Value>,
+    ) -> FxHashMap<Option<Value>, usize> {
+        let mut queues: FxHashMap<&Option<Value>, QueueCounts> = FxHashMap::default();
+        let Drains(drain_numbers) = self;
+        let mut drains = drain_numbers.iter().peekable();
         for (operation, number) in operations.iter().zip(0..) {
             let is_drain = drains.next_if(|&&drain| drain == number).is_some();
             if operation.outcome == Outcome::Failed {
                 continue;
             }
 
-            let copies = queues.entry(&operation.input.key).or_insert_with(|| {
-                let mut copies = FxHashMap::default();
-                count(&mut copies, elements(initial), ENQUEUED);
-                copies
-            });
-
-            // An enqueue counts if it may have happened, and a dequeue only if it certainly did.
+            let queue = queues
+                .entry(&operation.input.key)
+                .or_insert_with(|| QueueCounts::starting_as(initial));
             if operation.input.f == Function::Enqueue {
-                count(copies, operation.input.value.iter().collect(), ENQUEUED);
+                queue.enqueue(&operation.input.value);
             } else if let Outcome::Completed(answer) = &operation.outcome {
-                let taken = if is_drain {
-                    elements(answer.value.as_ref())
-                } else {
-                    answer
-                        .value
-                        .iter()
-                        .filter(|value| **value != Value::Null)
-                        .collect()
-                };
-                count(copies, taken, DEQUEUED);
+                if is_drain {
+                    queue.dequeue(elements(answer.value.as_ref()));
+                } else if answer.value != Some(Value::Null) {
+                    queue.dequeue(&answer.value);
+                }
             }
         }
 
-        let mut left = FxHashMap::default();
-        for (key, copies) in queues {
-            let enqueued: usize = copies.values().map(|counts| counts[ENQUEUED]).sum();
-            // An element that was delivered twice does not make up for another one. Only a value
-            // that was never enqueued counts with all its deliveries.
-            let taken = copies
-                .values()
-                .map(|&[came, went]| if came == 0 { went } else { went.min(came) })
-                .sum();
-            left.insert(key.clone(), enqueued.saturating_sub(taken));
-        }
-        left
+        queues
+            .into_iter()
+            .map(|(key, queue)| (key.clone(), queue.remaining()))
+            .collect()
     }
 }
 
-/// How often each value came into a queue, and how often it went.
-type Copies = FxHashMap<Value, [usize; 2]>;
-const ENQUEUED: usize = 0;
-const DEQUEUED: usize = 1;
+/// How often each value entered and left one queue.
+#[derive(Default)]
+struct QueueCounts {
+    by_value: FxHashMap<Value, ElementCounts>,
+}
 
-fn count(copies: &mut Copies, values: Vec<&Value>, side: usize) {
-    for value in values {
-        copies.entry(value.canonical()).or_default()[side] += 1;
+#[derive(Default)]
+struct ElementCounts {
+    enqueued: usize,
+    dequeued: usize,
+}
+
+impl QueueCounts {
+    fn starting_as(initial: Option<&Value>) -> Self {
+        let mut queue = QueueCounts::default();
+        queue.enqueue(elements(initial));
+        queue
+    }
+
+    fn enqueue<'a>(&mut self, values: impl IntoIterator<Item = &'a Value>) {
+        for value in values {
+            self.by_value.entry(value.canonical()).or_default().enqueued += 1;
+        }
+    }
+
+    fn dequeue<'a>(&mut self, values: impl IntoIterator<Item = &'a Value>) {
+        for value in values {
+            self.by_value.entry(value.canonical()).or_default().dequeued += 1;
+        }
+    }
+
+    /// How many elements the queue may still hold.
+    fn remaining(&self) -> usize {
+        let mut enqueued: usize = 0;
+        let mut dequeued = 0;
+        for counts in self.by_value.values() {
+            enqueued += counts.enqueued;
+            // An element that was delivered twice does not make up for another one. Only a value
+            // that was never enqueued counts with all its deliveries.
+            dequeued += if counts.enqueued == 0 {
+                counts.dequeued
+            } else {
+                counts.dequeued.min(counts.enqueued)
+            };
+        }
+        enqueued.saturating_sub(dequeued)
     }
 }
 
@@ -221,31 +247,32 @@ const TOO_MANY: &str = "a history holds at most 2^32 events";
 struct Unfolded {
     operations: Vec<Op>,
     /// For each original operation, the new one that an `after` link to it must point to.
-    last: Vec<Option<u32>>,
+    link_targets: Vec<Option<u32>>,
     unused: u64,
 }
 
 impl Unfolded {
     fn push(&mut self, operation: Op) {
-        self.last.push(Some(index32(self.operations.len())));
+        self.link_targets.push(Some(index32(self.operations.len())));
         self.operations.push(operation);
     }
 
-    /// Replaces a drain by `taken` dequeues, one for each element. All of them last as long as the
+    /// Replaces a drain by `count` dequeues, one for each element. All of them last as long as the
     /// drain did, and each is linked after the one before it, which keeps the elements in order.
-    fn drain(&mut self, drain: &Op, taken: u32) {
+    fn drain(&mut self, drain: &Op, count: u32) {
         let mut after = drain.after;
-        let first = self.operations.len();
-        let mut found = match &drain.outcome {
+        let first_dequeue = self.operations.len();
+        let mut drained = match &drain.outcome {
             Outcome::Completed(answer) => elements(answer.value.as_ref()),
             Outcome::Failed | Outcome::Unknown => Vec::new(),
         }
         .into_iter();
 
-        for place in 0..taken {
+        for offset in 0..count {
+            let offset_from_end = count - 1 - offset;
             let outcome = match &drain.outcome {
                 Outcome::Completed(_) => Outcome::Completed(Answer {
-                    value: found.next().cloned(),
+                    value: drained.next().cloned(),
                     ..Answer::default()
                 }),
                 other => other.clone(),
@@ -255,30 +282,30 @@ impl Unfolded {
                     f: Function::Dequeue,
                     ..drain.input.clone()
                 },
-                called: drain.called + place,
+                called: drain.called + offset,
                 // The dequeues return in reverse order, so that no prefix of the events has an open
                 // dequeue that is linked after one which has returned.
-                returned: drain.returned.map(|at| at + (taken - 1 - place)),
+                returned: drain.returned.map(|position| position + offset_from_end),
                 after,
-                call: self.named(drain.call, place),
-                end: drain.end.map(|end| self.named(end, place)),
+                call: self.dequeue_origin(drain.call, offset),
+                end: drain.end.map(|end| self.dequeue_origin(end, offset)),
                 process: drain.process,
                 outcome,
             };
 
             // A dequeue of unknown outcome may never happen, so nothing is linked after it.
             if matches!(dequeue.outcome, Outcome::Completed(_)) {
-                after = Some(index32(first) + place);
+                after = Some(index32(first_dequeue) + offset);
             }
             self.operations.push(dequeue);
         }
 
         // An operation that was linked after the drain now follows its last completed dequeue.
-        self.last.push(after);
+        self.link_targets.push(after);
     }
 
     /// The origin of an event of a drain's dequeue. Only the first dequeue keeps the drain's index.
-    fn named(&mut self, event: Origin, place: u32) -> Origin {
+    fn dequeue_origin(&mut self, event: Origin, place: u32) -> Origin {
         if place == 0 {
             return event;
         }

@@ -30,8 +30,8 @@ pub struct OnlinePairing {
     passed: Option<u64>,
     clients: FxHashMap<u64, LiveProcess>,
     /// How many process numbers have been given out.
-    processes: u64,
-    operations: u64,
+    process_count: u64,
+    operation_count: u64,
 }
 
 /// An event of an operation, in the order of positions.
@@ -73,7 +73,7 @@ struct LiveProcess {
     number: Option<u64>,
     open: Option<Open>,
     /// The operations that the process completed at the timestamp that is being paired.
-    completed: Vec<u64>,
+    completed_at_same_time: Vec<u64>,
 }
 
 /// A call that has not ended.
@@ -96,14 +96,14 @@ impl OnlinePairing {
             untimed: Vec::new(),
             passed: None,
             clients: FxHashMap::default(),
-            processes: 0,
-            operations: 0,
+            process_count: 0,
+            operation_count: 0,
         }
     }
 
     /// Operations called so far.
     pub fn operations(&self) -> u64 {
-        self.operations
+        self.operation_count
     }
 
     /// Takes the next event, and passes on to `out` what can be ranked.
@@ -183,44 +183,49 @@ impl OnlinePairing {
     /// Forgets a process's completions at one timestamp: from the next on, positions order them.
     fn leave_ties(&mut self, process: u64) {
         if let Some(client) = self.clients.get_mut(&process) {
-            client.completed.clear();
+            client.completed_at_same_time.clear();
             if client.number.is_none() {
                 self.clients.remove(&process);
             }
         }
     }
 
-    /// Opens the operation that a process invokes.
+    /// Starts an operation for an invocation by `process`. Fails if the process has an open call
+    /// already, or if the model has no such call.
     fn call(&mut self, placed: &PlacedEvent, process: u64) -> Result<Paired, HistoryError> {
         let event = &placed.event;
-        let processes = &mut self.processes;
+
         let client = self.clients.entry(process).or_insert_with(|| LiveProcess {
             number: None,
             open: None,
-            completed: Vec::new(),
+            completed_at_same_time: Vec::new(),
         });
 
         // A process gets a new number at its first call, and after an unknown outcome, since that
         // call may still take effect. With a mutex or transactions it keeps the file's number.
-        let number = *client.number.get_or_insert_with(|| {
-            if are_lasting(self.model) {
-                return process;
+        let number = match client.number {
+            Some(number) => number,
+            None if are_lasting(self.model) => process,
+            None => {
+                self.process_count += 1;
+                self.process_count
             }
-            *processes += 1;
-            *processes
-        });
+        };
+        client.number = Some(number);
 
         if let Some(open) = &client.open {
             return Err(error(placed, two_open_calls(process, open.line)));
         }
-        let call = vocabulary::call(self.model, event).map_err(|wrong| error(placed, wrong))?;
+        let call =
+            vocabulary::call(self.model, event).map_err(|complaint| error(placed, complaint))?;
 
-        let operation = self.operations;
-        self.operations += 1;
+        let operation = self.operation_count;
+        self.operation_count += 1;
         client.open = Some(Open {
             operation,
             line: placed.line,
             f: event.f.clone(),
+            // Keep a value that the function does not take, since the completion may repeat it.
             unused: match call.value {
                 Some(_) => None,
                 None => event.value.clone(),
@@ -232,7 +237,7 @@ impl OnlinePairing {
             operation,
             process: number,
             call,
-            after: client.completed.clone(),
+            after: client.completed_at_same_time.clone(),
             origin: origin(placed),
         })
     }
@@ -261,11 +266,12 @@ impl OnlinePairing {
             unused: open.unused.as_ref(),
             line: open.line,
         };
-        same_call(self.model, event, process, &invocation).map_err(|wrong| error(placed, wrong))?;
+        same_call(self.model, event, process, &invocation)
+            .map_err(|complaint| error(placed, complaint))?;
         if event.kind == Kind::Ok
-            && let Some(wrong) = vocabulary::misplaced(self.model, &invocation, event)
+            && let Some(complaint) = vocabulary::misplaced(self.model, &invocation, event)
         {
-            return Err(error(placed, wrong));
+            return Err(error(placed, complaint));
         }
 
         let outcome = match event.kind {
@@ -276,10 +282,10 @@ impl OnlinePairing {
             Kind::Fail => Outcome::Failed,
             Kind::Ok => {
                 if tied {
-                    client.completed.push(open.operation);
+                    client.completed_at_same_time.push(open.operation);
                 }
                 let answer = vocabulary::answer(self.model, &open.call, event);
-                Outcome::Completed(answer.map_err(|wrong| error(placed, wrong))?)
+                Outcome::Completed(answer.map_err(|complaint| error(placed, complaint))?)
             }
         };
 

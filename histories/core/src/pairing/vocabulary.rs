@@ -82,7 +82,7 @@ pub fn call(model: Model, event: &Event) -> Result<Call, Complaint> {
 
 /// The key that an event names; null is none.
 pub(crate) fn key(event: &Event) -> Option<Value> {
-    told(event.key.as_ref())
+    canonical_non_null(event.key.as_ref())
 }
 
 fn argument(model: Model, f: &Function, event: &Event) -> Result<Option<Value>, Complaint> {
@@ -93,11 +93,11 @@ fn argument(model: Model, f: &Function, event: &Event) -> Result<Option<Value>, 
             let given = given.ok_or_else(|| missing_argument(f, shape))?;
             expect(f, given, shape.expected(), |value| shape.admits(value)).map(Some)
         }
-        Takes::Optional(shape) => told(event.value.as_ref())
+        Takes::Optional(shape) => canonical_non_null(event.value.as_ref())
             .map(|value| expect(f, value, shape.expected(), |value| shape.admits(value)))
             .transpose(),
         Takes::Steps(by) => {
-            let given = told(event.value.as_ref()).unwrap_or(Value::Int(1));
+            let given = canonical_non_null(event.value.as_ref()).unwrap_or(Value::Int(1));
             let sum = |value: &Value| steps(value, by);
             let given = expect(f, given, Shape::Int.expected(), |value| {
                 sum(value).is_some()
@@ -105,7 +105,7 @@ fn argument(model: Model, f: &Function, event: &Event) -> Result<Option<Value>, 
             Ok(sum(&given))
         }
         Takes::Step(by) => {
-            let given = told(event.value.as_ref()).unwrap_or(Value::Int(1));
+            let given = canonical_non_null(event.value.as_ref()).unwrap_or(Value::Int(1));
             expect(f, given, "absent (use add)", |value| {
                 *value == Value::Int(1)
             })?;
@@ -122,7 +122,8 @@ pub(crate) fn steps(number: &Value, by: i64) -> Option<Value> {
     }
 }
 
-/// The answer that an `ok` completion tells, in canonical words.
+/// Extracts the answer from an `ok` completion. The model says which field holds the answer to this
+/// call, and which shape it has. Fails if a required field is missing, or if the shape is wrong.
 #[doc(hidden)]
 pub fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer, Complaint> {
     if model == Model::Own {
@@ -133,7 +134,7 @@ pub fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer, Compla
     match model.tells(f, call.value.is_some()) {
         Tells::Nothing => Ok(Answer::default()),
         Tells::Value(shape) => {
-            let value = needed(f, "value", event.value.as_ref())?;
+            let value = required_field(f, "value", event.value.as_ref())?;
             if !shape.admits(&value) {
                 return Err(Complaint::at(
                     AT_VALUE,
@@ -146,20 +147,20 @@ pub fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer, Compla
             })
         }
         Tells::Element => Ok(Answer {
-            result: Some(needed(f, "result", event.result.as_ref())?),
+            result: Some(required_field(f, "result", event.result.as_ref())?),
             ..Answer::default()
         }),
-        Tells::Result(shape) => match told(event.result.as_ref()) {
-            Some(told) if !shape.admits(&told) => Err(Complaint::at(
+        Tells::Result(shape) => match canonical_non_null(event.result.as_ref()) {
+            Some(result) if !shape.admits(&result) => Err(Complaint::at(
                 AT_RESULT,
-                wrong_answer(f, "result", shape, &told),
+                wrong_answer(f, "result", shape, &result),
             )),
             result => Ok(Answer {
                 result,
                 ..Answer::default()
             }),
         },
-        Tells::Comparison => comparison(call, event),
+        Tells::Comparison => cas_answer(call, event),
     }
 }
 
@@ -167,27 +168,32 @@ pub fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer, Compla
 pub(crate) fn repeats(call: &Call, event: &Event) -> bool {
     is_silent(&call.f, call.value.is_some())
         || matches!(event.f, Function::Increment | Function::Decrement)
-        || told(event.value.as_ref()).is_none_or(|told| call.value == Some(told))
+        || canonical_non_null(event.value.as_ref()).is_none_or(|told| call.value == Some(told))
 }
 
 /// A value in canonical form; null is none.
-fn told(value: Option<&Value>) -> Option<Value> {
+fn canonical_non_null(value: Option<&Value>) -> Option<Value> {
     let told = value.filter(|value| **value != Value::Null);
     told.map(Value::canonical)
 }
 
-fn needed(f: &Function, field: &'static str, value: Option<&Value>) -> Result<Value, Complaint> {
+fn required_field(
+    f: &Function,
+    field: &'static str,
+    value: Option<&Value>,
+) -> Result<Value, Complaint> {
     let value = value.map(Value::canonical);
     value.ok_or_else(|| missing(f, field))
 }
 
-fn comparison(call: &Call, event: &Event) -> Result<Answer, Complaint> {
+fn cas_answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
     let swapped = event.swapped.ok_or_else(|| missing(&call.f, "swapped"))?;
     let expected = match &call.value {
         Some(Value::List(pair)) => pair.first(),
         _ => None,
     };
-    let another = told(event.actual.as_ref()).filter(|actual| Some(actual) != expected);
+    let another =
+        canonical_non_null(event.actual.as_ref()).filter(|actual| Some(actual) != expected);
     if swapped && let Some(another) = another {
         let problem = HistoryProblem::SwappedFromAnother {
             f: call.f.clone(),

@@ -140,37 +140,49 @@ pub(super) fn texts(key: &Value) -> impl Iterator<Item = Value> + use<> {
     [text(key)].into_iter().chain(placed)
 }
 
-/// Gives one first value to all keys but inserted rows. If the history never needs to distinguish
-/// that value from an absent key, reads of it are rewritten to null instead.
+/// Makes `initial` the value that the keys start with, unless `first_values` already has one for
+/// them.
+///
+/// If no operation can tell `initial` from an absent key, the keys stay empty instead, and each
+/// read of `initial` becomes a read of null.
 fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values: &mut FirstValues) {
-    let is_list = matches!(initial, Value::List(_));
-
     let can_be_null = first_values.is_empty()
         && !micros(transactions).any(|micro| differs_from_absence(initial, micro));
     if can_be_null {
-        for read in transactions
-            .iter_mut()
-            .flat_map(|transaction| &mut transaction.input)
-        {
-            if read.verb == Verb::Read && read.value == *initial {
-                read.value = Value::Null;
-            }
-        }
+        replace_reads_by_null(initial, transactions);
         return;
     }
 
-    // An inserted row starts absent, and a list cannot start as a single value.
     let exempt: FxHashSet<&Value> = micros(transactions)
-        .filter(|micro| match (micro.verb, &micro.value) {
-            (Verb::Append, _) | (Verb::Read, Value::List(_)) => !is_list,
-            (verb, _) => verb == Verb::Insert,
-        })
+        .filter(|micro| rules_out_initial(micro, initial))
         .map(|micro| &micro.key)
         .collect();
     for (key, _) in micros(transactions).flat_map(rows) {
         if !exempt.contains(&key) {
             first_values.entry(key).or_insert_with(|| initial.clone());
         }
+    }
+}
+
+/// Turns each read of `value` into a read of null.
+fn replace_reads_by_null(value: &Value, transactions: &mut [Transaction]) {
+    for read in transactions
+        .iter_mut()
+        .flat_map(|transaction| &mut transaction.input)
+    {
+        if read.verb == Verb::Read && read.value == *value {
+            read.value = Value::Null;
+        }
+    }
+}
+
+/// Whether a micro-operation shows that its key cannot start as `initial`. An inserted row starts
+/// absent, and a list cannot start as a single value.
+fn rules_out_initial(micro: &Micro, initial: &Value) -> bool {
+    match (micro.verb, &micro.value) {
+        (Verb::Insert, _) => true,
+        (Verb::Append, _) | (Verb::Read, Value::List(_)) => !matches!(initial, Value::List(_)),
+        _ => false,
     }
 }
 
@@ -246,8 +258,9 @@ pub(super) fn unused_names(
     processes.zip((0..).filter(move |index| !used.contains(index)))
 }
 
-/// The writes that must have happened before an excerpt began: one for each value that a completed
-/// transaction read, but that is neither written in the history nor an initial value.
+/// Infers the writes that happened before a history which starts in the middle of a run (an
+/// excerpt). There is one for each value that a completed transaction read, but that is neither
+/// written in the history nor an initial value.
 fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> Vec<Micro> {
     let registers: FxHashSet<&Value> = micros(transactions)
         .filter(|micro| overwrites(micro))
@@ -255,14 +268,14 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
         .collect();
 
     // First values and recorded writes need no earlier writer.
-    let mut explained = FxHashSet::default();
+    let mut known_writes = FxHashSet::default();
     for (key, value) in first_values.clone() {
-        for write in writes_behind(Verb::Write, key, value, &registers) {
-            explained.insert((write.key, write.value));
+        for write in writes_that_produce(Verb::Write, key, value, &registers) {
+            known_writes.insert((write.key, write.value));
         }
     }
     for write in micros(transactions).filter(|micro| !micro.verb.reads()) {
-        explained.insert((write.key.clone(), write.value.clone()));
+        known_writes.insert((write.key.clone(), write.value.clone()));
     }
 
     let completed = transactions
@@ -270,14 +283,15 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
         .filter(|transaction| transaction.outcome == Outcome::Completed(()));
     let mut writes = Vec::new();
     for read in completed.flat_map(|transaction| &transaction.input) {
-        let verb = match read.verb {
+        let write_verb = match read.verb {
             Verb::Read => Verb::Write,
             Verb::Select => Verb::Insert,
             _ => continue,
         };
         for (key, value) in rows(read) {
-            for write in writes_behind(verb, key, value, &registers) {
-                if explained.insert((write.key.clone(), write.value.clone())) {
+            for write in writes_that_produce(write_verb, key, value, &registers) {
+                let is_new = known_writes.insert((write.key.clone(), write.value.clone()));
+                if is_new {
                     writes.push(write);
                 }
             }
@@ -287,7 +301,7 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
 }
 
 /// The writes that give a key this value. A list takes one append for each element.
-fn writes_behind(
+fn writes_that_produce(
     verb: Verb,
     key: Value,
     value: Value,

@@ -135,7 +135,7 @@ impl ColumnBuilder {
     }
 
     /// Adds a read that found nothing. Its version is known when all writes are.
-    pub(super) fn absent(
+    pub(super) fn read_of_absent_key(
         &mut self,
         verb: Verb,
         name: &Value,
@@ -351,32 +351,14 @@ impl ColumnBuilder {
     /// Completes the history once all steps are added: gives each version its writer, and each key
     /// its first value. Fails on a mistake of the workload, such as a value written twice to a key.
     pub(super) fn finish(mut self, first_values: &FirstValues) -> Result<Transactions, Mistake> {
-        // A process has a new session after each unknown outcome. The first one names the client.
-        let mut first_sessions = FxHashMap::default();
-        self.history.clients = (0..)
-            .zip(&self.history.processes)
-            .map(|(session, process)| *first_sessions.entry(*process).or_insert(session))
-            .collect();
-
-        for transaction in self.history.numbers() {
-            for at in 0..self.history.steps(transaction).len() {
-                let step = self.history.steps(transaction)[at];
-                if step.reads() {
-                    continue;
-                }
-
-                // A failed transaction may share a value with another, which is then its writer.
-                let other_writer = self.history.writer(step.version);
-                if other_writer == NONE || self.history.fate(other_writer) == Fate::Failed {
-                    self.history.versions[step.version as usize].writer = transaction;
-                } else if self.history.fate(transaction) != Fate::Failed {
-                    return Err(self.written_twice(step, other_writer, transaction));
-                }
-            }
-        }
+        self.assign_clients();
+        self.assign_writers()?;
 
         // These mistakes of a client would make any database look broken.
-        if let Some(mistake) = self.misspelled().or_else(|| self.unfilled()) {
+        if let Some(mistake) = self
+            .find_read_of_other_type()
+            .or_else(|| self.find_unrecorded_write())
+        {
             return Err(mistake);
         }
 
@@ -393,9 +375,41 @@ impl ColumnBuilder {
         Ok(self.history)
     }
 
+    /// Maps each session to the first session of its process, which names the client. A process has
+    /// a new session after each unknown outcome.
+    fn assign_clients(&mut self) {
+        let mut first_sessions = FxHashMap::default();
+        self.history.clients = (0..)
+            .zip(&self.history.processes)
+            .map(|(session, process)| *first_sessions.entry(*process).or_insert(session))
+            .collect();
+    }
+
+    /// Gives each version the transaction that wrote it. Fails if a value is written twice to a
+    /// key.
+    fn assign_writers(&mut self) -> Result<(), Mistake> {
+        for transaction in self.history.numbers() {
+            for at in 0..self.history.steps(transaction).len() {
+                let step = self.history.steps(transaction)[at];
+                if step.reads() {
+                    continue;
+                }
+
+                // A failed transaction may share a value with another, which is then its writer.
+                let other_writer = self.history.writer(step.version);
+                if other_writer == NONE || self.history.fate(other_writer) == Fate::Failed {
+                    self.history.versions[step.version as usize].writer = transaction;
+                } else if self.history.fate(transaction) != Fate::Failed {
+                    return Err(self.written_twice(step, other_writer, transaction));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Finds a key with a write of null and a read of an unwritten value. Its client probably
     /// recorded null for a value that it chose late, which would make any database look broken.
-    fn unfilled(&self) -> Option<Mistake> {
+    fn find_unrecorded_write(&self) -> Option<Mistake> {
         self.nulled.iter().find_map(|(&key, &writer)| {
             let known = |version: u32| (version != NONE).then_some(version);
             let latest = known(self.keys[key as usize].latest);
@@ -434,7 +448,7 @@ impl ColumnBuilder {
 
     /// Finds a read whose value was written with another type, such as "7" for 7 from a text
     /// column. Such a client would make any database look broken.
-    fn misspelled(&self) -> Option<Mistake> {
+    fn find_read_of_other_type(&self) -> Option<Mistake> {
         let history = &self.history;
         let unwritten = history
             .versions

@@ -119,14 +119,11 @@ fn on_its_line(mistake: Mistake) -> HistoryError {
     }
 }
 
-/// Decodes each operation as a transaction, and puts them all into columns.
+/// Decodes each operation into its reads and writes, and builds the compact form that the checker
+/// reads. Fails at the first operation that is no valid transaction.
 fn decode_history(history: &RecordedHistory, header: &Header) -> Result<Transactions, Mistake> {
     let operations = history.operations();
-    let is_bank = !operations.is_empty()
-        && operations.iter().all(|operation| {
-            operation.input.f == Function::Transfer
-                || (operation.input.f == Function::Read && operation.input.key.is_none())
-        });
+    let is_bank = is_bank_workload(operations);
 
     let mut transactions = Vec::with_capacity(operations.len());
     let mut audits = Vec::new();
@@ -141,9 +138,10 @@ fn decode_history(history: &RecordedHistory, header: &Header) -> Result<Transact
         let end = operation.end.unwrap_or(operation.call);
         let mut input = Vec::new();
         if !is_bank {
-            input = asked(&operation.input).map_err(|text| Mistake::at(operation.call, text))?;
             input =
-                answered(input, &operation.input, answer).map_err(|text| Mistake::at(end, text))?;
+                decode_call(&operation.input).map_err(|text| Mistake::at(operation.call, text))?;
+            input = apply_answer(input, &operation.input, answer)
+                .map_err(|text| Mistake::at(end, text))?;
         } else if let Some(balances) = answer.and_then(|answer| answer.value.as_ref()) {
             expect_balances(balances).map_err(|text| Mistake::at(end, text))?;
             audits.push(Operation {
@@ -155,6 +153,7 @@ fn decode_history(history: &RecordedHistory, header: &Header) -> Result<Transact
     }
 
     let first_values = beginning::first_values(header, &mut transactions)?;
+    // An excerpt starts in the middle of a run, so stand-ins write the values from before it.
     if header.is_excerpt() {
         beginning::add_earlier_writers(&mut transactions, &first_values);
     }
@@ -163,6 +162,15 @@ fn decode_history(history: &RecordedHistory, header: &Header) -> Result<Transact
     columns.stand_ins = transactions.len() - operations.len();
     columns.audits = is_bank.then_some(audits);
     Ok(columns)
+}
+
+/// Whether the operations are those of a bank: only transfers, and reads of all balances.
+fn is_bank_workload(operations: &[Operation<Call, Answer>]) -> bool {
+    !operations.is_empty()
+        && operations.iter().all(|operation| {
+            operation.input.f == Function::Transfer
+                || (operation.input.f == Function::Read && operation.input.key.is_none())
+        })
 }
 
 fn expect_balances(value: &Value) -> Result<(), String> {
@@ -183,13 +191,13 @@ fn expect_balances(value: &Value) -> Result<(), String> {
 /// # Errors
 /// Says why it is no transaction, or why the answer is not its own.
 pub fn micros_of(call: &Call, answer: Option<&Answer>) -> Result<Vec<Micro>, String> {
-    answered(asked(call)?, call, answer)
+    apply_answer(decode_call(call)?, call, answer)
 }
 
-fn asked(call: &Call) -> Result<Vec<Micro>, String> {
+fn decode_call(call: &Call) -> Result<Vec<Micro>, String> {
     let value = call.value.clone().unwrap_or_default();
     match (&call.f, Verb::from_name(call.f.name()), &call.key) {
-        (Function::Txn, ..) => decoded(&value, call),
+        (Function::Txn, ..) => decode_micros(&value, call),
         (_, Some(verb), Some(key)) => Ok(vec![Micro::new(verb, key.clone(), value)]),
         (f, Some(_), None) => Err(format!("{f} among transactions needs a \"key\"")),
         (f, None, _) => Err(format!("{f} cannot be mixed with reads and writes of keys")),
@@ -198,7 +206,7 @@ fn asked(call: &Call) -> Result<Vec<Micro>, String> {
 
 /// Parses a transaction's micro-operations. A call with a key runs in a database of its own, as in
 /// Jepsen's independent tests, so each key becomes `[database, key]`.
-fn decoded(value: &Value, call: &Call) -> Result<Vec<Micro>, String> {
+fn decode_micros(value: &Value, call: &Call) -> Result<Vec<Micro>, String> {
     let parts = match value {
         Value::List(parts) => parts,
         other => std::slice::from_ref(other),
@@ -228,10 +236,10 @@ fn decoded(value: &Value, call: &Call) -> Result<Vec<Micro>, String> {
     parts.iter().map(micro).collect()
 }
 
-/// The micro-operations of a transaction with their answers. Fails unless the completion repeats
-/// those of the call. It may omit an insert, fill in a value or add further steps, since an
+/// Returns the micro-operations of a transaction with their answers. Fails unless the completion
+/// repeats those of the call. It may omit an insert, fill in a value or add further steps, since an
 /// interactive client does not know those before its reads return.
-fn answered(
+fn apply_answer(
     mut invoked: Vec<Micro>,
     call: &Call,
     answer: Option<&Answer>,
@@ -246,26 +254,41 @@ fn answered(
         return Ok(invoked);
     }
 
-    let completed = decoded(value, call)?;
-    if first_lacking(&invoked, &completed).is_none() {
-        return Ok(completed);
+    let completed = decode_micros(value, call)?;
+    if first_not_repeated(&invoked, &completed).is_some() {
+        check_order_by_key(&invoked, &completed)?;
+    }
+    Ok(completed)
+}
+
+/// The micro-operations on one key, as the call lists them and as the completion does.
+#[derive(Default)]
+struct KeyMicros {
+    invoked: Vec<Micro>,
+    completed: Vec<Micro>,
+}
+
+/// Checks that a completion repeats the micro-operations of its call in order for each key, if not
+/// across keys.
+fn check_order_by_key(invoked: &[Micro], completed: &[Micro]) -> Result<(), String> {
+    let mut by_key: BTreeMap<&Value, KeyMicros> = BTreeMap::new();
+    for micro in invoked {
+        let of_key = by_key.entry(&micro.key).or_default();
+        of_key.invoked.push(micro.clone());
+    }
+    for micro in completed {
+        let of_key = by_key.entry(&micro.key).or_default();
+        of_key.completed.push(micro.clone());
     }
 
-    // The orders differ, so compare key by key. Some clients report their reads before their
-    // writes. That order counts if the answers fit it, and then the writes and the reads only have
-    // to match among themselves.
-    let mut by_key: BTreeMap<Value, [Vec<Micro>; 2]> = BTreeMap::new();
-    for (side, micros) in [&invoked, &completed].into_iter().enumerate() {
-        for micro in micros {
-            by_key.entry(micro.key.clone()).or_default()[side].push(micro.clone());
+    for KeyMicros { invoked, completed } in by_key.values_mut() {
+        // Some clients report their reads before their writes. That order counts if the answers fit
+        // it, and then the writes and the reads only have to match among themselves.
+        if first_not_repeated(invoked, completed).is_some() && fits_own_writes(completed) {
+            move_writes_first(invoked);
+            move_writes_first(completed);
         }
-    }
-    for [invoked, completed] in by_key.values_mut() {
-        if first_lacking(invoked, completed).is_some() && fits_own_writes(completed) {
-            invoked.sort_by_key(|micro| micro.verb.reads());
-            completed.sort_by_key(|micro| micro.verb.reads());
-        }
-        if let Some(micro) = first_lacking(invoked, completed) {
+        if let Some(micro) = first_not_repeated(invoked, completed) {
             return Err(format!(
                 "a completion repeats the micro-operations of its call in the order in which they \
                  ran, but lacks {} in its place",
@@ -274,11 +297,16 @@ fn answered(
         }
     }
 
-    Ok(completed)
+    Ok(())
+}
+
+/// Moves the writes in front of the reads, and keeps the order within each.
+fn move_writes_first(micros: &mut [Micro]) {
+    micros.sort_by_key(|micro| micro.verb.reads());
 }
 
 /// The first micro-operation of a call that its completion does not repeat in order.
-fn first_lacking<'a>(asked: &'a [Micro], told: &[Micro]) -> Option<&'a Micro> {
+fn first_not_repeated<'a>(asked: &'a [Micro], told: &[Micro]) -> Option<&'a Micro> {
     let mut rest = told.iter().peekable();
     asked.iter().find(|micro| {
         let is_open = micro.verb.reads() || micro.value == Value::Null;
@@ -321,16 +349,18 @@ pub(super) fn in_columns(
     defers: Option<bool>,
 ) -> Result<Transactions, Mistake> {
     let mut builder = ColumnBuilder::default();
-    let mut sessions = FxHashMap::default();
+    let mut session_by_process = FxHashMap::default();
     for (number, transaction) in (0..).zip(transactions) {
         // A process starts a new session after each unknown outcome.
         let processes = &mut builder.history.processes;
-        let session = *sessions.entry(transaction.process).or_insert_with(|| {
-            processes.push(transaction.process);
-            index32(processes.len() - 1)
-        });
+        let session = *session_by_process
+            .entry(transaction.process)
+            .or_insert_with(|| {
+                processes.push(transaction.process);
+                index32(processes.len() - 1)
+            });
         if transaction.outcome == Outcome::Unknown {
-            sessions.remove(&transaction.process);
+            session_by_process.remove(&transaction.process);
         }
 
         let span = builder.call(session);
@@ -343,12 +373,7 @@ pub(super) fn in_columns(
             transaction.end,
         );
 
-        // A register may hold a list. Declare it before a read takes that for appended elements.
-        for micro in &transaction.input {
-            if let (Verb::Write | Verb::Insert, Value::List(_)) = (micro.verb, &micro.value) {
-                builder.declare_register(&micro.key, number);
-            }
-        }
+        declare_list_valued_registers(&mut builder, number, transaction);
     }
 
     let rows = RowVersions::new(transactions, first_values, defers);
@@ -356,6 +381,20 @@ pub(super) fn in_columns(
         add_steps(&mut builder, number, transaction, &rows)?;
     }
     builder.finish(first_values)
+}
+
+/// Declares the keys to which a transaction writes a whole list as registers, before a read takes
+/// that list for appended elements.
+fn declare_list_valued_registers(
+    builder: &mut ColumnBuilder,
+    number: u32,
+    transaction: &Transaction,
+) {
+    for micro in &transaction.input {
+        if let (Verb::Write | Verb::Insert, Value::List(_)) = (micro.verb, &micro.value) {
+            builder.declare_register(&micro.key, number);
+        }
+    }
 }
 
 /// Notes where the next transaction was called and where it ended.

@@ -17,33 +17,75 @@ use crate::models::micro::{FirstValues, Verb};
 use crate::operations::history::Origin;
 use crate::value::Value;
 
-/// Finishes the columns of the fast scanner, which took every read of null for a read of the key's
-/// initial state. Deletes, stated first values and excerpts make that wrong, so this corrects the
-/// steps. Returns `None` if the history needs the general reader.
+/// Finishes a history that the fast scanner has read. The scanner assumes that keys start empty and
+/// are never deleted, so this corrects its reads for deletes, for initial values in the header, and
+/// for an excerpt, which starts in the middle of a run.
+///
+/// Returns `None` for an unusual or invalid history, which the general reader then has to read.
 #[doc(hidden)]
 pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
-    let history = &builder.history;
-
-    // By key: whether a read of null may have another cause than an empty start.
-    let mut null_needs_cause = vec![false; history.keys.len()];
-    for step in &history.steps {
-        let is_delete =
-            !step.reads() && history.versions[step.version as usize].value == ValueId::NULL;
-        if is_delete {
-            null_needs_cause[step.key()] = true;
-        }
-    }
-    let has_deletes = null_needs_cause.contains(&true);
+    let mut keys = find_deleted_keys(&builder.history);
+    let has_deletes = keys.iter().any(|key| key.is_deleted);
     if !has_deletes && !header.starts_by_key() {
         return builder.finish(&FirstValues::new()).ok();
     }
 
-    let mut first_values = stated(&builder, header)?;
+    let mut first_values = first_values_in_header(&builder, header)?;
     first_values.retain(|_, value| *value != Value::Null);
+    note_first_values(&mut keys, &first_values, &builder)?;
 
-    // For each key, the version that the scanner created for the key's stated initial value.
-    let mut first_versions = vec![NONE; history.keys.len()];
-    for (name, value) in &first_values {
+    // A delete from before an excerpt could explain any read of null.
+    let drops_null_reads = header.is_excerpt() && has_deletes;
+    builder.absent = correct_reads(&mut builder.history, &keys, drops_null_reads)?;
+    if header.is_excerpt() {
+        add_earlier_writers(&mut builder.history)?;
+
+        // Each earlier writer has put one step in front of the recorded ones.
+        let inserted_steps = builder.history.stand_ins;
+        for read in &mut builder.absent {
+            read.step += inserted_steps;
+        }
+    }
+
+    builder.finish(&first_values).ok()
+}
+
+/// What the scanner did not know about a key.
+#[derive(Clone, Copy)]
+struct KeyCorrection {
+    is_deleted: bool,
+    has_first_value: bool,
+    /// The version that the scanner created for the key's first value, or [`NONE`].
+    first_value_version: u32,
+}
+
+/// Returns a correction for each key, which so far says only whether the key is deleted.
+fn find_deleted_keys(history: &Transactions) -> Vec<KeyCorrection> {
+    let unchanged = KeyCorrection {
+        is_deleted: false,
+        has_first_value: false,
+        first_value_version: NONE,
+    };
+    let mut keys = vec![unchanged; history.keys.len()];
+    for step in &history.steps {
+        let is_delete =
+            !step.reads() && history.versions[step.version as usize].value == ValueId::NULL;
+        if is_delete {
+            keys[step.key()].is_deleted = true;
+        }
+    }
+    keys
+}
+
+/// Marks the keys that have a first value. Returns `None` if such a key or its value is a list,
+/// which only the general reader handles.
+fn note_first_values(
+    keys: &mut [KeyCorrection],
+    first_values: &FirstValues,
+    builder: &ColumnBuilder,
+) -> Option<()> {
+    let history = &builder.history;
+    for (name, value) in first_values {
         if matches!(value, Value::List(_)) {
             return None;
         }
@@ -53,37 +95,19 @@ pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transaction
         if history.keys[key as usize].is_list {
             return None;
         }
+
         let version = history
             .values
             .find(value)
             .and_then(|value| builder.find(key, value));
-        first_versions[key as usize] = version.unwrap_or(NONE);
-        null_needs_cause[key as usize] = true;
+        keys[key as usize].has_first_value = true;
+        keys[key as usize].first_value_version = version.unwrap_or(NONE);
     }
-
-    // A delete from before an excerpt could explain any read of null.
-    let drops_null_reads = header.is_excerpt() && has_deletes;
-    builder.absent = restate_reads(
-        &mut builder.history,
-        &first_versions,
-        &null_needs_cause,
-        drops_null_reads,
-    )?;
-    if header.is_excerpt() {
-        add_earlier_writers(&mut builder.history)?;
-
-        // Each earlier writer has put one step in front of the recorded ones.
-        let moved = builder.history.stand_ins;
-        for read in &mut builder.absent {
-            read.step += moved;
-        }
-    }
-
-    builder.finish(&first_values).ok()
+    Some(())
 }
 
 /// The first values of the header, with their keys spelt as the history does.
-fn stated(builder: &ColumnBuilder, header: &Header) -> Option<FirstValues> {
+fn first_values_in_header(builder: &ColumnBuilder, header: &Header) -> Option<FirstValues> {
     let history = &builder.history;
     let stated = header.first_values().ok()?;
     let names = || (0..history.keys.len()).map(|key| history.name(key));
@@ -103,39 +127,43 @@ fn stated(builder: &ColumnBuilder, header: &Header) -> Option<FirstValues> {
     names().all(is_alone).then(|| respelt.collect())
 }
 
-/// Corrects the scanned reads, and puts the steps in the order of their transactions. The scanner
-/// gave a key's first value a version of its own, which is in `first_versions`, and gave reads of
-/// null the initial version.
+/// Corrects the reads, which were scanned as if each key's initial version were null, and sorts the
+/// steps by transaction:
 ///
-/// Reads of a first value now get the initial version. Reads of null are dropped with
-/// `drops_null_reads`, and otherwise returned if `null_needs_cause` marks their key. `None` leaves
-/// the history to the general reader, as when a first value is written again.
-fn restate_reads(
+/// - A read of the key's stated first value becomes a read of the initial version.
+/// - A read of null is dropped with `drops_null_reads`. Otherwise, if its key has a first value or
+///   is deleted, it is returned so that its version can be found later.
+///
+/// Returns `None` if the history needs the general reader.
+fn correct_reads(
     history: &mut Transactions,
-    first_versions: &[u32],
-    null_needs_cause: &[bool],
+    corrections: &[KeyCorrection],
     drops_null_reads: bool,
 ) -> Option<Vec<PendingAbsence>> {
     let mut steps = Vec::with_capacity(history.steps.len());
-    let mut absent = Vec::new();
+    let mut unresolved_reads = Vec::new();
     for transaction in history.numbers() {
         let first_step = steps.len();
         for mut step in history.steps(transaction).iter().copied() {
             let key = history.keys[step.key()];
-            if step.version == first_versions[step.key()] {
+            let correction = corrections[step.key()];
+            let is_null_read = step.version == key.initial;
+
+            if step.version == correction.first_value_version {
+                // Writing the first value again is a mistake, which the general reader handles.
                 if !step.reads() {
                     return None;
                 }
                 step.version = key.initial;
-            } else if step.version == key.initial && drops_null_reads {
+            } else if is_null_read && drops_null_reads {
                 // A read of an empty list must be kept, but here it looks like a read of null. So
                 // give up.
                 if key.is_list {
                     return None;
                 }
                 continue;
-            } else if step.version == key.initial && null_needs_cause[step.key()] {
-                absent.push(PendingAbsence {
+            } else if is_null_read && (correction.has_first_value || correction.is_deleted) {
+                unresolved_reads.push(PendingAbsence {
                     step: steps.len(),
                     predicate: NONE,
                 });
@@ -149,41 +177,17 @@ fn restate_reads(
     }
 
     history.steps = steps;
-    Some(absent)
+    Some(unresolved_reads)
 }
 
-/// Completes an excerpt: each version that is read and never written gets a writer of unknown
-/// outcome in front of the recorded transactions. Its line is 0, since it is not in the file.
-/// `None` leaves the history to the general reader.
+/// Completes a history that starts in the middle of a run: each version that is read and never
+/// written gets a writer of unknown outcome in front of the recorded transactions. Returns `None`
+/// if the history needs the general reader.
 fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
     let writes = earlier_writes(history)?;
     let count = index32(writes.len());
 
-    // Origins can only be appended, so they are built anew with the earlier writers first.
-    let first = history.origins.of_call(0);
-    let recorded = history.numbers().map(|number| {
-        let number = number as usize;
-        let process = history.processes[history.spans[number].session as usize];
-        RecordedAt {
-            process,
-            call: history.origins.of_call(number),
-            end: history.origins.of_end(number),
-        }
-    });
-    let mut origins = Origins::default();
-    let mut processes = Vec::new();
-    for (number, (process, index)) in (0..count).zip(unused_names(&mut recorded.clone())) {
-        let call = Origin {
-            index,
-            line: 0,
-            ..first
-        };
-        note_origins(&mut origins, number, call, None);
-        processes.push(process);
-    }
-    for (number, RecordedAt { call, end, .. }) in (count..).zip(recorded) {
-        note_origins(&mut origins, number, call, end);
-    }
+    prepend_processes_and_origins(history, count);
 
     // Each earlier writer has one session and one step, which move the recorded ones up.
     let called = history.spans[0].called;
@@ -201,11 +205,44 @@ fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
 
     history.spans.splice(..0, spans);
     history.fates.splice(..0, vec![Fate::Unknown; writes.len()]);
-    history.processes.splice(..0, processes);
-    history.origins = origins;
     history.stand_ins = writes.len();
     history.steps.splice(..0, writes);
     Some(())
+}
+
+/// Gives each of `count` new transactions at the front of the history a process and an event index
+/// that no recorded one has. Their origins have line 0, since they are not in the file.
+fn prepend_processes_and_origins(history: &mut Transactions, count: u32) {
+    let first_call = history.origins.of_call(0);
+    let recorded = history.numbers().map(|number| {
+        let number = number as usize;
+        let process = history.processes[history.spans[number].session as usize];
+        RecordedAt {
+            process,
+            call: history.origins.of_call(number),
+            end: history.origins.of_end(number),
+        }
+    });
+
+    // Origins can only be appended, so they are built anew.
+    let mut origins = Origins::default();
+    let mut processes = Vec::new();
+    let unused_ids = unused_names(&mut recorded.clone());
+    for (number, (process, index)) in (0..count).zip(unused_ids) {
+        let call = Origin {
+            index,
+            line: 0,
+            ..first_call
+        };
+        note_origins(&mut origins, number, call, None);
+        processes.push(process);
+    }
+    for (number, RecordedAt { call, end, .. }) in (count..).zip(recorded) {
+        note_origins(&mut origins, number, call, end);
+    }
+
+    history.processes.splice(..0, processes);
+    history.origins = origins;
 }
 
 fn earlier_writes(history: &Transactions) -> Option<Vec<Step>> {

@@ -34,16 +34,16 @@ pub(super) fn overwrites(micro: &Micro) -> bool {
     matches!(micro.verb, Verb::Write | Verb::Insert | Verb::Delete)
 }
 
-/// For the predicate of each query in `selects`, the keys that it could return: those that match it
-/// with one of their values in `all`. The `key` of a query holds its predicate.
-fn matching<'a>(
-    all: &[KeyAndValue<'a>],
+/// Maps the predicate of each query to the keys that it could return: those that match it in at
+/// least one of their `versions`. A query's field `key` holds its predicate.
+fn keys_by_predicate<'a>(
+    versions: &[KeyAndValue<'a>],
     selects: &mut dyn Iterator<Item = &'a Micro>,
 ) -> FxHashMap<&'a Value, Vec<&'a Value>> {
     // Index the rows, so that a query for one value or one database need not try them all.
     let mut by_value: FxHashMap<&Value, Vec<KeyAndValue<'a>>> = FxHashMap::default();
     let mut by_database: FxHashMap<&Value, Vec<KeyAndValue<'a>>> = FxHashMap::default();
-    for &(key, value) in all {
+    for &(key, value) in versions {
         by_value.entry(value).or_default().push((key, value));
         if let Some(database) = database_of(key) {
             by_database.entry(database).or_default().push((key, value));
@@ -60,20 +60,28 @@ fn matching<'a>(
                 (Predicate::Unstated, _) => None,
                 (_, Some(database)) => by_database.get(database).map(Vec::as_slice),
                 (Predicate::Equals(value), _) => by_value.get(value).map(Vec::as_slice),
-                _ => Some(all),
+                _ => Some(versions),
             };
 
-            // A key is listed once, although several of its versions may match.
-            let mut listed = FxHashSet::default();
-            candidates
-                .into_iter()
-                .flatten()
-                .filter(|(key, value)| predicate.admits(value) && listed.insert(*key))
-                .map(|(key, _)| *key)
-                .collect()
+            distinct_matching_keys(candidates.unwrap_or_default(), &predicate)
         });
     }
     matching
+}
+
+/// Lists the keys with a version that matches, each once.
+fn distinct_matching_keys<'a>(
+    versions: &[KeyAndValue<'a>],
+    predicate: &Predicate,
+) -> Vec<&'a Value> {
+    let mut seen = FxHashSet::default();
+    let mut keys = Vec::new();
+    for &(key, value) in versions {
+        if predicate.admits(value) && seen.insert(key) {
+            keys.push(key);
+        }
+    }
+    keys
 }
 
 /// The micro-operations of all transactions.
@@ -101,29 +109,21 @@ impl<'a> RowVersions<'a> {
             defers: false,
         };
 
+        // Only queries, first values and deletes need the table of registers.
         let has_queries = micros(transactions).any(|micro| micro.verb == Verb::Select);
         if has_queries || !first_values.is_empty() || micros(transactions).any(Micro::deletes) {
             for micro in micros(transactions).filter(|micro| overwrites(micro)) {
-                *rows.registers.entry(&micro.key).or_default() |= micro.deletes();
+                let is_deleted = rows.registers.entry(&micro.key).or_default();
+                *is_deleted |= micro.deletes();
             }
         }
         if !has_queries {
             return rows;
         }
 
-        // A query may see the first value of a register, or any write that did not fail.
-        let writes = transactions
-            .iter()
-            .filter(|transaction| transaction.outcome != Outcome::Failed)
-            .flat_map(|transaction| &transaction.input)
-            .filter(|micro| overwrites(micro));
-        let versions: Vec<_> = first_values
-            .iter()
-            .filter(|(key, _)| rows.first_elements(key).is_none())
-            .chain(writes.map(|write| (&write.key, &write.value)))
-            .collect();
+        let versions = rows.visible_versions(transactions);
         let selects = micros(transactions).filter(|micro| micro.verb == Verb::Select);
-        rows.matching = matching(&versions, &mut selects.clone());
+        rows.matching = keys_by_predicate(&versions, &mut selects.clone());
 
         // At worst, each query leaves out every row that could match it.
         let most_left_out: usize = selects
@@ -133,6 +133,21 @@ impl<'a> RowVersions<'a> {
         let limit = LEFT_OUT_BASE + LEFT_OUT_PER_MICRO * micros(transactions).count();
         rows.defers = defers.unwrap_or(most_left_out > limit);
         rows
+    }
+
+    /// Lists what a query may see: the first value of each register, and each write that did not
+    /// fail.
+    fn visible_versions(&self, transactions: &'a [Transaction]) -> Vec<KeyAndValue<'a>> {
+        let writes = transactions
+            .iter()
+            .filter(|transaction| transaction.outcome != Outcome::Failed)
+            .flat_map(|transaction| &transaction.input)
+            .filter(|micro| overwrites(micro));
+        self.first_values
+            .iter()
+            .filter(|(key, _)| self.first_elements(key).is_none())
+            .chain(writes.map(|write| (&write.key, &write.value)))
+            .collect()
     }
 
     /// The initial elements of a list, if it has a first value.
@@ -148,39 +163,26 @@ impl<'a> RowVersions<'a> {
         write.value == Value::Null || self.first_values.get(&write.key) == Some(&write.value)
     }
 
-    /// Adds the step for a micro-operation, or for a row that a query found, and allows for the
-    /// key's first value and its deletes. Fails if the workload uses the key both as a list and as
-    /// a register, or writes its first value again.
+    /// Adds a read or a write to `builder`, with the special cases of a key that has a first value
+    /// or is ever deleted. Fails if the workload uses the key both as a list and as a register, or
+    /// writes its first value again.
     pub(super) fn add(&self, micro: &Micro, builder: &mut ColumnBuilder) -> Result<(), String> {
         let Micro { verb, key, value } = micro;
 
-        // The first elements of a list have no writer, so a read keeps only those after them.
-        if let Some(first) = self.first_elements(key) {
-            return match (verb, value) {
-                (Verb::Append, _) if first.contains(value) => Err(first_value_repeated(key, value)),
-                (Verb::Read, Value::List(all)) if all.starts_with(first) => {
-                    builder.list(key, &all[first.len()..])
-                }
-                (Verb::Read, Value::Null) if first.is_empty() => builder.list(key, &[]),
-                (Verb::Read, Value::Null | Value::List(_)) => builder.unexplained_list(key, value),
-                (Verb::Append, _) => builder.micro(micro),
-                _ => Err(format!(
-                    "key {} starts as a list, but is none here",
-                    shown(key)
-                )),
-            };
+        if let Some(first_value) = self.first_elements(key) {
+            return add_to_prefilled_list(micro, first_value, builder);
         }
 
-        let first = self.first_values.get(key);
+        let first_value = self.first_values.get(key);
         let is_ever_deleted = self.registers.get(key) == Some(&true);
-        if first.is_none() && !is_ever_deleted {
+        if first_value.is_none() && !is_ever_deleted {
             return builder.micro(micro);
         }
 
         // The key starts with a single value or is deleted, so it must be a register.
         if *verb == Verb::Append {
             let key = shown(key);
-            return Err(if first.is_some() {
+            return Err(if first_value.is_some() {
                 format!("key {key} is a list here, but does not start as one")
             } else {
                 format!(
@@ -192,8 +194,9 @@ impl<'a> RowVersions<'a> {
         if micro.deletes() {
             builder.delete(key, *verb)
         } else if *verb == Verb::Read && *value == Value::Null {
-            builder.absent(Verb::Read, key, NONE)
-        } else if first != Some(value) {
+            let no_predicate = NONE;
+            builder.read_of_absent_key(Verb::Read, key, no_predicate)
+        } else if first_value != Some(value) {
             builder.single(*verb, key, value)
         } else if matches!(verb, Verb::Read | Verb::Select) {
             // The builder takes a read of null for one of the initial version.
@@ -215,42 +218,76 @@ impl<'a> RowVersions<'a> {
             format!("a predicate read answers with a map or with pairs [key, value], found {found}")
         })?;
 
-        let mismatch = found.iter().find(|(_, value)| match predicate {
-            Predicate::Unstated => *value == Value::Null,
-            _ => !predicate.admits(value),
-        });
-        if let Some((key, _)) = mismatch {
-            return Err(format!(
-                "row {} does not match the predicate of its read",
-                shown(key)
-            ));
-        }
-        let found_keys: FxHashSet<&Value> = found.iter().map(|(key, _)| key).collect();
-        if found_keys.len() < found.len() {
-            return Err("a predicate read lists a row twice".to_owned());
-        }
+        let found_keys = check_found_rows(&found, &predicate)?;
 
-        // A row that could match and was left out counts as a read that found nothing.
-        let start = builder.history.steps.len();
+        // A row that could match and was left out counts as a read that found nothing. If such rows
+        // are many, their reads are deferred to keep the history short.
+        let first_step = builder.history.steps.len();
         let predicate_number = builder.begin_query(&select.key, &predicate);
         let matching = &self.matching[&select.key];
         if self.defers {
             builder.defer(predicate_number, matching, &found_keys);
         } else {
             for key in matching.iter().filter(|key| !found_keys.contains(**key)) {
-                builder.absent(Verb::Select, key, predicate_number)?;
+                builder.read_of_absent_key(Verb::Select, key, predicate_number)?;
             }
         }
 
-        let first_found = builder.history.steps.len();
+        let first_found_step = builder.history.steps.len();
         for (key, value) in &found {
             self.add(
                 &Micro::new(Verb::Select, key.clone(), value.clone()),
                 builder,
             )?;
         }
-        builder.end_query(start, first_found);
+        builder.end_query(first_step, first_found_step);
         Ok(())
+    }
+}
+
+/// Checks that the rows which a query found match its predicate and are distinct. Returns their
+/// keys.
+fn check_found_rows<'a>(
+    found: &'a [(Value, Value)],
+    predicate: &Predicate,
+) -> Result<FxHashSet<&'a Value>, String> {
+    let mismatch = found.iter().find(|(_, value)| match predicate {
+        Predicate::Unstated => *value == Value::Null,
+        _ => !predicate.admits(value),
+    });
+    if let Some((key, _)) = mismatch {
+        return Err(format!(
+            "row {} does not match the predicate of its read",
+            shown(key)
+        ));
+    }
+    let found_keys: FxHashSet<&Value> = found.iter().map(|(key, _)| key).collect();
+    if found_keys.len() < found.len() {
+        return Err("a predicate read lists a row twice".to_owned());
+    }
+    Ok(found_keys)
+}
+
+/// Adds a read or an append on a list that starts with the elements `first`. Those have no writer,
+/// so a read keeps only the elements after them.
+fn add_to_prefilled_list(
+    micro: &Micro,
+    first: &[Value],
+    builder: &mut ColumnBuilder,
+) -> Result<(), String> {
+    let Micro { verb, key, value } = micro;
+    match (verb, value) {
+        (Verb::Append, _) if first.contains(value) => Err(first_value_repeated(key, value)),
+        (Verb::Read, Value::List(all)) if all.starts_with(first) => {
+            builder.list(key, &all[first.len()..])
+        }
+        (Verb::Read, Value::Null) if first.is_empty() => builder.list(key, &[]),
+        (Verb::Read, Value::Null | Value::List(_)) => builder.unexplained_list(key, value),
+        (Verb::Append, _) => builder.micro(micro),
+        _ => Err(format!(
+            "key {} starts as a list, but is none here",
+            shown(key)
+        )),
     }
 }
 

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::{AT_RESULT, AT_VALUE, Complaint, excerpt, steps, told};
+use super::{AT_RESULT, AT_VALUE, Complaint, canonical_non_null, excerpt, steps};
 use crate::events::event::{Event, Process};
 use crate::models::function::Function;
 use crate::models::row::{Shape, Tells};
@@ -16,7 +16,8 @@ use crate::pairing::errors::HistoryProblem;
 use crate::pairing::vocabulary::Invocation;
 use crate::value::Value;
 
-/// The complaint about an `ok` completion whose answer is in the wrong field, if it is.
+/// Returns an error if an `ok` completion has its answer in the wrong field. The error shows the
+/// corrected event.
 ///
 /// An example is a `contains` with its answer under `value` instead of `result`. Ignoring that
 /// answer could let a broken system pass.
@@ -29,28 +30,16 @@ pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Op
     }
 
     // An answer is misplaced if its own field is empty, and another field has a value.
-    let (found_at, right_field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
-        // A null in `value` is an answer, so only a missing field is suspect.
-        Tells::Value(shape) if event.value.is_none() => {
-            (AT_RESULT, "value", told(event.result.as_ref())?, shape)
-        }
-        Tells::Element if event.result.is_none() => (
-            AT_VALUE,
-            "result",
-            unasked_value(invocation, event)?,
-            Shape::Any,
-        ),
-        Tells::Result(shape) if is_untold(event.result.as_ref()) => {
-            (AT_VALUE, "result", unasked_value(invocation, event)?, shape)
-        }
-        Tells::Comparison if event.swapped.is_none() => match (&event.value, &event.result) {
-            (Some(truth @ Value::Bool(_)), _) => (AT_VALUE, "swapped", truth.clone(), Shape::Truth),
-            (_, Some(truth @ Value::Bool(_))) => {
-                (AT_RESULT, "swapped", truth.clone(), Shape::Truth)
-            }
+    let answer_kind = model.tells(&call.f, call.value.is_some());
+    let (right_field, shape) = empty_answer_field(answer_kind, event)?;
+    let (found_at, answer) = match answer_kind {
+        Tells::Value(_) => (AT_RESULT, canonical_non_null(event.result.as_ref())?),
+        Tells::Comparison => match (&event.value, &event.result) {
+            (Some(swapped @ Value::Bool(_)), _) => (AT_VALUE, swapped.clone()),
+            (_, Some(swapped @ Value::Bool(_))) => (AT_RESULT, swapped.clone()),
             _ => return None,
         },
-        _ => return None,
+        _ => (AT_VALUE, value_other_than_argument(invocation, event)?),
     };
 
     let problem = HistoryProblem::MisplacedAnswer {
@@ -62,9 +51,23 @@ pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Op
     Some(Complaint::at(found_at, problem))
 }
 
+/// Returns the name and the shape of the field that should hold the answer, if that field is empty.
+fn empty_answer_field(answer_kind: Tells, event: &Event) -> Option<(&'static str, Shape)> {
+    match answer_kind {
+        // A null in `value` is an answer, so only a missing field is suspect.
+        Tells::Value(shape) if event.value.is_none() => Some(("value", shape)),
+        Tells::Element if event.result.is_none() => Some(("result", Shape::Any)),
+        Tells::Result(shape) if is_missing_or_null(event.result.as_ref()) => {
+            Some(("result", shape))
+        }
+        Tells::Comparison if event.swapped.is_none() => Some(("swapped", Shape::Truth)),
+        _ => None,
+    }
+}
+
 /// The value of a completion, unless it may only repeat the argument.
-fn unasked_value(invocation: &Invocation<'_>, event: &Event) -> Option<Value> {
-    told(event.value.as_ref()).filter(|value| !repeats(invocation, event, value))
+fn value_other_than_argument(invocation: &Invocation<'_>, event: &Event) -> Option<Value> {
+    canonical_non_null(event.value.as_ref()).filter(|value| !repeats(invocation, event, value))
 }
 
 /// An update that is `ok`, and whose answer says otherwise where the model would not look.
@@ -115,7 +118,7 @@ pub fn is_unjudged(
     }
 }
 
-fn is_untold(value: Option<&Value>) -> bool {
+fn is_missing_or_null(value: Option<&Value>) -> bool {
     value.is_none_or(|value| *value == Value::Null)
 }
 

@@ -1,6 +1,6 @@
 //! Calls and answers of a user's own model: any word, at most one argument and one answer.
 
-use super::{AT_VALUE, Complaint, excerpt, key, told};
+use super::{AT_VALUE, Complaint, canonical_non_null, excerpt, key};
 use crate::events::event::{Answer, Call, Event};
 use crate::pairing::errors::HistoryProblem;
 use crate::value::Value;
@@ -9,14 +9,14 @@ pub(super) fn call(event: &Event) -> Call {
     Call {
         f: event.f.clone(),
         key: key(event),
-        value: told(event.value.as_ref()),
+        value: canonical_non_null(event.value.as_ref()),
     }
 }
 
-/// The answer of an `ok` completion under a model of the user's own. It becomes the `value` if the
-/// call has no argument, and the `result` otherwise.
+/// Extracts the answer of an `ok` completion under a model of the user's own. It becomes the
+/// `value` if the call has no argument, and the `result` otherwise.
 pub(super) fn answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
-    let result = told(event.result.as_ref()).or(event.swapped.map(Value::Bool));
+    let result = canonical_non_null(event.result.as_ref()).or(event.swapped.map(Value::Bool));
 
     // A call without an argument may have its answer in either field.
     if call.value.is_none() {
@@ -29,7 +29,7 @@ pub(super) fn answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
     }
 
     // `value` cannot hold the answer here, since one equal to the argument would look like an echo.
-    if let Some(value) = told(event.value.as_ref())
+    if let Some(value) = canonical_non_null(event.value.as_ref())
         && Some(&value) != call.value.as_ref()
         && result.is_none()
     {
