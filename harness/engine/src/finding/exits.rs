@@ -151,9 +151,9 @@ pub(super) struct Circumstances<'a> {
     pub(super) logged_texts: &'a [String],
     pub(super) shortage: Shortage,
     /// Whether a fault of the scenario says that it ends the node.
-    pub(super) is_declared: bool,
+    pub(super) is_declared_by_fault: bool,
     /// Whether one of `findings.excuses` allows a crash at present.
-    pub(super) is_excused: bool,
+    pub(super) is_crash_allowed: bool,
     /// Whether the process has met a disk that refused to save.
     pub(super) has_met_broken_disk: bool,
 }
@@ -163,7 +163,7 @@ impl Ended {
     pub(super) fn excuse_in(&self, run: &Circumstances<'_>) -> Option<Excuse> {
         EXCUSES
             .into_iter()
-            .find(|excuse| excuse.explains(self.sign()) && self.has(*excuse, run))
+            .find(|excuse| excuse.explains(self.sign()) && self.is_excused_by(*excuse, run))
     }
 
     fn sign(&self) -> Sign {
@@ -186,22 +186,22 @@ impl Ended {
 
     /// Whether `excuse` applies to this exit of a node. For example, `DiskFull` applies if the
     /// machine lacked disk space.
-    fn has(&self, excuse: Excuse, run: &Circumstances<'_>) -> bool {
-        let is_clean = self.deliberate_code() == Some(0);
+    fn is_excused_by(&self, excuse: Excuse, run: &Circumstances<'_>) -> bool {
+        let is_clean_exit = self.deliberate_code() == Some(0);
 
         match (excuse, self.exit) {
             (Excuse::ExpectedExit, _) => run
                 .rules
                 .expected_exits
                 .iter()
-                .any(|rule| self.fits(rule, run.logged_texts)),
-            (Excuse::ExitingFault, _) => run.is_declared,
+                .any(|rule| self.matches_rule(rule, run.logged_texts)),
+            (Excuse::ExitingFault, _) => run.is_declared_by_fault,
             (Excuse::SwitchedOff, _) => !run.rules.crash,
 
             // The others are circumstances of processes, which a simulation does not have.
             (_, None) => false,
             (Excuse::RunOver, _) => self.occasion == Some(Occasion::EndOfRun),
-            (Excuse::ExcusingFault, _) => run.is_excused,
+            (Excuse::ExcusingFault, _) => run.is_crash_allowed,
             (Excuse::DamagedData, _) => run.faults.damaged.contains(&self.node),
             (Excuse::FailedDisk, _) => run.has_met_broken_disk,
             (Excuse::Removed, _) => {
@@ -230,9 +230,9 @@ impl Ended {
                     .any(|text| STOP_SIGNALS.contains(&text.as_str()));
                 exit.sign() == Sign::Killed
                     || exit.is_of_unstarted_program()
-                    || (is_clean && names_a_signal)
+                    || (is_clean_exit && names_a_signal)
             }
-            (Excuse::CutOff, _) => is_clean && self.is_cut_off(run),
+            (Excuse::CutOff, _) => is_clean_exit && self.is_cut_off(run),
             _ => false,
         }
     }
@@ -244,7 +244,7 @@ impl Ended {
         (code < SIGNAL_BASE && !has_panicked).then_some(code)
     }
 
-    fn fits(&self, rule: &ExpectedExit, logged_texts: &[String]) -> bool {
+    fn matches_rule(&self, rule: &ExpectedExit, logged_texts: &[String]) -> bool {
         let code = self.exit.and_then(|exit| exit.code);
         let signal = self.exit.and_then(|exit| exit.signal);
         (rule.code.is_none() || rule.code == code)

@@ -172,27 +172,19 @@ impl Monitor {
     /// Checks a line of a node's log for the scenario's patterns, for texts that can explain an
     /// exit, and for panics.
     pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
-        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line)) {
-            let text = format!("{node} logged a line that matches `{pattern}`.");
-            let mut finding = Finding::new(FindingKind::Log, now, vec![node.clone()], text);
-            finding.lines.push(shortened(line, LINE_MAX));
-            let excuse = self.excuses.excuse(Excusable::Log, now);
-            self.report(finding.because(&pattern.to_string()).with_any(excuse));
-        }
+        self.report_forbidden_line(now, node, line);
         self.note_exit_texts(now, node, line);
 
         // The node's recent log returns the lines of a panic, if this line belongs to one.
         let tail = self.tails.entry(node.clone()).or_default();
-        let Some(panic_lines) = tail
-            .push(now, stream, line)
-            .filter(|panic| !is_unfinished(panic))
-        else {
+        let Some(panic_lines) = tail.push(now, stream, line) else {
             return;
         };
-        if self.rules.panic == PanicRule::Ignore {
+        if is_unfinished(panic_lines) || self.rules.panic == PanicRule::Ignore {
             return;
         }
 
+        // A recent fault may explain the panic.
         let since = now - self.patience.aftermath();
         let excuse = if self.faults.has_failed_disk(node, since) {
             Some(Excuse::FailedDisk)
@@ -205,6 +197,17 @@ impl Monitor {
         };
         self.panics
             .logged(now, node, panic_lines, self.rules.panic, excuse);
+    }
+
+    /// Reports a finding if the line matches one of the scenario's forbidden patterns.
+    fn report_forbidden_line(&mut self, now: Nanos, node: &NodeName, line: &str) {
+        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line)) {
+            let text = format!("{node} logged a line that matches `{pattern}`.");
+            let mut finding = Finding::new(FindingKind::Log, now, vec![node.clone()], text);
+            finding.lines.push(shortened(line, LINE_MAX));
+            let excuse = self.excuses.excuse(Excusable::Log, now);
+            self.report(finding.because(&pattern.to_string()).with_any(excuse));
+        }
     }
 
     /// Takes a new status answer of a real server that promises one leader in each term.

@@ -118,6 +118,35 @@ struct FinalStates {
     since_first: Wait,
 }
 
+impl FinalStates {
+    fn new(wait: Wait) -> Self {
+        FinalStates {
+            latest: States::new(),
+            since_change: wait,
+            since_first: wait,
+        }
+    }
+
+    /// Stores the states that were just read. If one is new or has changed, `new_wait` begins.
+    fn update(&mut self, states: &States, new_wait: Wait) {
+        for (node, state) in states {
+            let before = self.latest.insert(node.clone(), state.clone());
+            if before.is_none_or(|before| before.parts != state.parts) {
+                self.since_change = new_wait;
+            }
+        }
+    }
+
+    /// Lists those of `nodes` that have not answered yet.
+    fn unread_nodes(&self, nodes: &BTreeMap<NodeName, Convergence>) -> Vec<NodeName> {
+        nodes
+            .keys()
+            .filter(|node| !self.latest.contains_key(*node))
+            .cloned()
+            .collect()
+    }
+}
+
 /// The state of the comparison after a run.
 pub(super) enum Settling {
     /// The comparison has taken this long, and is not over.
@@ -150,7 +179,8 @@ impl Replicas {
             {
                 let mut at_same_position = states.clone();
                 at_same_position.retain(|_, state| state.position == states[node].position);
-                let finding = differing(now, &at_same_position, "at the same applied position");
+                let finding =
+                    divergence_finding(now, &at_same_position, "at the same applied position");
                 return Some(finding.because("at equal positions"));
             }
         }
@@ -170,39 +200,23 @@ impl Replicas {
         patience: &Patience,
         limit: Duration,
     ) -> Settling {
-        let begun = patience.begin(now);
-        let FinalStates {
-            latest,
-            since_change,
-            since_first,
-        } = self.final_states.get_or_insert(FinalStates {
-            latest: States::new(),
-            since_change: begun,
-            since_first: begun,
-        });
-        for (node, state) in states {
-            let before = latest.insert(node.clone(), state.clone());
-            if before.is_none_or(|before| before.parts != state.parts) {
-                *since_change = begun;
-            }
-        }
-        let elapsed = now.since(since_first.since);
-        let is_given_up = now >= since_first.end(limit);
+        let new_wait = patience.begin(now);
+        let final_states = self.final_states.get_or_insert(FinalStates::new(new_wait));
+        final_states.update(states, new_wait);
+        let latest = &final_states.latest;
+        let elapsed = now.since(final_states.since_first.since);
+        let is_past_deadline = now >= final_states.since_first.end(limit);
 
         // Nothing is compared until every node has answered once.
-        let unread: Vec<NodeName> = nodes
-            .keys()
-            .filter(|node| !latest.contains_key(*node))
-            .cloned()
-            .collect();
+        let unread = final_states.unread_nodes(nodes);
         if !unread.is_empty() {
             let timeout = if self.is_repeat {
                 limit
             } else {
                 limit.min(ANSWER_TIME)
             };
-            if is_given_up || patience.waited(*since_first, now) >= timeout {
-                return Settling::Failed(unanswered(now, unread, self.are_statuses));
+            if is_past_deadline || patience.waited(final_states.since_first, now) >= timeout {
+                return Settling::Failed(unread_finding(now, unread, self.are_statuses));
             }
             return Settling::Pending(elapsed);
         }
@@ -211,19 +225,22 @@ impl Replicas {
         // the same position.
         let mut converging = latest.clone();
         converging.retain(|node, _| nodes.get(node) == Some(&Convergence::Eventually));
-        let is_split = groups(&converging).len() > 1;
-        let mut at_same_position = at_equal_positions(latest).peekable();
-        let are_compared = converging.len() > 1 || at_same_position.peek().is_some();
-        if !is_split && at_same_position.all(|(node, other)| latest[node] == latest[other]) {
-            self.equal_after = are_compared.then_some(elapsed);
+        let converging_differ = group_by_content(&converging).len() > 1;
+        if !converging_differ
+            && at_equal_positions(latest).all(|(node, other)| latest[node] == latest[other])
+        {
+            let has_compared_any =
+                converging.len() > 1 || at_equal_positions(latest).next().is_some();
+            self.equal_after = has_compared_any.then_some(elapsed);
             return Settling::Equal;
         }
 
         // A node that has stopped answering may have caught up since its last answer.
-        let is_current = converging.keys().all(|node| states.contains_key(node));
-        if is_split && is_current && patience.waited(*since_change, now) >= limit {
+        let all_still_answer = converging.keys().all(|node| states.contains_key(node));
+        let has_stopped_changing = patience.waited(final_states.since_change, now) >= limit;
+        if converging_differ && all_still_answer && has_stopped_changing {
             let when = format!("{} after the last change", span::format(limit));
-            let finding = differing(now, &converging, &when);
+            let finding = divergence_finding(now, &converging, &when);
             let cause = if self.are_statuses {
                 "status"
             } else {
@@ -232,10 +249,10 @@ impl Replicas {
             return Settling::Failed(finding.because(cause));
         }
 
-        if !is_given_up {
+        if !is_past_deadline {
             return Settling::Pending(elapsed);
         }
-        let finding = differing(now, latest, "at the end of the run");
+        let finding = divergence_finding(now, latest, "at the end of the run");
         Settling::Failed(finding.with_excuse(Excuse::Restless))
     }
 }
@@ -252,7 +269,7 @@ fn at_equal_positions(states: &States) -> impl Iterator<Item = (&NodeName, &Node
 }
 
 /// The nodes with equal content, the largest group first.
-fn groups(states: &States) -> Vec<Vec<NodeName>> {
+fn group_by_content(states: &States) -> Vec<Vec<NodeName>> {
     let mut groups: Vec<Vec<NodeName>> = Vec::new();
     for (node, state) in states {
         let mut known = groups.iter_mut();
@@ -266,8 +283,8 @@ fn groups(states: &States) -> Vec<Vec<NodeName>> {
 }
 
 /// The finding for states of which at least two differ.
-fn differing(now: Nanos, states: &States, when: &str) -> Finding {
-    let groups = groups(states);
+fn divergence_finding(now: Nanos, states: &States, when: &str) -> Finding {
+    let groups = group_by_content(states);
     let most = &groups[0];
     let odd = groups[1..].concat();
     let odd_state = &states[&odd[0]];
@@ -282,7 +299,7 @@ fn differing(now: Nanos, states: &States, when: &str) -> Finding {
     Finding::new(FindingKind::Divergence, now, odd, text)
 }
 
-fn unanswered(now: Nanos, nodes: Vec<NodeName>, are_statuses: bool) -> Finding {
+fn unread_finding(now: Nanos, nodes: Vec<NodeName>, are_statuses: bool) -> Finding {
     let names = listed(&nodes);
     let text = if are_statuses {
         format!("The status of {names} lacks a field of `findings.agree`, or could not be read.")

@@ -80,8 +80,8 @@ impl Service {
         self.serving.clear();
     }
 
-    /// The reason why the system may not be to blame that a real node has not served since the last
-    /// heal. `None` if there is no such excuse.
+    /// Looks for a reason other than a bug why a real node has not served since the last heal.
+    /// Returns `None` if the system is to blame.
     pub(super) fn excuse_of(
         &self,
         node: &NodeName,
@@ -89,7 +89,8 @@ impl Service {
         faults: &Faults,
         node_count: usize,
     ) -> Option<Excuse> {
-        if let Some(excuse) = self.lab_excuse(silence.unanswering.len() == node_count) {
+        let is_no_node_answering = silence.unanswering.len() == node_count;
+        if let Some(excuse) = self.lab_excuse(is_no_node_answering) {
             return Some(excuse);
         }
         if !faults.damaged.is_empty() {
@@ -99,13 +100,7 @@ impl Service {
         // An unhealed kill or pause of a silent node is no excuse: its heal fails because the node
         // does not come back, which is the stall.
         for action in faults.in_effect() {
-            let hits_silent_node = action
-                .lives()
-                .iter()
-                .any(|node| silence.nodes.contains(node));
-            let is_of_disk = matches!(action, Action::LockDisk { .. });
-            let is_stop = action.restarts() || matches!(action, Action::Pause { .. });
-            if !hits_silent_node || is_of_disk || !is_stop {
+            if !kills_or_pauses_any(action, &silence.nodes) {
                 return Some(Excuse::Unhealed);
             }
         }
@@ -152,6 +147,16 @@ impl Service {
             None => format!("no update through {node} ended"),
         }
     }
+}
+
+/// Whether the action stops one of `nodes`. A restart on an unwritable disk does not count.
+fn kills_or_pauses_any(action: &Action, nodes: &[NodeName]) -> bool {
+    let is_stop = match action {
+        Action::LockDisk { .. } => false,
+        Action::Pause { .. } => true,
+        _ => action.restarts(),
+    };
+    is_stop && action.lives().iter().any(|node| nodes.contains(node))
 }
 
 /// A stall needs at least this many failed updates. A single one may have gone to a leader that was

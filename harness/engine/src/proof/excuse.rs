@@ -135,7 +135,8 @@ struct ExcuseRow {
 }
 
 impl Excuse {
-    /// The table of excuses.
+    /// Looks up what this excuse blames in place of the system, and which symptoms it can explain.
+    /// A full disk, for example, blames the machine, and explains an exit but no segfault.
     fn row(self) -> ExcuseRow {
         use Blame::{Declared, Lab, Machine, Test, Unknown};
         use Sign::{

@@ -61,7 +61,7 @@ pub(super) struct ExitWatch {
 struct ArmedFault {
     injection: u64,
     /// A fault without a heal allows one exit, and any other as many as come before its heal.
-    is_once: bool,
+    allows_one_exit: bool,
 }
 
 /// The time from a node's exit to its next answer.
@@ -70,9 +70,9 @@ struct Absence {
     exit: usize,
     /// Whether the next status poll is the first since the exit, so that its answer may be from
     /// before the exit.
-    is_first_poll: bool,
+    next_status_may_be_stale: bool,
     /// Whether the latest status request went unanswered, or the node has ended again.
-    is_silent: bool,
+    was_seen_down: bool,
     has_crashed: bool,
 }
 
@@ -84,9 +84,14 @@ pub(super) struct NoReturn {
 }
 
 impl ExitWatch {
-    pub(super) fn arm(&mut self, node: &NodeName, injection: u64, is_once: bool) {
-        self.armed
-            .insert(node.clone(), ArmedFault { injection, is_once });
+    pub(super) fn arm(&mut self, node: &NodeName, injection: u64, allows_one_exit: bool) {
+        self.armed.insert(
+            node.clone(),
+            ArmedFault {
+                injection,
+                allows_one_exit,
+            },
+        );
     }
 
     pub(super) fn disarm(&mut self, injection: u64) {
@@ -111,8 +116,10 @@ impl ExitWatch {
         crashed.any(|absence| self.exits[absence.exit].injection == injection)
     }
 
-    /// Records a node's exit, if it `is_explained` and a fault that allows exits is armed for the
-    /// node. Returns that fault's injection, or `None` if no new exit was recorded.
+    /// Attributes a node's exit to the fault that is allowed to end that node, and starts waiting
+    /// for the node's return. Returns the number of the fault's injection. Returns `None` if there
+    /// is no such fault, if the exit is an unexplained crash, or if the node is still down from an
+    /// earlier exit.
     pub(super) fn exited(
         &mut self,
         now: Nanos,
@@ -121,24 +128,29 @@ impl ExitWatch {
     ) -> Option<u64> {
         // A node that ends again before it has answered is still absent from its first exit.
         if let Some(absence) = self.absent.get_mut(node) {
-            absence.is_first_poll = true;
-            absence.is_silent = true;
-            absence.has_crashed |= !is_explained;
+            absence.next_status_may_be_stale = true;
+            absence.was_seen_down = true;
+            if !is_explained {
+                absence.has_crashed = true;
+            }
             return None;
         }
 
         if !is_explained {
             return None;
         }
-        let ArmedFault { injection, is_once } = *self.armed.get(node)?;
-        if is_once {
+        let ArmedFault {
+            injection,
+            allows_one_exit,
+        } = *self.armed.get(node)?;
+        if allows_one_exit {
             self.armed.remove(node);
         }
 
         let absence = Absence {
             exit: self.exits.len(),
-            is_first_poll: true,
-            is_silent: false,
+            next_status_may_be_stale: true,
+            was_seen_down: false,
             has_crashed: false,
         };
         self.absent.insert(node.clone(), absence);
@@ -163,8 +175,8 @@ impl ExitWatch {
                 continue;
             };
             if !status.alive {
-                absence.is_silent = true;
-            } else if !absence.is_first_poll {
+                absence.was_seen_down = true;
+            } else if !absence.next_status_may_be_stale {
                 let exit = &mut self.exits[absence.exit];
                 exit.back_at = Some(now);
                 returned.push(exit.injection);
@@ -172,7 +184,7 @@ impl ExitWatch {
             }
         }
         for absence in self.absent.values_mut() {
-            absence.is_first_poll = false;
+            absence.next_status_may_be_stale = false;
         }
         returned
     }
@@ -182,7 +194,7 @@ impl ExitWatch {
     pub(super) fn finish(&mut self) -> Vec<NoReturn> {
         let mut down = Vec::new();
         for (node, absence) in std::mem::take(&mut self.absent) {
-            if absence.is_silent {
+            if absence.was_seen_down {
                 down.push(NoReturn {
                     injection: self.exits[absence.exit].injection,
                     node,

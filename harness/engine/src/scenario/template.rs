@@ -166,7 +166,7 @@ enum Part {
 }
 
 impl<V: Vocabulary> Template<V> {
-    /// Reads a template.
+    /// Splits a text such as `/kv/{key}` into literal parts and placeholders. `{{` is one brace.
     ///
     /// # Errors
     /// If it has a placeholder that means nothing here; the error lists those that do.
@@ -175,32 +175,32 @@ impl<V: Vocabulary> Template<V> {
         let mut rest = source;
         while let Some(at) = rest.find('{') {
             let (before, from_brace) = rest.split_at(at);
-            parts.text(before);
+            parts.push_text(before);
 
-            let length = if from_brace.starts_with("{{") {
-                parts.text("{");
-                2
-            } else if let Some(word) = variable(from_brace) {
-                parts.variable(allowed::<V>(word)?);
-                word.len() + 2
-            } else if let Some(word) = prefixed(from_brace, ServiceWord::PREFIX)
+            let consumed = if from_brace.starts_with("{{") {
+                parts.push_text("{");
+                "{{".len()
+            } else if let Some(word) = leading_variable(from_brace) {
+                parts.push_variable(check_variable_allowed::<V>(word)?);
+                word.len() + "{}".len()
+            } else if let Some(word) = leading_word_with_prefix(from_brace, ServiceWord::PREFIX)
                 && V::HAS_SERVICES
             {
-                parts.variable(check_service_word(word)?);
-                word.len() + 2
-            } else if let Some(word) = placeholder(from_brace) {
-                parts.slot(known::<V>(word)?);
-                word.len() + 2
+                parts.push_variable(check_service_word(word)?);
+                word.len() + "{}".len()
+            } else if let Some(word) = leading_placeholder(from_brace) {
+                parts.push_placeholder(look_up_placeholder::<V>(word)?);
+                word.len() + "{}".len()
             } else {
                 // Any other brace stands for itself, so that JSON can be written as it is.
                 refuse_misspelt::<V>(from_brace)?;
-                parts.text("{");
-                1
+                parts.push_text("{");
+                "{".len()
             };
-            rest = &from_brace[length..];
+            rest = &from_brace[consumed..];
         }
         refuse_unopened::<V>(source)?;
-        parts.text(rest);
+        parts.push_text(rest);
 
         Ok(Template {
             source: source.to_owned(),
@@ -215,17 +215,17 @@ impl<V: Vocabulary> Template<V> {
         let mut rest = source;
         while let Some(at) = rest.find('{') {
             let from_brace = &rest[at..];
-            if let Some(word) = variable(from_brace) {
-                parts.text(&rest[..at]);
-                parts.variable(word);
+            if let Some(word) = leading_variable(from_brace) {
+                parts.push_text(&rest[..at]);
+                parts.push_variable(word);
                 rest = &from_brace[word.len() + 2..];
             } else {
                 let end = at + if from_brace.starts_with("{{") { 2 } else { 1 };
-                parts.text(&rest[..end]);
+                parts.push_text(&rest[..end]);
                 rest = &rest[end..];
             }
         }
-        parts.text(rest);
+        parts.push_text(rest);
         Template {
             source: source.to_owned(),
             parts: parts.list,
@@ -347,7 +347,7 @@ struct Parts {
 }
 
 impl Parts {
-    fn text(&mut self, text: &str) {
+    fn push_text(&mut self, text: &str) {
         for letter in text.chars() {
             match letter {
                 _ if self.escaped => self.escaped = false,
@@ -362,12 +362,12 @@ impl Parts {
         }
     }
 
-    fn slot(&mut self, word: &'static str) {
+    fn push_placeholder(&mut self, word: &'static str) {
         let quoted = self.quoted;
         self.list.push(Part::Slot { word, quoted });
     }
 
-    fn variable(&mut self, word: &str) {
+    fn push_variable(&mut self, word: &str) {
         self.list.push(Part::Variable {
             word: word.to_owned(),
             quoted: self.quoted,
@@ -399,12 +399,12 @@ pub(crate) fn variables_in(text: &str) -> Vec<String> {
 }
 
 /// The `var.NAME` in the braces that the text begins with.
-fn variable(text: &str) -> Option<&str> {
-    prefixed(text, VARIABLE)
+fn leading_variable(text: &str) -> Option<&str> {
+    leading_word_with_prefix(text, VARIABLE)
 }
 
 /// The word in the braces that the text begins with, if it has this prefix.
-fn prefixed<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
+fn leading_word_with_prefix<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
     let name = text.strip_prefix('{')?.strip_prefix(prefix)?;
     let length = name.find(|letter: char| !letter.is_alphanumeric() && !"_-.".contains(letter))?;
     (length > 0 && name[length..].starts_with('}')).then(|| &text[1..=prefix.len() + length])
@@ -419,7 +419,7 @@ fn check_service_word(word: &str) -> Result<&str, String> {
     }
 }
 
-fn allowed<V: Vocabulary>(word: &str) -> Result<&str, String> {
+fn check_variable_allowed<V: Vocabulary>(word: &str) -> Result<&str, String> {
     let name = &word[VARIABLE.len()..];
     match V::PLACE {
         _ if V::HAS_VARIABLES => Ok(word),
@@ -431,7 +431,7 @@ fn allowed<V: Vocabulary>(word: &str) -> Result<&str, String> {
 }
 
 /// The word in the braces that the text begins with.
-fn placeholder(text: &str) -> Option<&str> {
+fn leading_placeholder(text: &str) -> Option<&str> {
     let (word, _) = text.strip_prefix('{')?.split_once('}')?;
     let is_word = |letter: char| letter.is_ascii_lowercase() || letter == '-' || letter == '_';
     let is_port = word.starts_with("extra-port-");
@@ -472,7 +472,7 @@ fn refuse_unopened<V: Vocabulary>(source: &str) -> Result<(), String> {
     }
 }
 
-fn known<V: Vocabulary>(word: &str) -> Result<&'static str, String> {
+fn look_up_placeholder<V: Vocabulary>(word: &str) -> Result<&'static str, String> {
     let found = V::WORDS.iter().find(|known| **known == word);
     found.copied().ok_or_else(|| {
         let mut words: Vec<String> = V::WORDS.iter().map(|word| format!("{{{word}}}")).collect();

@@ -33,10 +33,13 @@ fn monitor(lines: &[(&str, &str)]) -> Monitor {
     Monitor::new(nodes(), rules, required).with_faults(DeclaredFaults::new(&test, None))
 }
 
+/// Tells the monitor of one event of `cases.txt`, such as `isolate 1 n2` or `n1 exits 1`. A fault
+/// has the form `VERB NUMBER ARGUMENT`. With `ask` it is requested but not verified, and with
+/// `lose` it is never healed.
 fn apply_event(monitor: &mut Monitor, second: u64, event: &str) {
     let now = Nanos::from_secs(second);
-    let (word, rest) = event.split_once(' ').unwrap_or((event, ""));
-    let (number, what) = rest.split_once(' ').unwrap_or((rest, ""));
+    let (verb, rest) = event.split_once(' ').unwrap_or((event, ""));
+    let (number, argument) = rest.split_once(' ').unwrap_or((rest, ""));
     let mut inject = |action: Action| {
         let injection = number.parse().unwrap();
         let kind = match action {
@@ -45,21 +48,23 @@ fn apply_event(monitor: &mut Monitor, second: u64, event: &str) {
         };
         monitor.excusing(now, injection, kind);
         monitor.injecting(now, injection, &action);
-        if word != "ask" {
+        if verb != "ask" {
             monitor.injected(now, injection);
         }
-        if word == "lose" {
+        if verb == "lose" {
             monitor.never_heals(injection);
         }
     };
-    match word {
-        "ask" | "inject" => inject(serde_json::from_str(what).unwrap()),
+    match verb {
+        "ask" | "inject" => inject(serde_json::from_str(argument).unwrap()),
         "lose" => inject(Action::Kill {
-            nodes: [NodeName::new(what)].into(),
+            nodes: [NodeName::new(argument)].into(),
         }),
         "isolate" => {
-            let link = |other: &NodeName| Link::new(&NodeName::new(what), other);
-            let others = nodes().into_iter().filter(|other| other.as_str() != what);
+            let link = |other: &NodeName| Link::new(&NodeName::new(argument), other);
+            let others = nodes()
+                .into_iter()
+                .filter(|other| other.as_str() != argument);
             let links = others.map(|other| link(&other)).collect();
             inject(Action::Cut { links });
         }

@@ -43,19 +43,12 @@ impl Monitor {
             excuse: None,
             occasion: None,
         };
-        let ended = self.with_circumstances(ended, &log_tail, shortage);
+        let ended = self.with_log_and_excuse(ended, &log_tail, shortage);
 
-        // After an expected exit the node is restarted, with a delay if it keeps exiting.
+        // After an expected exit the node is restarted, unless its data is damaged.
         let is_expected = ended.is_expected();
         if is_expected && !self.faults.damaged.contains(node) {
-            let since = now - self.patience.aftermath();
-            let earlier = self.ended.iter().rfind(|earlier| earlier.node == *node);
-            let keeps_exiting = earlier.is_some_and(|earlier| earlier.time >= since);
-            let delay = if keeps_exiting {
-                RESTART_DELAY
-            } else {
-                Duration::ZERO
-            };
+            let delay = self.restart_delay(now, node);
             self.restarts.insert(node.clone(), now + delay);
         }
 
@@ -65,8 +58,22 @@ impl Monitor {
         is_expected
     }
 
-    /// A node has ended on an occasion at which the lab restarts it by itself, or no longer needs
-    /// it.
+    /// Returns how long to wait before restarting a node. Only a node that keeps exiting has to
+    /// wait.
+    fn restart_delay(&self, now: Nanos, node: &NodeName) -> Duration {
+        let since = now - self.patience.aftermath();
+        let earlier = self.ended.iter().rfind(|earlier| earlier.node == *node);
+        let keeps_exiting = earlier.is_some_and(|earlier| earlier.time >= since);
+        if keeps_exiting {
+            RESTART_DELAY
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    /// Records that a node has exited while the lab was doing something to it, such as stopping it
+    /// or healing its disk. The `occasion` says what. No restart is scheduled, since the lab either
+    /// restarts the node itself or no longer needs it.
     #[doc(hidden)]
     pub fn exited_on(
         &mut self,
@@ -85,7 +92,8 @@ impl Monitor {
         if occasion == Occasion::EndOfRun {
             self.tails.remove(node);
         }
-        // The log stays, because the node's next process may be writing to it already.
+        // During the run the log stays, because the node's next process may be writing to it
+        // already.
         let tail = self.tails.get(node).cloned().unwrap_or_default();
         let ended = Ended {
             time: now,
@@ -95,24 +103,24 @@ impl Monitor {
             excuse: None,
             occasion: Some(occasion),
         };
-        let ended = self.with_circumstances(ended, &tail, shortage);
+        let ended = self.with_log_and_excuse(ended, &tail, shortage);
         self.ended.push(ended);
     }
 
     /// Adds to an exit the node's last lines, and its excuse if it has one.
-    fn with_circumstances(&mut self, mut ended: Ended, tail: &Tail, shortage: Shortage) -> Ended {
+    fn with_log_and_excuse(&mut self, mut ended: Ended, tail: &Tail, shortage: Shortage) -> Ended {
         let now = ended.time;
         let node = &ended.node;
         let since = now - self.patience.aftermath();
         ended.lines = tail.last_lines(since);
 
         let logged_texts = tail.exit_texts_since(since);
-        let is_declared = self
-            .faults
-            .explains_exit(node, &ended.cause(), &logged_texts, since);
+        let is_declared_by_fault =
+            self.faults
+                .explains_exit(node, &ended.cause(), &logged_texts, since);
         ended.excuse = ended.excuse_in(&Circumstances {
-            is_declared,
-            is_excused: self.excuses.cover(Excusable::Crash, now),
+            is_declared_by_fault,
+            is_crash_allowed: self.excuses.cover(Excusable::Crash, now),
             has_met_broken_disk: self.has_met_broken_disk(&ended, since),
             rules: &self.rules,
             nodes: &self.nodes,

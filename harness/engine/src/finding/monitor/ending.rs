@@ -79,18 +79,20 @@ impl Monitor {
         states.retain(|node, _| nodes.contains_key(node));
 
         self.compare(now, states.clone());
+        // Waiting is pointless if the run has already failed, or if a fault could not be healed.
         if self.is_decided() || self.faults.has_unhealed() {
             return true;
         }
 
         let limit = self.limit();
-        let (compared, proof) = match &mut self.statuses {
+        // The lab compares either the status fields that the nodes must agree on, or their data.
+        let (comparison, proof) = match &mut self.statuses {
             Some(statuses) => (statuses, Proof::Agreement),
             None => (&mut self.replicas, Proof::Replicas),
         };
-        compared.is_repeat = self.rules.recurred.contains(&proof);
+        comparison.is_repeat = self.rules.recurred.contains(&proof);
 
-        match compared.settle(now, &nodes, &states, &self.patience, limit) {
+        match comparison.settle(now, &nodes, &states, &self.patience, limit) {
             Settling::Pending(waited) => {
                 self.members.begin_to_ask();
                 if waited >= NOTICE_AFTER {
@@ -101,20 +103,23 @@ impl Monitor {
                 return false;
             }
             Settling::Equal => self.saw(proof),
-            Settling::Failed(finding) => {
-                // A node that is no member gets no updates, and so may stay behind.
-                let may_be_outside = finding
-                    .nodes
-                    .iter()
-                    .all(|node| self.members.may_be_outside(node));
-                if may_be_outside {
-                    self.found.push(finding.with_excuse(Excuse::NoMember));
-                } else {
-                    self.found.push(finding);
-                }
-            }
+            Settling::Failed(finding) => self.report_divergence(finding),
         }
         true
+    }
+
+    /// Records that the comparison of the replicas has failed.
+    fn report_divergence(&mut self, finding: Finding) {
+        // A node that is no member gets no updates, and so may stay behind.
+        let may_be_outside = finding
+            .nodes
+            .iter()
+            .all(|node| self.members.may_be_outside(node));
+        if may_be_outside {
+            self.found.push(finding.with_excuse(Excuse::NoMember));
+        } else {
+            self.found.push(finding);
+        }
     }
 
     /// Makes [`settle`](Self::settle) compare the status fields that `findings.agree` lists from
@@ -317,12 +322,12 @@ impl Monitor {
         self.report(finding.showing(Symptom::Slowdown).with_excuse(excuse));
     }
 
-    /// Decides about the silent nodes, which have not served since the last heal although the
-    /// plan's time for recovery is over. Returns how much longer to wait for them. `None` ends the
-    /// wait, and a stall or a crash has then been reported if the rules call for one.
+    /// Decides whether to keep waiting for the silent nodes: those that have not served since the
+    /// last heal, although the plan's time for recovery is over. Returns how much longer to wait.
+    /// `None` ends the wait, after a stall or a crash has been reported if the rules call for one.
     pub(crate) fn not_recovered(&mut self, now: Nanos, silence: &Silence) -> Option<Duration> {
-        let is_required = self.required.recovery.is_some();
-        if silence.nodes.is_empty() || self.has_any_died() || !(self.rules.stall || is_required) {
+        let checks_recovery = self.rules.stall || self.required.recovery.is_some();
+        if !checks_recovery || silence.nodes.is_empty() || self.has_any_died() {
             return None;
         }
 
@@ -333,36 +338,68 @@ impl Monitor {
             return Some(silence.recovery);
         }
 
-        // Unless the scenario sets a limit, real servers may get longer than the plan's time. In
-        // a simulation that time begins when the last delayed message has arrived, since an old
-        // append can renew a lease and so prevent an election.
-        let wait = self.recovery.unwrap_or_default();
-        let limit = match self.required.recovery {
-            Some(limit) => limit,
-            None if !self.is_real => silence.recovery + self.faults.delayed_until.since(wait.since),
-            None if silence.is_interrupted || self.is_decided() => return None,
-            None => self.limit().max(silence.recovery),
-        };
+        let limit = self.recovery_limit(silence)?;
+        let (nodes, excuse) = self.nodes_to_report(silence);
 
-        // If any silent node has no excuse, the finding is about those nodes alone.
-        let mut nodes = silence.nodes.clone();
-        let mut excuse = self.excuse_of(&nodes[0], silence);
-        if nodes
-            .iter()
-            .any(|node| self.excuse_of(node, silence).is_none())
+        if let Some(excuse) = excuse
+            && !self.is_worth_waiting(excuse, silence)
         {
-            nodes.retain(|node| self.excuse_of(node, silence).is_none());
-            excuse = None;
-        }
-
-        // Wait for the whole time limit only if the silence can become a violation, or can end
-        // under a lower load.
-        let is_repeat = self.rules.recurred.contains(&Proof::Service);
-        let may_change = is_repeat || silence.may_be_overload;
-        if excuse.is_some_and(|excuse| !(may_change && excuse.is_of_a_wait())) {
-            self.report_silence(now, nodes, silence.recovery, excuse, silence);
+            self.report_silence(now, nodes, silence.recovery, Some(excuse), silence);
             return None;
         }
+
+        self.wait_or_report_silence(now, nodes, limit, excuse, silence)
+    }
+
+    /// Returns how long the nodes get to serve again, or `None` if the run waits no longer.
+    fn recovery_limit(&self, silence: &Silence) -> Option<Duration> {
+        if let Some(limit) = self.required.recovery {
+            return Some(limit);
+        }
+        if !self.is_real {
+            // In a simulation the time begins when the last delayed message has arrived, since an
+            // old append can renew a lease and so prevent an election.
+            let healed_at = self.recovery.unwrap_or_default().since;
+            return Some(silence.recovery + self.faults.delayed_until.since(healed_at));
+        }
+        if silence.is_interrupted || self.is_decided() {
+            return None;
+        }
+        // Real servers may get longer than the plan's time.
+        Some(self.limit().max(silence.recovery))
+    }
+
+    /// Returns the silent nodes without an excuse. If each has one, returns them all, with the
+    /// excuse of the first.
+    fn nodes_to_report(&self, silence: &Silence) -> (Vec<NodeName>, Option<Excuse>) {
+        let mut unexcused = silence.nodes.clone();
+        unexcused.retain(|node| self.excuse_of(node, silence).is_none());
+        if !unexcused.is_empty() {
+            return (unexcused, None);
+        }
+        let excuse = self.excuse_of(&silence.nodes[0], silence);
+        (silence.nodes.clone(), excuse)
+    }
+
+    /// Whether an excused silence gets the whole time limit. It does if it can become a violation
+    /// by recurring, or can end under a lower load.
+    fn is_worth_waiting(&self, excuse: Excuse, silence: &Silence) -> bool {
+        let is_repeat = self.rules.recurred.contains(&Proof::Service);
+        (is_repeat || silence.may_be_overload) && excuse.is_of_a_wait()
+    }
+
+    /// Returns how much longer to wait for `nodes` to serve again. Once `limit` is used up, reports
+    /// a crash or a stall and returns `None`. Time in which the machine was overloaded does not
+    /// count, up to a hard deadline.
+    fn wait_or_report_silence(
+        &mut self,
+        now: Nanos,
+        nodes: Vec<NodeName>,
+        limit: Duration,
+        mut excuse: Option<Excuse>,
+        silence: &Silence,
+    ) -> Option<Duration> {
+        let wait = self.recovery.unwrap_or_default();
 
         // A silent node that has panicked gets no extra time for an overloaded machine. With a dead
         // thread it often spins, and so causes that load itself.
@@ -376,10 +413,13 @@ impl Monitor {
             None => self.patience.waited(wait, now),
         };
         let time_left = limit.saturating_sub(waited);
-        if silence.is_interrupted && !time_left.is_zero() {
+        let has_time_left = !time_left.is_zero();
+        let hard_deadline = wait.end(limit);
+
+        if silence.is_interrupted && has_time_left {
             return None;
         }
-        if !time_left.is_zero() && now < wait.end(limit) {
+        if has_time_left && now < hard_deadline {
             let notice = format!(
                 "still waiting for {} to serve again; the limit is {}",
                 listed(&nodes),
@@ -397,7 +437,7 @@ impl Monitor {
             self.report(crash);
             return None;
         }
-        if !time_left.is_zero() {
+        if has_time_left {
             excuse = Some(Excuse::Starved);
         }
         self.report_silence(now, nodes, limit, excuse, silence);

@@ -47,9 +47,9 @@ impl Monitor {
         self.function_lapses.call_ended(function, ending);
     }
 
-    /// Adds the time since the last tick to the lapses, which measure how long a node or a function
-    /// has not served. While a stall is excused or a node has exited, they do not grow, and a run
-    /// that requires progress counts the time as unwatched.
+    /// Advances the timers (lapses) that measure how long each node and each function has not
+    /// served. They stand still while a stall is excused or a node has exited, and a run that
+    /// requires progress counts that time as unwatched.
     pub(super) fn pass_time(&mut self, now: Nanos) {
         let elapsed = now.since(self.ticked_at);
         self.ticked_at = self.ticked_at.max(now);
@@ -63,7 +63,9 @@ impl Monitor {
             return;
         }
 
+        // Mild faults, such as a wrong clock, keep no node from serving.
         let is_calm = self.faults.are_mild();
+        // The cluster has settled once it has served after the last fault began or ended.
         let has_settled =
             self.served_at > self.faults.last_change.unwrap_or_default() + IN_FLIGHT_MAX;
         // A fault of a service may keep any node from serving.
@@ -141,19 +143,18 @@ impl Monitor {
     /// Reports a stall of a single node: one that has completed no update for the whole time limit
     /// while no fault was in effect. Other nodes may still serve.
     pub(super) fn judge_lapses(&mut self, now: Nanos, status: &ClusterStatus) {
-        let mut suspects = self.suspects();
-        if self.is_under_fault()
-            || self.recovery.is_some()
-            || self.excuses.cover(Excusable::Stall, now)
-        {
-            suspects.clear();
+        let mut silent_nodes = self.suspects();
+        let are_faults_over = self.recovery.is_some();
+        if self.is_under_fault() || are_faults_over || self.excuses.cover(Excusable::Stall, now) {
+            silent_nodes.clear();
         }
-        self.lapse_waits.retain(|node, _| suspects.contains(node));
+        self.lapse_waits
+            .retain(|node, _| silent_nodes.contains(node));
 
         let limit = self.limit();
-        for node in suspects {
-            // A wait does not count the time in which the machine is starved, but has a last
-            // possible end. If only that end is reached, the machine excuses the node.
+        for node in silent_nodes {
+            // Time in which the machine is overloaded does not count as waited, up to a hard
+            // deadline. If only that deadline is reached, the node is excused.
             let wait = *self
                 .lapse_waits
                 .entry(node.clone())
@@ -161,9 +162,10 @@ impl Monitor {
             let has_failed_for_limit = self.patience.waited(wait, now) >= limit
                 && self.lapses.failed_updates(&node) >= ATTEMPTS_MIN;
             // The silence of the whole cluster has a finding of its own.
-            let is_over =
-                (has_failed_for_limit && self.long_outage(now).is_none()) || now >= wait.end(limit);
-            if !is_over || self.is_decided() {
+            let has_stalled_alone = has_failed_for_limit && self.long_outage(now).is_none();
+            let is_past_deadline = now >= wait.end(limit);
+            let is_wait_over = has_stalled_alone || is_past_deadline;
+            if !is_wait_over || self.is_decided() {
                 continue;
             }
 

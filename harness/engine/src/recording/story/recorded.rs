@@ -27,22 +27,24 @@ pub fn of_recording(
     story
 }
 
-/// The moments of the story at which clients made their calls and learnt how they ended.
+/// Turns the clients' events into entries of the run's timeline (story): one for each call, and one
+/// for its result.
 fn calls(events: &[Event]) -> Vec<Moment> {
     let mut moments = Vec::new();
     // The open call of each process, in words, and the node that was asked.
-    let mut open: BTreeMap<u64, (String, _)> = BTreeMap::new();
+    let mut pending_calls: BTreeMap<u64, (String, _)> = BTreeMap::new();
 
     for event in events {
-        let (Some(time), Process::Client(number)) = (event.time, &event.process) else {
+        let (Some(time), Process::Client(client)) = (event.time, &event.process) else {
             continue;
         };
-        let process = ProcessId(*number).to_string();
+        let process = ProcessId(*client).to_string();
 
-        let what = if let Some(ending) = ending(event) {
-            let Some((call, called_node)) = open.remove(number) else {
+        let what = if let Some(ending) = completion_of(event) {
+            let Some((call, called_node)) = pending_calls.remove(client) else {
                 continue;
             };
+            // Name the node that answered only if it is not the one that was asked.
             let other_node = match &event.node {
                 Some(node) if event.node != called_node => format!(", from {node}"),
                 _ => String::new(),
@@ -58,7 +60,7 @@ fn calls(events: &[Event]) -> Vec<Moment> {
                 key: event.key.clone(),
                 value: event.value.clone(),
             });
-            open.insert(*number, (call.clone(), event.node.clone()));
+            pending_calls.insert(*client, (call.clone(), event.node.clone()));
             let node = event.node.as_deref().unwrap_or_default().to_owned();
             Happening::Called {
                 process,
@@ -74,7 +76,7 @@ fn calls(events: &[Event]) -> Vec<Moment> {
     moments
 }
 
-fn ending(event: &Event) -> Option<Ending> {
+fn completion_of(event: &Event) -> Option<Ending> {
     let why = || {
         event
             .error

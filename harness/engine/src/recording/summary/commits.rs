@@ -10,7 +10,7 @@ const SINGLE_READ: &str = "single read";
 const SINGLE_UPDATE: &str = "single update";
 
 /// Each shape of transaction needs one commit in this many calls.
-const ONE_IN: u64 = 10;
+const CALLS_PER_COMMIT_MAX: u64 = 10;
 /// This many commits a second also suffice, since calls fail fast and often while a node is down.
 const ENOUGH_PER_SECOND: u64 = 2;
 /// Even the shortest run must commit this many updates.
@@ -32,40 +32,46 @@ pub(super) fn row<'a>(f: &'a Function, value: Option<&Value>) -> &'a str {
     }
 }
 
-/// The shortcoming for the first shape of transaction that has too few commits.
+/// Checks that enough transactions committed for the run to mean anything: of each shape, such as
+/// read-only or single update, and of all updating shapes together. Returns the first shortfall.
 pub(super) fn too_few(summary: &RunSummary) -> Option<Shortcoming> {
-    let updating = [
+    let updating_shapes = [
         Function::Txn.name(),
         Function::Transfer.name(),
         SINGLE_UPDATE,
     ];
 
     // A run without transactions needs no commits.
-    let has_transactions = updating
+    let has_transactions = updating_shapes
         .iter()
         .chain(&[READ_ONLY, SINGLE_READ])
-        .any(|row| summary.operations.contains_key(*row));
+        .any(|shape| summary.operations.contains_key(*shape));
     if !has_transactions {
         return None;
     }
 
     // Each shape has to commit a share of its calls. A steady rate also suffices, since calls fail
     // fast and often while a node is down.
-    let enough = summary.worked.as_secs().saturating_mul(ENOUGH_PER_SECOND);
-    for (row, counts) in &summary.operations {
-        let needed = (counts.invoked / ONE_IN).min(enough.max(UPDATES_MIN));
+    let needed_by_rate = summary
+        .worked
+        .as_secs()
+        .saturating_mul(ENOUGH_PER_SECOND)
+        .max(UPDATES_MIN);
+    for (shape, counts) in &summary.operations {
+        let needed_by_share = counts.invoked / CALLS_PER_COMMIT_MAX;
+        let needed = needed_by_share.min(needed_by_rate);
         if counts.completed < needed {
             return Some(Shortcoming::FewCommitted {
-                shape: format!("`{row}`"),
+                shape: format!("`{shape}`"),
                 count: counts.completed,
                 needed,
             });
         }
     }
 
-    let committed: u64 = updating
+    let committed: u64 = updating_shapes
         .iter()
-        .filter_map(|row| summary.operations.get(*row))
+        .filter_map(|shape| summary.operations.get(*shape))
         .map(|counts| counts.completed)
         .sum();
     if committed >= UPDATES_MIN {

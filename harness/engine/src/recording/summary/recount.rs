@@ -34,16 +34,21 @@ impl RunSummary {
             if is_triggered {
                 counts.planned += 1;
             }
-            counts.verified += u64::from(record.verified);
-            counts.healed += u64::from(record.healed);
+            if record.verified {
+                counts.verified += 1;
+            }
+            if record.healed {
+                counts.healed += 1;
+            }
         }
 
         // A fault that was in effect when the run died has no record, only a start in the history.
-        let started: BTreeSet<u64> = events.iter().filter_map(started).collect();
+        let started_ids: BTreeSet<u64> = events.iter().filter_map(started_injection).collect();
         let mut counted_ids: BTreeSet<u64> =
             injections.iter().map(|record| record.injection).collect();
         for planned in &plan.injections {
-            if started.contains(&planned.id) && counted_ids.insert(planned.id) {
+            if started_ids.contains(&planned.id) && !counted_ids.contains(&planned.id) {
+                counted_ids.insert(planned.id);
                 summary.injections.entry(planned.kind).or_default().verified += 1;
             }
         }
@@ -78,7 +83,7 @@ impl RunSummary {
 }
 
 /// The number of the injection, if this nemesis event marks the start of one.
-fn started(event: &Event) -> Option<u64> {
+fn started_injection(event: &Event) -> Option<u64> {
     let extra = event.extra.as_deref()?;
     let field = |name: &str| extra.iter().find(|(key, _)| **key == *name);
     let (_, Value::Str(state)) = field("state")? else {

@@ -125,18 +125,18 @@ pub enum Shortcoming {
     },
 }
 
-/// All shortcomings of a run. `plan` matters only if it lists its calls, or has a workload of the
-/// user's own.
+/// Lists the reasons why a run tested too little to count as a pass. `plan` matters only if it
+/// lists its calls, or has a workload of the user's own.
 pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
-    let gave_up = summary.finished && !summary.interrupted && !summary.reached_faults;
-    if gave_up && summary.completed() == 0 {
+    let ended_in_warm_up = summary.finished && !summary.interrupted && !summary.reached_faults;
+    if ended_in_warm_up && summary.completed() == 0 {
         // No operation completed. The other shortcomings follow from that, and advice about them
         // would mislead.
         let mut found = vec![Shortcoming::NothingCompleted {
             invoked: summary.invoked(),
             worked: summary.worked,
         }];
-        found.extend(misread(summary));
+        found.extend(check_misread_answers(summary));
         return found;
     }
 
@@ -151,12 +151,12 @@ pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortco
             faults: summary.injections_cut_off,
         });
     }
-    found.extend(misread(summary));
+    found.extend(check_misread_answers(summary));
 
     if let Some(plan) = plan
         && let Some(script) = &plan.script
     {
-        found.extend(listed_operations(summary, plan, script));
+        found.extend(check_listed_operations(summary, plan, script));
     } else {
         // A run without a history may have only assertions, so the lab judges whether it has tested
         // enough.
@@ -164,16 +164,16 @@ pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortco
             summary.mix.is_empty() && plan.is_some_and(|plan| !RunSpec::of(plan).has_history());
         if !lacks_history {
             let has_own_model = plan.is_some_and(|plan| plan.model() == Model::Own);
-            found.extend(operations(summary, has_own_model));
+            found.extend(check_operations(summary, has_own_model));
         }
     }
 
-    found.extend(faults(summary));
-    found.extend(end(summary));
+    found.extend(check_faults(summary));
+    found.extend(check_recovery_and_final_reads(summary));
     found
 }
 
-fn misread(summary: &RunSummary) -> impl Iterator<Item = Shortcoming> {
+fn check_misread_answers(summary: &RunSummary) -> impl Iterator<Item = Shortcoming> {
     let misread = summary.misread.iter();
     let mattered = misread.filter(|(function, _)| is_misread(summary, function));
     mattered.map(|(function, misread)| Shortcoming::Misread {
@@ -195,7 +195,7 @@ fn is_misread(summary: &RunSummary, function: &str) -> bool {
     is_missed || misread.answers > completed / 10
 }
 
-fn operations(summary: &RunSummary, has_own_model: bool) -> Vec<Shortcoming> {
+fn check_operations(summary: &RunSummary, has_own_model: bool) -> Vec<Shortcoming> {
     let mut found = Vec::new();
     let completed = summary
         .completed()
@@ -222,7 +222,7 @@ fn operations(summary: &RunSummary, has_own_model: bool) -> Vec<Shortcoming> {
 
 /// A plan that lists its calls is judged by those calls. A shrunk plan has two or three, and a
 /// correct system may well refuse the one that showed the bug, such as a read from a cut-off node.
-fn listed_operations(summary: &RunSummary, plan: &Plan, script: &Script) -> Vec<Shortcoming> {
+fn check_listed_operations(summary: &RunSummary, plan: &Plan, script: &Script) -> Vec<Shortcoming> {
     let listed = script.calls.len() as u64;
     // A crash may need faults alone. A plan with neither calls nor faults tests nothing.
     let least = u64::from(plan.injections.is_empty());
@@ -277,7 +277,7 @@ fn missing_functions(summary: &RunSummary, completed: u64) -> Vec<Shortcoming> {
 
 /// The reasons why a run's faults tested too little: they ran out of time, too few took effect, or
 /// a heal failed.
-fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
+fn check_faults(summary: &RunSummary) -> Vec<Shortcoming> {
     let all = summary.all_injections();
     let mut found = Vec::new();
 
@@ -322,7 +322,7 @@ fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
     found
 }
 
-fn end(summary: &RunSummary) -> Vec<Shortcoming> {
+fn check_recovery_and_final_reads(summary: &RunSummary) -> Vec<Shortcoming> {
     let mut found = Vec::new();
     if let Recovery::NotRecovered { silent } = &summary.recovery {
         found.push(Shortcoming::NotRecovered {

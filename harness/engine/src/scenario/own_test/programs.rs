@@ -115,6 +115,8 @@ impl OwnWorkload {
         WorkloadKind::all().find(|kind| kind.model() == model)
     }
 
+    /// Validates `[system.workload]`, which has either a `command` or `operations`. Returns the
+    /// message for the first mistake, or `None` if the table is valid.
     pub(crate) fn problem(&self) -> Option<String> {
         let program = self.program();
         let has_program_keys = self.repeat
@@ -128,11 +130,12 @@ impl OwnWorkload {
         } else if self.model.is_some() && !is_bundled {
             "give either `model`, a bundled model such as kv or set, or `model_program`"
         } else if let Some(program) = program {
-            if self.kind().is_some() && (self.repeat || self.completed.is_some()) {
+            let records_history = self.kind().is_some();
+            if records_history && (self.repeat || self.completed.is_some()) {
                 "a program that records a history runs once, and its history counts its \
                  operations: remove `repeat` and `completed`"
             } else {
-                program.problem()?
+                return program.problem().map(str::to_owned);
             }
         } else if self.operations.is_empty() {
             "give a `command`, or `operations`"

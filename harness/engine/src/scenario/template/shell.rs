@@ -6,6 +6,7 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
+const WORD_SEPARATORS: &str = " \t\n;&|()<>";
 const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
 /// The programs that pass the argument of their `-c` to a shell.
 const WRAPPERS: [&str; 3] = ["flock", "runuser", "su"];
@@ -22,7 +23,10 @@ pub(super) fn quote(script: &str, value: &str) -> String {
         rest: script,
         value,
     };
-    reader.commands(false).break_value().unwrap_or_default()
+    reader
+        .scan_commands(false)
+        .break_value()
+        .unwrap_or_default()
 }
 
 /// Whether the argument after `words` is a script, as after `sh -c`.
@@ -67,17 +71,19 @@ struct HereDocument {
 }
 
 impl Reader<'_> {
-    /// Scans shell commands, to find out how the value has to be quoted at the end of the script.
-    /// Breaks with the quoted value if the script ends here. With `in_parentheses`, continues after
-    /// the closing parenthesis.
-    fn commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
+    /// Scans a script's commands to find the context in which it ends, such as within quotes or a
+    /// comment, since `self.value` is inserted there.
+    ///
+    /// At the end of the script, this and the nested scanners return `Break` with the value quoted
+    /// for that context. With `in_parentheses`, it returns `Continue` at the closing parenthesis.
+    fn scan_commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
         let mut command = SimpleCommand::default();
-        let mut documents = Vec::new();
+        let mut pending_here_documents = Vec::new();
         // A pattern of `case` ends with a parenthesis that closes nothing.
         let mut open_cases = 0;
 
         while let Some(character) = self.next() {
-            if " \t\n;&|()<>".contains(character) {
+            if WORD_SEPARATORS.contains(character) {
                 // These two are keywords only as the first word of a command.
                 if command.words.is_empty() {
                     match command.word.as_str() {
@@ -104,10 +110,10 @@ impl Reader<'_> {
                         return Break(format!("'{}'", command.quote(self.value)));
                     }
                 }
-                '"' => self.double_quotes(&mut command)?,
-                '`' => self.backquotes("\\`$")?,
-                '$' if self.eat("((") => self.arithmetic()?,
-                '(' => self.commands(true)?,
+                '"' => self.scan_double_quotes(&mut command)?,
+                '`' => self.scan_backquotes("\\`$")?,
+                '$' if self.eat("((") => self.scan_arithmetic()?,
+                '(' => self.scan_commands(true)?,
                 ')' if in_parentheses && open_cases <= 0 => return Continue(()),
                 '#' if command.word.is_empty() => match self.rest.find('\n') {
                     Some(end) => self.rest = &self.rest[end..],
@@ -115,11 +121,13 @@ impl Reader<'_> {
                     None => return Break(self.value.replace('\n', " ")),
                 },
                 // `<<` opens a here-document, whose text begins on the next line. `<<<` does not.
-                '<' if !self.eat("<<") && self.eat("<") => documents.push(self.delimiter(&command)),
+                '<' if !self.eat("<<") && self.eat("<") => {
+                    pending_here_documents.push(self.scan_delimiter(&command));
+                }
                 '\n' => {
                     command = SimpleCommand::default();
-                    for document in documents.drain(..) {
-                        self.here_document(&document)?;
+                    for document in pending_here_documents.drain(..) {
+                        self.scan_here_document(&document)?;
                     }
                 }
                 ';' | '&' | '|' | ')' => command = SimpleCommand::default(),
@@ -132,7 +140,7 @@ impl Reader<'_> {
         Break(command.quote(self.value))
     }
 
-    fn double_quotes(&mut self, command: &mut SimpleCommand) -> ControlFlow<String> {
+    fn scan_double_quotes(&mut self, command: &mut SimpleCommand) -> ControlFlow<String> {
         while let Some(character) = self.next() {
             match character {
                 '"' => return Continue(()),
@@ -141,8 +149,8 @@ impl Reader<'_> {
                     Some(other) => command.word.extend(['\\', other]),
                     None => return Break(format!("\n\"{}\"", command.quote(self.value))),
                 },
-                '`' => self.backquotes("\\`$\"")?,
-                '$' => self.expansion()?,
+                '`' => self.scan_backquotes("\\`$\"")?,
+                '$' => self.scan_expansion()?,
                 _ => command.word.push(character),
             }
         }
@@ -150,17 +158,17 @@ impl Reader<'_> {
     }
 
     /// Reads what follows a `$` within double quotes or a here-document.
-    fn expansion(&mut self) -> ControlFlow<String> {
+    fn scan_expansion(&mut self) -> ControlFlow<String> {
         if self.eat("((") {
-            self.arithmetic()
+            self.scan_arithmetic()
         } else if self.eat("(") {
-            self.commands(true)
+            self.scan_commands(true)
         } else {
             Continue(())
         }
     }
 
-    fn arithmetic(&mut self) -> ControlFlow<String> {
+    fn scan_arithmetic(&mut self) -> ControlFlow<String> {
         match self.until("))") {
             (_, true) => Continue(()),
             (_, false) => Break(escaped(self.value, "\\`$()")),
@@ -168,7 +176,7 @@ impl Reader<'_> {
     }
 
     /// The shell removes the backslashes before `special` characters, and then reads a script.
-    fn backquotes(&mut self, special: &str) -> ControlFlow<String> {
+    fn scan_backquotes(&mut self, special: &str) -> ControlFlow<String> {
         let mut script = String::new();
         while let Some(character) = self.next() {
             match character {
@@ -183,10 +191,10 @@ impl Reader<'_> {
     }
 
     /// Reads the delimiter of a here-document, after its `<<`.
-    fn delimiter(&mut self, command: &SimpleCommand) -> HereDocument {
+    fn scan_delimiter(&mut self, command: &SimpleCommand) -> HereDocument {
         self.eat("-");
         let rest = self.rest.trim_start_matches([' ', '\t']);
-        let end = rest.find(|letter| " \t\n;&|()<>".contains(letter));
+        let end = rest.find(|letter| WORD_SEPARATORS.contains(letter));
         let (word, rest) = rest.split_at(end.unwrap_or(rest.len()));
         self.rest = rest;
         let delimiter = word.replace(['\'', '"', '\\'], "");
@@ -198,7 +206,7 @@ impl Reader<'_> {
         }
     }
 
-    fn here_document(&mut self, document: &HereDocument) -> ControlFlow<String> {
+    fn scan_here_document(&mut self, document: &HereDocument) -> ControlFlow<String> {
         let body = self.rest;
         while let (line, true) = self.until("\n") {
             if line.trim_start_matches('\t') == document.delimiter {
@@ -217,8 +225,8 @@ impl Reader<'_> {
         while let Some(character) = self.next() {
             match character {
                 '\\' => drop(self.next()),
-                '`' => self.backquotes("\\`$")?,
-                '$' => self.expansion()?,
+                '`' => self.scan_backquotes("\\`$")?,
+                '$' => self.scan_expansion()?,
                 _ => {}
             }
         }
