@@ -68,11 +68,11 @@ pub(crate) struct HistoryFile {
     /// The options for reading the file, including the entries from `--reading`.
     reading: Reading,
     /// The offset that is subtracted from every timestamp.
-    zero: u64,
+    time_offset: u64,
     /// Whether each line is known to hold one event.
     is_by_lines: bool,
     source: Source,
-    understood: ReadSettings,
+    settings: ReadSettings,
 }
 
 /// The user's options for reading a file, other than the model and the initial value.
@@ -93,7 +93,8 @@ impl TypedOptions {
 }
 
 impl HistoryFile {
-    /// Reads `path`; warnings about it go to stderr.
+    /// Reads the history in a file or in a run's folder, and prints its warnings to stderr. Fails
+    /// if one of the user's reading options matches no record, since it is probably misspelt.
     pub(crate) fn load(path: &Path, reading: &Reading) -> Result<Self, Failure> {
         let watch = Stopwatch::start();
         super::run_folder::check_trust(path)?;
@@ -117,24 +118,26 @@ impl HistoryFile {
         }
         let file = file?;
 
-        // The reading options apply to all files of the command, so an option is unused only if no
-        // file uses it.
-        let mut idle = file.account.idle.clone();
-        let mut others = file.others();
-        while !idle.is_empty()
-            && let Some(name) = others.next()
-        {
-            if let Ok(other) = HistoryFile::read_source(name, &Source::File(name.into()), &options)
-            {
-                idle.retain(|entry| other.account.idle.contains(entry));
-            }
-        }
-        drop(others);
-        refuse_idle(&file.name, &idle)?;
+        refuse_idle(&file.name, &file.find_unused_entries(&options))?;
 
         file.warn();
         let typed = TypedOptions::of(reading);
         Ok(HistoryFile { typed, ..file })
+    }
+
+    /// Returns the reading options that match no record. They apply to all files of the command, so
+    /// one is unused only if no file uses it.
+    fn find_unused_entries(&self, options: &Reading) -> Vec<Entry> {
+        let mut unused = self.account.idle.clone();
+        let mut others = self.others();
+        while !unused.is_empty()
+            && let Some(name) = others.next()
+        {
+            if let Ok(other) = HistoryFile::read_source(name, &Source::File(name.into()), options) {
+                unused.retain(|entry| other.account.idle.contains(entry));
+            }
+        }
+        unused
     }
 
     /// Reads a history from `source`, and prints no warnings.
@@ -174,63 +177,63 @@ impl HistoryFile {
         Ok(HistoryFile { typed, ..file })
     }
 
+    /// Parses `source` with the user's options in `reading`, and prepares the history for the
+    /// checker. A history beyond the memory limit is no error: it comes back empty, with
+    /// `is_too_large` set.
     fn read(
         name: String,
         source: Source,
         reading: &Reading,
         watch: &Stopwatch,
     ) -> Result<Self, Failure> {
-        let understood = ReadSettings::of(reading, false)?;
-        let intake = reader::read(&name, &source, reading, &understood)?;
+        let sort_by_time = false;
+        let settings = ReadSettings::of(reading, sort_by_time)?;
+        let intake = reader::read(&name, &source, reading, &settings)?;
         let is_too_large = intake.is_none();
-        let intake = intake.unwrap_or_else(reader::nothing);
-        let mut read = intake.recording;
+        let intake = intake.unwrap_or_else(reader::empty_intake);
+        let mut parsed = intake.recording;
         if let Some((key, value)) = &reading.header_key {
-            read.header.set(key, value.clone());
+            parsed.header.set(key, value.clone());
         }
 
-        let mut history = read.history;
-        if reading.as_text
-            && let Some(alike) = spelled_alike(&history.expand())
-        {
-            history = CompactHistory::of(history.model(), &alike);
-        }
+        let history = if reading.as_text {
+            unify_numbers_and_texts(parsed.history)
+        } else {
+            parsed.history
+        };
 
         // An initial value that the file uses for "absent" means that the object starts empty.
         let account = intake.account.unwrap_or_default();
-        let initial = initial(&read.header, reading)?.filter(|value| {
-            !account
-                .reading
-                .entries()
-                .iter()
-                .any(|entry| matches!(entry, Entry::Absent(absent) if absent == value))
-        });
+        let initial =
+            initial(&parsed.header, reading)?.filter(|value| !means_absent(value, &account));
 
-        let (lines, events) = read.nemesis.into_iter().unzip();
+        // Only the events of faults are kept. Those of clients are read again if a report needs
+        // them.
+        let (lines, events) = parsed.nemesis.into_iter().unzip();
         let mut file = HistoryFile {
             key: None,
-            zero: 0,
+            time_offset: 0,
             model_program: reading.model_program.clone(),
             initial,
-            beginning: Beginning::of(reading, &read.header, intake.tells_initial),
+            beginning: Beginning::of(reading, &parsed.header, intake.tells_initial),
             typed: TypedOptions::default(),
             compares_text: reading.as_text,
             is_by_clocks: intake.is_by_clocks,
             is_by_lines: intake.is_by_lines,
             database: None,
-            completed: read.completed,
+            completed: parsed.completed,
             recording: Recording {
-                header: read.header,
+                header: parsed.header,
                 events,
                 lines,
-                warnings: read.warnings,
+                warnings: parsed.warnings,
                 ..Recording::default()
             },
             history,
             seconds: 0.0,
             name,
             source,
-            understood,
+            settings,
             account,
             is_too_large,
             reading: reading.clone(),
@@ -239,8 +242,8 @@ impl HistoryFile {
             return Ok(file);
         }
 
-        file.settle_promise(reading, read.model_from)?;
-        file.open_database(intake.transactions, reading)?;
+        file.choose_promise(reading, parsed.model_from)?;
+        file.load_transactions(intake.transactions, reading)?;
         file.note_what_is_untested();
 
         // If no numbered process completed anything, the named processes must be the clients.
@@ -278,7 +281,7 @@ impl HistoryFile {
 
     /// Whether the file is in EDN, the format of Jepsen's histories.
     pub(crate) fn is_edn(&self) -> bool {
-        matches!(self.source.format(&self.understood), Ok(Format::Edn))
+        matches!(self.source.format(&self.settings), Ok(Format::Edn))
     }
 
     /// Reads the file again with options changed by `adjust`, and prints no warnings.
@@ -314,7 +317,7 @@ impl HistoryFile {
 
     /// Reads the events of another source with this file's options.
     pub(crate) fn read_alike(&self, name: &str, source: Source) -> Option<Unpaired> {
-        Unpaired::read(name.to_owned(), source, &self.understood).ok()
+        Unpaired::read(name.to_owned(), source, &self.settings).ok()
     }
 
     /// A copy of this file with its operations replaced by `history`.
@@ -331,7 +334,7 @@ impl HistoryFile {
             account: self.account.clone(),
             reading: self.reading.clone(),
             source: self.source.clone(),
-            understood: self.understood.clone(),
+            settings: self.settings.clone(),
             ..*self
         }
     }
@@ -341,8 +344,8 @@ impl HistoryFile {
     pub(crate) fn with_clock_errors(&self) -> Option<impl FnMut(u64) -> Option<RecordedHistory>> {
         let mut reading = self.reading.clone();
         reading.clock_error = Some(Duration::from_nanos(1));
-        let understood = ReadSettings::of(&reading, false).ok()?;
-        let mut recording = understood.read(&self.source.bytes().ok()?).ok()?;
+        let settings = ReadSettings::of(&reading, false).ok()?;
+        let mut recording = settings.read(&self.source.bytes().ok()?).ok()?;
         Some(move |error| {
             recording.header.set_clock_error(error);
             let (history, _) = recording.history(self.model()).ok()?;
@@ -375,17 +378,17 @@ impl HistoryFile {
             || self.history.earliest(),
             |transactions| transactions.earliest(),
         );
-        let zero = of_nemesis.fold(earliest, u64::min);
-        if zero >= LATE {
-            self.zero = zero;
+        let time_offset = of_nemesis.fold(earliest, u64::min);
+        if time_offset >= LATE {
+            self.time_offset = time_offset;
             match transactions {
-                Some(transactions) => transactions.count_time_from(zero),
-                None => self.history.count_time_from(zero),
+                Some(transactions) => transactions.count_time_from(time_offset),
+                None => self.history.count_time_from(time_offset),
             }
-            count_time_from(zero, &mut self.recording.events);
+            count_time_from(time_offset, &mut self.recording.events);
             self.recording
                 .warnings
-                .push(Warning::TimesCountedFrom { zero });
+                .push(Warning::TimesCountedFrom { zero: time_offset });
         }
     }
 
@@ -424,43 +427,63 @@ impl HistoryFile {
         &mut self,
         operations: impl IntoIterator<Item = &'a Operation<Call, Answer>>,
     ) {
-        // The operations count their times from `zero`, and the file does not.
-        let origins = operations
-            .into_iter()
-            .flat_map(|operation| [Some(operation.call), operation.end])
-            .flatten()
-            .map(|mut origin| {
-                origin.time = origin.time.map(|time| time.saturating_add(self.zero));
-                origin
-            })
-            .collect();
+        let mut origins = Vec::new();
+        for operation in operations {
+            origins.push(operation.call);
+            origins.extend(operation.end);
+        }
+        // The operations count their times from `time_offset`, and the file does not.
+        for origin in &mut origins {
+            origin.time = origin
+                .time
+                .map(|time| time.saturating_add(self.time_offset));
+        }
+
         let Ok(recalled) = self
             .source
-            .events(origins, &self.understood, self.is_by_lines)
+            .events(origins, &self.settings, self.is_by_lines)
         else {
             return;
         };
 
-        // Drop the client events of an earlier recall, since duplicates could not be paired.
+        // Drop the client events of an earlier recall, since duplicates could not be paired. They
+        // follow the events of the nemesis, whose process has a name.
         let Recording { events, lines, .. } = &mut self.recording;
-        let named = events
+        let nemesis_count = events
             .iter()
             .take_while(|event| matches!(event.process, Process::Named(_)))
             .count();
-        events.truncate(named);
-        lines.truncate(named);
+        events.truncate(nemesis_count);
+        lines.truncate(nemesis_count);
 
         for (event, line) in recalled {
             events.push(event);
             lines.push(line);
         }
-        count_time_from(self.zero, &mut events[named..]);
+        count_time_from(self.time_offset, &mut events[nemesis_count..]);
     }
 }
 
-fn count_time_from(zero: u64, events: &mut [Event]) {
+/// Whether the file uses `value` to say that a key has no value.
+fn means_absent(value: &Value, account: &Account) -> bool {
+    account
+        .reading
+        .entries()
+        .iter()
+        .any(|entry| matches!(entry, Entry::Absent(absent) if absent == value))
+}
+
+/// Respells the values so that a number equals its text, such as 523 and `"523"`.
+fn unify_numbers_and_texts(history: CompactHistory) -> CompactHistory {
+    match spelled_alike(&history.expand()) {
+        Some(respelt) => CompactHistory::of(history.model(), &respelt),
+        None => history,
+    }
+}
+
+fn count_time_from(time_offset: u64, events: &mut [Event]) {
     for time in events.iter_mut().filter_map(|event| event.time.as_mut()) {
-        *time = time.saturating_sub(zero);
+        *time = time.saturating_sub(time_offset);
     }
 }
 

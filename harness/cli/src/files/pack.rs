@@ -27,7 +27,8 @@ const HEADER_BYTES: u64 = 8_192;
 /// The most bytes for the headers of a single file. The crate `tar` reads a long name whole.
 const HEADER_BYTES_MAX: u64 = 65_536;
 /// The permission bits that a pack keeps. Set-user-ID and the like are dropped.
-const MODE: u32 = 0o777;
+const KEPT_PERMISSIONS: u32 = 0o777;
+const OWNER_READ_WRITE: u32 = 0o600;
 
 /// The files of a run, by their paths in its folder.
 #[derive(Default)]
@@ -86,7 +87,7 @@ pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io:
         bytes += size;
         check_size(count, bytes).map_err(io::Error::other)?;
         header.set_size(size);
-        header.set_mode(metadata.permissions().mode() & MODE);
+        header.set_mode(metadata.permissions().mode() & KEPT_PERMISSIONS);
         header.set_mtime(0);
         archive.append_data(&mut header, name.join(path), content)?;
     }
@@ -98,15 +99,18 @@ pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io:
 pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
     // The crate `tar` reads a long name whole, so each entry has a limit, as the archive does.
     let source = &mut source.take(BYTES_MAX + FILES_MAX as u64 * HEADER_BYTES);
-    let left = &Cell::new(HEADER_BYTES_MAX);
-    let mut archive = Archive::new(LimitedReader { source, left });
+    let entry_bytes_left = &Cell::new(HEADER_BYTES_MAX);
+    let mut archive = Archive::new(LimitedReader {
+        source,
+        left: entry_bytes_left,
+    });
 
-    let mut bytes = 0_u64;
+    let mut total_bytes = 0_u64;
     for (count, entry) in (1..).zip(archive.entries()?) {
         let mut entry = entry?;
-        bytes = bytes.saturating_add(entry.size());
-        check_size(count, bytes)?;
-        left.set(entry.size() + HEADER_BYTES_MAX);
+        total_bytes = total_bytes.saturating_add(entry.size());
+        check_size(count, total_bytes)?;
+        entry_bytes_left.set(entry.size() + HEADER_BYTES_MAX);
 
         let name = entry.path()?.into_owned();
         let is_inside = name
@@ -119,16 +123,15 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
             _ => bail!("{name:?} is not a regular file"),
         }
 
-        // Skip hidden files at the top of the run's folder, whose name is the first part of each
-        // path. They are Testimony's own bookkeeping, and a foreign one could point to any folder.
-        let top = name.iter().filter(|part| *part != ".").nth(1);
-        if top.is_some_and(|top| top.as_encoded_bytes()[0] == b'.') {
+        // A hidden file at the top of a run is Testimony's own bookkeeping, and a foreign one could
+        // point to any folder.
+        if is_hidden_at_top_of_run(&name) {
             continue;
         }
 
         let path = out.join(&name);
         fs::create_dir_all(path.parent().unwrap_or(out))?;
-        let mode = entry.header().mode()? & MODE | 0o600;
+        let mode = (entry.header().mode()? & KEPT_PERMISSIONS) | OWNER_READ_WRITE;
         let mut file = OpenOptions::new()
             .write(true)
             .create(true)
@@ -139,6 +142,12 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
         ensure!(copied == entry.size(), "it is cut short in {name:?}");
     }
     Ok(())
+}
+
+/// Whether a path in an archive begins with `RUN/.NAME`, where `RUN` is the run's folder.
+fn is_hidden_at_top_of_run(path: &Path) -> bool {
+    let name_in_run = path.iter().filter(|part| *part != ".").nth(1);
+    name_in_run.is_some_and(|name| name.as_encoded_bytes()[0] == b'.')
 }
 
 /// A reader that fails after `left` more bytes.

@@ -309,6 +309,8 @@ impl RunFolder {
             .map_err(Failure::usage)
     }
 
+    /// Reads the files of the run's folder, except for the history. A given `run_end` is used in
+    /// place of `summary.json`.
     fn read_artifacts(&self, run_end: Option<RunEnd>) -> anyhow::Result<RunArtifacts> {
         let mut run_end = match run_end {
             Some(run_end) => run_end,
@@ -323,6 +325,7 @@ impl RunFolder {
             run_end.ending = self.ending()?;
         }
 
+        // A simulation from before 0.1.2 stored no findings, so they are derived from its summary.
         let plan = self.plan()?;
         if run_end.findings.is_empty() {
             run_end.findings = run_end.findings_of_older_simulation(&plan);
@@ -331,14 +334,15 @@ impl RunFolder {
         Ok(RunArtifacts {
             plan,
             run_end,
-            injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
-            exits: self.lines(DeclaredExit::FILE, |line| serde_json::from_slice(line))?,
-            holds: self.lines(ThreadHold::FILE, |line| serde_json::from_slice(line))?,
-            status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
-            story: self.lines("story.jsonl", Moment::from_line)?,
-            outages: self.lines(Outage::FILE, |line| serde_json::from_slice(line))?,
+            injections: self
+                .read_json_lines("injections.jsonl", |line| serde_json::from_slice(line))?,
+            exits: self.read_json_lines(DeclaredExit::FILE, |line| serde_json::from_slice(line))?,
+            holds: self.read_json_lines(ThreadHold::FILE, |line| serde_json::from_slice(line))?,
+            status: self.read_json_lines("status.jsonl", |line| serde_json::from_slice(line))?,
+            story: self.read_json_lines("story.jsonl", Moment::from_line)?,
+            outages: self.read_json_lines(Outage::FILE, |line| serde_json::from_slice(line))?,
             failed_restarts: self
-                .lines(FailedRestart::FILE, |line| serde_json::from_slice(line))?,
+                .read_json_lines(FailedRestart::FILE, |line| serde_json::from_slice(line))?,
             rule_effects: self.rule_effects()?,
         })
     }
@@ -369,7 +373,8 @@ impl RunFolder {
     }
 
     fn rule_effects(&self) -> anyhow::Result<Option<Vec<RuleEffect>>> {
-        let effects = self.lines(RuleEffect::FILE, |line| serde_json::from_slice(line))?;
+        let effects =
+            self.read_json_lines(RuleEffect::FILE, |line| serde_json::from_slice(line))?;
         Ok(self.file(RuleEffect::FILE).exists().then_some(effects))
     }
 
@@ -382,7 +387,7 @@ impl RunFolder {
     }
 
     pub(crate) fn findings(&self) -> anyhow::Result<Vec<Finding>> {
-        self.lines(Finding::FILE, |line| serde_json::from_slice(line))
+        self.read_json_lines(Finding::FILE, |line| serde_json::from_slice(line))
     }
 
     /// Whether the run failed only by a finding such as a crash, in a lab that can run its plan
@@ -399,7 +404,7 @@ impl RunFolder {
     }
 
     /// Parses a file of JSON lines, and ignores a last line that a crash has torn.
-    fn lines<T>(
+    fn read_json_lines<T>(
         &self,
         name: &str,
         parse: fn(&[u8]) -> serde_json::Result<T>,

@@ -54,7 +54,7 @@ pub(crate) struct Hold {
 
 /// The stages of pruning, in order. Each stage removes the oldest first.
 #[derive(Clone, Copy, PartialEq)]
-enum PruneOrder {
+enum PruneStage {
     Passes,
     Data,
     Others,
@@ -142,7 +142,7 @@ impl Runs {
         let Some(limit) = self.limit else { return };
         let taken = match self.taken {
             Some(taken) => taken + disk::size(run),
-            None => size(&self.marked()),
+            None => size(&self.prunable_runs()),
         };
         let room = disk::free(&self.out).map_or(limit, |free| free.saturating_add(taken) / 2);
         let is_full = taken > limit.min(room);
@@ -154,7 +154,7 @@ impl Runs {
     }
 
     /// The run folders that may be pruned, oldest first. Their names begin with the time.
-    fn marked(&self) -> Vec<PathBuf> {
+    fn prunable_runs(&self) -> Vec<PathBuf> {
         let is_marked = |path: &PathBuf| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             RunFolder::is_name(&name) && !path.is_symlink() && path.join(MARK).is_file()
@@ -164,32 +164,37 @@ impl Runs {
         marked
     }
 
-    /// Removes old runs until a tenth of the limit is free, and returns the bytes still used.
-    /// `room` is the limit that the disk's free space sets. To meet it, only passes and nodes' data
-    /// are removed.
-    fn prune(&self, newest: &Path, limit: u64, room: u64) -> u64 {
+    /// Frees disk space if the runs exceed a size limit, and returns the bytes still used. It
+    /// removes passed runs first, then nodes' data, and then other runs, each oldest first and
+    /// never `newest`.
+    ///
+    /// `disk_limit` is a second limit, which the disk's free space sets. A run that did not pass is
+    /// never removed for that one.
+    fn prune(&self, newest: &Path, limit: u64, disk_limit: u64) -> u64 {
         // A folder that has changed since its run may hold the user's own files.
-        let mut runs = self.marked();
+        let mut runs = self.prunable_runs();
         runs.retain(|run| contents::is_untouched(run));
         let mut used_bytes = size(&runs);
         runs.retain(|run| run != newest);
 
-        for order in [PruneOrder::Passes, PruneOrder::Data, PruneOrder::Others] {
-            let limit = if order == PruneOrder::Others {
+        for stage in [PruneStage::Passes, PruneStage::Data, PruneStage::Others] {
+            let limit = if stage == PruneStage::Others {
                 limit
             } else {
-                limit.min(room)
+                limit.min(disk_limit)
             };
             if used_bytes <= limit {
                 break;
             }
 
+            // Leave a tenth of the limit free for the next runs.
+            let target_bytes = limit - limit / 10;
             let mut pruned_runs = 0;
             for run in &runs {
-                if used_bytes <= limit - limit / 10 {
+                if used_bytes <= target_bytes {
                     break;
                 }
-                let freed = order.remove_from(run);
+                let freed = stage.remove_from(run);
                 used_bytes = used_bytes.saturating_sub(freed);
                 if freed > 0 {
                     pruned_runs += 1;
@@ -198,7 +203,7 @@ impl Runs {
 
             if pruned_runs > 0 {
                 let out = self.out.display();
-                let what = order.in_words(pruned_runs);
+                let what = stage.in_words(pruned_runs);
                 let limit = disk::in_words(limit);
                 console::tell(&format!(
                     "{out}: removed {what}, to stay below {limit} (--out-limit)"
@@ -209,7 +214,7 @@ impl Runs {
     }
 }
 
-impl PruneOrder {
+impl PruneStage {
     /// Removes what this stage removes of a run, unless the run is in use. Returns the bytes freed.
     fn remove_from(self, run: &Path) -> u64 {
         let mark = run.join(MARK);
@@ -221,18 +226,18 @@ impl PruneOrder {
         };
         let passed = fs::read(mark).is_ok_and(|word| word == RunOutcome::Pass.name().as_bytes());
         match self {
-            PruneOrder::Passes if !passed => 0,
-            PruneOrder::Passes | PruneOrder::Others => remove(&[run.to_owned()]),
-            PruneOrder::Data => remove(&data(run)),
+            PruneStage::Passes if !passed => 0,
+            PruneStage::Passes | PruneStage::Others => remove(&[run.to_owned()]),
+            PruneStage::Data => remove(&data(run)),
         }
     }
 
     fn in_words(self, count: u64) -> String {
         let runs = counted(count, "old run");
         match self {
-            PruneOrder::Passes => format!("{runs} that passed"),
-            PruneOrder::Data => format!("the nodes' data of {runs}"),
-            PruneOrder::Others => format!("{runs} that did not pass"),
+            PruneStage::Passes => format!("{runs} that passed"),
+            PruneStage::Data => format!("the nodes' data of {runs}"),
+            PruneStage::Others => format!("{runs} that did not pass"),
         }
     }
 }

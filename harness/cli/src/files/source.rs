@@ -225,7 +225,7 @@ impl Source {
         // Splitting at `\n` goes wrong in UTF-16, so fall back unless every event was found.
         if (format == Format::JsonLines || is_by_lines)
             && !understood.rereads()
-            && let Ok(events) = self.lines(&origins, format)
+            && let Ok(events) = self.parse_lines(&origins, format)
             && events.len() == origins.len()
         {
             return Ok(events.into_iter().zip(lines).collect());
@@ -238,8 +238,9 @@ impl Source {
         read_events(|| self.open(), options, conventions, &wanted).map_err(io::Error::other)
     }
 
-    /// Parses only the lines of `origins`, which must be in ascending order.
-    fn lines(&self, origins: &[Origin], format: Format) -> io::Result<Vec<Event>> {
+    /// Parses the events on the lines that `origins` name, and skips the rest of the file. The
+    /// lines must be in ascending order.
+    fn parse_lines(&self, origins: &[Origin], format: Format) -> io::Result<Vec<Event>> {
         let mut file = BufReader::with_capacity(1 << 20, self.open()?);
 
         // The lines are parsed as a history of their own, so they need the format's header.
@@ -247,24 +248,25 @@ impl Source {
             order: Order::Lines,
             ..Recording::default()
         };
-        let mut lines = Vec::new();
-        testimony_history::write(&empty, format, &mut lines)?;
+        let mut excerpt = Vec::new();
+        testimony_history::write(&empty, format, &mut excerpt)?;
 
-        let mut number = 0;
+        let mut lines_read = 0;
         for origin in origins {
-            while number + 1 < origin.line {
-                number += 1;
+            let lines_before = origin.line.saturating_sub(1);
+            while lines_read < lines_before {
                 file.skip_until(b'\n')?;
+                lines_read += 1;
             }
-            number += 1;
-            file.read_until(b'\n', &mut lines)?;
+            file.read_until(b'\n', &mut excerpt)?;
+            lines_read += 1;
         }
 
         let options = ReadOptions {
             format: Some(format),
             ..ReadOptions::default()
         };
-        let mut events = read(&lines, &options).map_err(io::Error::other)?.events;
+        let mut events = read(&excerpt, &options).map_err(io::Error::other)?.events;
         for (event, origin) in events.iter_mut().zip(origins) {
             // An event without an index was numbered within these lines, so restore its index in
             // the file.

@@ -139,7 +139,8 @@ impl DecidedRun {
         Ok(DecidedRun::decide(folder, artifacts, judged, survey))
     }
 
-    /// Decides a run whose history has been judged already.
+    /// Decides the outcome of a run from the verdict on its history and from what else it recorded,
+    /// and gathers the files that its report needs.
     fn decide(
         folder: RunFolder,
         artifacts: RunArtifacts,
@@ -148,6 +149,9 @@ impl DecidedRun {
     ) -> Self {
         let end = &artifacts.run_end;
         let JudgedHistory { file, detailed, .. } = &mut judged;
+
+        // Add what only the run knows to the verdict: the result of the check that ran alongside
+        // it, the power losses, and the lost updates.
         if let Some(stopped) = end.stopped_early.as_ref()
             && file.promise().is_none()
         {
@@ -164,13 +168,14 @@ impl DecidedRun {
         evidence.outages = &artifacts.outages;
         evidence.failed_restarts = &artifacts.failed_restarts;
         let decision = decide(&evidence);
+
         let mut run = DecidedRun {
             #[cfg(feature = "cli")]
-            traffic: json_in(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
+            traffic: read_json(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
             coverage: OwnCoverage::of(
                 &artifacts.plan,
                 &artifacts.injections,
-                json_in(&folder, Assertions::FILE),
+                read_json(&folder, Assertions::FILE),
             ),
             served: survey.served,
             figures: survey.figures,
@@ -179,18 +184,18 @@ impl DecidedRun {
             recap: Vec::new(),
             logs: node_logs::files(folder.path(), &artifacts.plan),
             linked_files: linked_files(&folder),
-            stretch: json_in(&folder, Stretch::FILE),
+            stretch: read_json(&folder, Stretch::FILE),
             strike_log: folder.strikes(),
             judged,
             folder,
             artifacts,
         };
-        run.tell_steps();
+        run.build_recap();
         run
     }
 
     /// Derives the few steps that led to the violation.
-    fn tell_steps(&mut self) {
+    fn build_recap(&mut self) {
         let report = self.report_here();
         let log =
             |node: &str, from, to| node_logs::lines(self.folder(), &self.logs, node, from, to);
@@ -208,12 +213,12 @@ impl DecidedRun {
             hold.frames = frames;
         }
         console::warn_on_error(self.folder.write_holds(&self.artifacts.holds));
-        self.tell_steps();
+        self.build_recap();
     }
 
     /// What the run has learnt by single-stepping its nodes, if it did that.
     pub(crate) fn sample(&self) -> Option<CodeSample> {
-        json_in(&self.folder, CodeSample::FILE)
+        read_json(&self.folder, CodeSample::FILE)
     }
 
     /// Loads every event of the history, and not only those that the report shows.
@@ -354,7 +359,7 @@ impl DecidedRun {
         );
         self.linked_files = linked_files(&self.folder);
         if !self.artifacts.holds.is_empty() {
-            self.tell_steps();
+            self.build_recap();
         }
         Ok(())
     }
@@ -484,7 +489,7 @@ fn linked_files(folder: &RunFolder) -> Vec<&'static str> {
     names
 }
 
-fn json_in<T: serde::de::DeserializeOwned>(folder: &RunFolder, name: &str) -> Option<T> {
+fn read_json<T: serde::de::DeserializeOwned>(folder: &RunFolder, name: &str) -> Option<T> {
     serde_json::from_slice(&fs::read(folder.file(name)).ok()?).ok()
 }
 

@@ -137,23 +137,12 @@ impl Live {
         }
     }
 
-    /// The verdict on all that was fed. What follows a violation is not read.
+    /// Ends the history, and returns the verdict on all that was fed. What follows a violation is
+    /// not read.
     pub(crate) fn finish(mut self) -> Result<LiveEnd, Failure> {
         let violation = self.violation().cloned();
         if violation.is_none() {
-            let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
-            let judge = self.judge()?;
-            let pushed = match last {
-                Some(event) => judge.pairing.push(event, &mut judge.paired),
-                None => Ok(()),
-            };
-            let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
-            self.forward_paired(flushed)?;
-            if let Some(warning) = warning
-                && !testimony_report::understanding::is_said(&warning)
-            {
-                console::warn(&format!("{}: {warning}", self.name));
-            }
+            self.flush_input()?;
         }
 
         let judge = self.judge.ok_or_else(|| no_model(&self.name))?;
@@ -172,6 +161,25 @@ impl Live {
             keys,
             verdict,
         })
+    }
+
+    /// Passes on the events that the reader and the pairing still hold back, and prints the
+    /// reader's warning about the last line.
+    fn flush_input(&mut self) -> Result<(), Failure> {
+        let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
+        let judge = self.judge()?;
+        let pushed = match last {
+            Some(event) => judge.pairing.push(event, &mut judge.paired),
+            None => Ok(()),
+        };
+        let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
+        self.forward_paired(flushed)?;
+        if let Some(warning) = warning
+            && !testimony_report::understanding::is_said(&warning)
+        {
+            console::warn(&format!("{}: {warning}", self.name));
+        }
+        Ok(())
     }
 
     /// Passes the paired operations to the check, and only then returns the pairing's error, if
@@ -212,13 +220,15 @@ pub(crate) fn not_followed(what: &str, format: Format) -> Failure {
 }
 
 impl Judge {
+    /// Starts the check of a history that is still being written (`--follow`). Fails if the header
+    /// or the options ask for something that only a finished history can be checked for.
     fn new(header: &Header, reading: &Reading, name: &str) -> Result<Self, Failure> {
         let Some(model) = reading.model()?.or(header.model) else {
             return Err(no_model(name));
         };
         let initial: Option<Value> = initial(header, reading)?;
 
-        let refuse = |what: &str| {
+        let cannot_follow = |what: &str| {
             Failure::usage(anyhow!(
                 "{name}: {what} cannot be followed; check the finished history without --follow"
             ))
@@ -227,20 +237,22 @@ impl Judge {
             .weaker_promise(header, model)
             .map_err(|problem| Failure::usage(anyhow!("{name}: {problem}")))?;
         if let Some(promise) = promise {
-            return Err(refuse(&format!("the promise `{promise}`")));
+            return Err(cannot_follow(&format!("the promise `{promise}`")));
         }
         if header.clock_error() > 0 || reading.clock_error.is_some_and(|error| !error.is_zero()) {
-            return Err(refuse("a history with a clock error"));
+            return Err(cannot_follow("a history with a clock error"));
         }
         if reading.excerpt {
-            return Err(refuse("an excerpt"));
+            return Err(cannot_follow("an excerpt"));
         }
 
         // Ignore the header's promise: a weaker one was refused above, unless `--promise
         // linearizable` overrides it.
         let property = Property::of(model, &Header::default());
         let check = match property {
-            Property::Isolation(_) => follower(header.clone(), reading, initial.as_ref()),
+            Property::Isolation(_) => {
+                follow_transactions(header.clone(), reading, initial.as_ref())
+            }
             _ => reading.refuse_level(header, model).and_then(|()| {
                 let stream = Stream::new(model, initial.as_ref(), StreamLimits::default())?;
                 Ok(OnlineCheck::Objects(stream, Tickets::default()))
@@ -259,7 +271,7 @@ impl Judge {
 
 /// Starts the online check of transactions. It gives up at once if the history has no real-time
 /// order, starts with values, or is compared as text.
-fn follower(
+fn follow_transactions(
     mut header: Header,
     reading: &Reading,
     initial: Option<&Value>,

@@ -28,8 +28,8 @@ fn run_of(history: &Path) -> Option<RunArtifacts> {
     RunFolder::open(history.parent()?).ok()?.artifacts().ok()
 }
 
-/// Counts the updates that are lost at the end of the run. The recording must hold the events of
-/// the nemesis.
+/// Counts the updates that are lost at the end of the run, and stores the result in `judged` for
+/// the report. The recording must hold the events of the faults.
 pub(super) fn count(judged: &mut JudgedHistory, summary: &RunSummary, faults: &[InjectionRecord]) {
     // The report already says that losses were excused, and a count of none would contradict that.
     if judged.excused.is_some() {
@@ -46,16 +46,20 @@ pub(super) fn count(judged: &mut JudgedHistory, summary: &RunSummary, faults: &[
     setting.promise = file.promise();
     setting.has_final_reads = summary.final_reads.completed > 0;
     setting.last_fault_event = last_fault_event(file);
-    if setting.has_final_reads || last_call(file) > setting.last_fault_event {
+    // Only a call after the last fault can show that an update is lost, and not just delayed.
+    if setting.has_final_reads || has_call_after(file, setting.last_fault_event) {
         detailed.detail.losses = losses(&file.history, setting);
     }
 
     // If the violation follows a kill, note whether writes were missing after that restart, before
     // a fault of another kind could have hidden them.
-    let found = detailed.judgement.verdict.counterexample();
-    let operations = found.iter().flat_map(|found| found.operations.operations());
+    let counterexample = detailed.judgement.verdict.counterexample();
+    let operations = counterexample
+        .iter()
+        .flat_map(|found| found.operations.operations());
     let last_answer_at = operations.filter_map(|operation| operation.end?.time).max();
-    if let Some(after_kill) = last_answer_at.and_then(|time| calm_after_a_kill(faults, time))
+    if let Some(after_kill) =
+        last_answer_at.and_then(|time| time_from_kill_to_other_fault(faults, time))
         && file.promise().is_none()
     {
         let missing = lost_in_restart(&file.history, setting, &after_kill);
@@ -69,13 +73,17 @@ fn last_fault_event(file: &HistoryFile) -> Option<u64> {
     Some(last.index)
 }
 
-fn last_call(file: &HistoryFile) -> Option<u64> {
-    let last = file.history.len().checked_sub(1)?;
-    Some(file.history.index(last))
+/// Whether the history has a call after the event with this index, or any call if there is no such
+/// event.
+fn has_call_after(file: &HistoryFile, event: Option<u64>) -> bool {
+    let Some(last) = file.history.len().checked_sub(1) else {
+        return false;
+    };
+    event.is_none_or(|event| file.history.index(last) > event)
 }
 
 /// The time from the last kill before `answered` until a fault of another kind is in effect.
-fn calm_after_a_kill(faults: &[InjectionRecord], answered: u64) -> Option<Range<u64>> {
+fn time_from_kill_to_other_fault(faults: &[InjectionRecord], answered: u64) -> Option<Range<u64>> {
     let kills = faults.iter().filter(|fault| fault.action.restarts());
     let kills = kills.filter_map(|kill| Some(kill.started_at?.0));
     let start = kills.filter(|time| *time < answered).max()?;

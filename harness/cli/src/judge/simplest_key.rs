@@ -52,13 +52,15 @@ struct Rival {
 }
 
 impl Comparison {
-    /// Checks the other keys, and replaces `found` and its log if one has a simpler counterexample.
+    /// Checks the other keys of an illegal history, and replaces the counterexample `best` and its
+    /// shrinking `log` if one of them has a simpler one. `test_certainty` says whether a
+    /// counterexample is certain, which means that it holds however the file is interpreted.
     pub(crate) fn choose_simplest(
-        found: &mut Counterexample,
+        best: &mut Counterexample,
         has_preface: bool,
         log: &mut Option<ShrinkLog>,
         file: &HistoryFile,
-        scrutiny: Scrutiny,
+        test_certainty: Scrutiny,
         budget: &Budget,
     ) -> Self {
         let budget = Budget {
@@ -67,22 +69,26 @@ impl Comparison {
             ..budget.clone()
         };
         let mut comparison = Comparison::default();
-        let rivals = comparison.rivals(found, file, &budget, log.is_some());
+        let rivals = comparison.check_other_keys(best, file, &budget, log.is_some());
         if rivals.is_empty() {
             return comparison;
         }
 
         // A certain counterexample beats an uncertain one, and then the simpler one wins.
-        let mut is_certain = comparison.note(found, scrutiny(file, found, &budget));
-        let mut least = difficulty(found, has_preface);
+        let certainty = test_certainty(file, best, &budget);
+        comparison.record_illegal_key(best, certainty);
+        let mut is_certain = certainty == Certainty::Certain;
+        let mut best_difficulty = difficulty(best, has_preface);
         for rival in rivals {
             let rival_difficulty = difficulty(&rival.found, rival.has_preface);
-            let is_rival_certain =
-                comparison.note(&rival.found, scrutiny(file, &rival.found, &budget));
-            if is_rival_certain && (!is_certain || rival_difficulty < least) {
-                *found = rival.found;
+            let certainty = test_certainty(file, &rival.found, &budget);
+            comparison.record_illegal_key(&rival.found, certainty);
+            if certainty == Certainty::Certain
+                && (!is_certain || rival_difficulty < best_difficulty)
+            {
+                *best = rival.found;
                 *log = rival.log;
-                least = rival_difficulty;
+                best_difficulty = rival_difficulty;
                 is_certain = true;
             }
         }
@@ -94,38 +100,37 @@ impl Comparison {
         }
     }
 
-    /// Lists the key of `found` as illegal, unless that is doubted. Returns whether `found` itself
-    /// is certain.
-    fn note(&mut self, found: &Counterexample, certainty: Certainty) -> bool {
+    /// Lists the key of `found` as illegal, unless that is doubted.
+    fn record_illegal_key(&mut self, found: &Counterexample, certainty: Certainty) {
         if certainty != Certainty::Doubted {
             self.illegal.extend(found.key.clone());
         }
-        certainty == Certainty::Certain
     }
 
-    /// The counterexamples of the other keys.
-    fn rivals(
+    /// Checks each key but that of `first`, and returns the counterexamples found. The work is
+    /// limited, and the keys that get no verdict are counted in `self.unchecked`.
+    fn check_other_keys(
         &mut self,
         first: &Counterexample,
         file: &HistoryFile,
         budget: &Budget,
-        logs: bool,
+        logs_shrinking: bool,
     ) -> Vec<Rival> {
         let mut rivals = Vec::new();
         let mut operations_left = OPERATIONS_MAX;
-        for (key, numbers) in file.history.by_key() {
+        for (key, operations) in file.history.by_key() {
             if first.key.as_ref() == Some(&key) {
                 continue;
             }
-            if rivals.len() == KEYS_MAX || numbers.len() > operations_left || budget.stopped() {
+            if rivals.len() == KEYS_MAX || operations.len() > operations_left || budget.stopped() {
                 self.unchecked += 1;
                 continue;
             }
 
-            operations_left -= numbers.len();
-            let part = CompactHistory::of(file.model(), &file.history.select(&numbers));
-            let decision = decide_compact(file.initial.as_ref(), &part, budget);
-            let detailed = DetailedJudgement::conclude(decision, logs, 0.0);
+            operations_left -= operations.len();
+            let key_history = CompactHistory::of(file.model(), &file.history.select(&operations));
+            let decision = decide_compact(file.initial.as_ref(), &key_history, budget);
+            let detailed = DetailedJudgement::conclude(decision, logs_shrinking, 0.0);
             match detailed.judgement.verdict {
                 Verdict::Illegal(rival) => rivals.push(Rival {
                     found: *rival,
@@ -140,7 +145,7 @@ impl Comparison {
     }
 
     /// Names the other illegal keys in the explanation of the counterexample that is shown.
-    pub(crate) fn name_others(&self, shown: &mut Counterexample, detail: &mut Detail) {
+    pub(crate) fn name_other_illegal_keys(&self, shown: &mut Counterexample, detail: &mut Detail) {
         let mut others = self.illegal.clone();
         others.retain(|key| Some(key) != shown.key.as_ref());
         if others.is_empty() {

@@ -29,7 +29,7 @@ impl HistoryFile {
     /// streamed, and not held in memory.
     pub(crate) fn for_each_event(&self, take: &mut dyn FnMut(Event, u32)) -> Result<(), Failure> {
         let mut take = |mut event: Event, line| {
-            event.time = event.time.map(|time| time.saturating_sub(self.zero));
+            event.time = event.time.map(|time| time.saturating_sub(self.time_offset));
             take(event, line);
         };
         let unreadable = |error| refused(&self.name, error);
@@ -37,7 +37,7 @@ impl HistoryFile {
         let mut piece = next_piece(&mut source)?;
         if !is_plain(&piece) || !self.has_independent_lines()? {
             read_again(source.read_to_end(&mut piece))?;
-            let recording = self.understood.read(&piece).map_err(unreadable)?;
+            let recording = self.settings.read(&piece).map_err(unreadable)?;
             for (event, line) in recording.events.into_iter().zip(recording.lines) {
                 take(event, line);
             }
@@ -60,9 +60,9 @@ impl HistoryFile {
     /// Whether each line gives its event without a look at the later lines.
     fn has_independent_lines(&self) -> Result<bool, Failure> {
         let renumbers = |warning: &Warning| matches!(warning, Warning::IndicesRepeat { .. });
-        let format = read_again(self.source.format(&self.understood))?;
+        let format = read_again(self.source.format(&self.settings))?;
         Ok(format == Format::JsonLines
-            && !self.understood.rereads()
+            && !self.settings.rereads()
             && self.reading.clock_error.is_none()
             && !self.recording.warnings.iter().any(renumbers))
     }

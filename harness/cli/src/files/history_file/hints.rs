@@ -17,13 +17,16 @@ use crate::shell::failure::Failure;
 
 /// How many bytes of a file are read to find its fields.
 const DRAFT_BYTES: u64 = 1 << 20;
+
+/// The most fields of a file that a hint lists.
+const FIELDS_SHOWN_MAX: usize = 12;
 const CONVERT: &str =
     "convert it with a script of ten lines, as `testimony manual recording` shows";
 const NO_CLIENT: Entry = Entry::Fields(Part::Process, Vec::new(), None);
 const OWN_MODEL: &str = "judge it with a model of your own (--model-program)";
 
 /// Guesses what the fields mean in a table or JSON file that could not be read as a history.
-pub(crate) fn draft(source: &Source, understood: &ReadSettings) -> Option<DraftReading> {
+pub(crate) fn draft(source: &Source, settings: &ReadSettings) -> Option<DraftReading> {
     let mut start = Vec::new();
     source
         .open()
@@ -31,7 +34,7 @@ pub(crate) fn draft(source: &Source, understood: &ReadSettings) -> Option<DraftR
         .take(DRAFT_BYTES)
         .read_to_end(&mut start)
         .ok()?;
-    format::draft(&start, &understood.options, &understood.conventions)
+    format::draft(&start, &settings.options, &settings.conventions)
 }
 
 /// The failure for a file that cannot be read, with a hint based on the file's fields.
@@ -39,7 +42,7 @@ pub(super) fn explained(
     name: &str,
     error: CompactError,
     source: &Source,
-    understood: &ReadSettings,
+    settings: &ReadSettings,
 ) -> Failure {
     if has_no_operations(name, &error) {
         return Failure::usage(anyhow!(
@@ -47,12 +50,12 @@ pub(super) fn explained(
         ));
     }
     if matches!(error, CompactError::NoModel)
-        && let Some(hint) = about_models(source, understood)
+        && let Some(hint) = about_models(source, settings)
     {
         return Failure::usage_with_hint(anyhow!("{name}: {error}; give --model"), Some(&hint));
     }
 
-    let hint = draft(source, understood).and_then(|draft| about_fields(&error, &draft));
+    let hint = draft(source, settings).and_then(|draft| about_fields(&error, &draft));
     match hint {
         Some(hint) => {
             Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), Some(&hint))
@@ -62,10 +65,10 @@ pub(super) fn explained(
 }
 
 /// A hint that names the models under which a file can be read, if there are any.
-fn about_models(source: &Source, understood: &ReadSettings) -> Option<String> {
+fn about_models(source: &Source, settings: &ReadSettings) -> Option<String> {
     // The functions rule out most models, which saves reading a long file for each.
     let open = || source.open();
-    let read = read_account(open, &understood.options, &understood.conventions).ok()?;
+    let read = read_account(open, &settings.options, &settings.conventions).ok()?;
     let account = read.map(|(account, _)| account).unwrap_or_default();
 
     let mut fitting = Vec::new();
@@ -77,11 +80,11 @@ fn about_models(source: &Source, understood: &ReadSettings) -> Option<String> {
             continue;
         }
         let options = CompactOptions {
-            read: understood.options,
+            read: settings.options,
             model: Some(model),
             ..CompactOptions::default()
         };
-        let conventions = understood.conventions.clone().model(model);
+        let conventions = settings.conventions.clone().model(model);
         if read_compact_by(open, &options, &conventions).is_ok() {
             fitting.push(format!("--model {model}"));
         }
@@ -113,19 +116,49 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
         ));
     }
 
-    // Find the parts of an operation, such as its key, for which no field is known.
+    let lacking = parts_without_field(error, draft)?;
+
+    // Every part has a field, so the error is about a malformed value.
+    if lacking.is_empty() {
+        return Some(format!(
+            "no reading changes how a value is spelt; unless this is the wrong field \
+             (--print-reading), {CONVERT}"
+        ));
+    }
+
+    let columns: Vec<String> = lacking.iter().map(|part| format!("{part}=FIELD")).collect();
+    let unused_fields: Vec<&str> = draft
+        .unread
+        .iter()
+        .take(FIELDS_SHOWN_MAX)
+        .map(|field| &**field)
+        .collect();
+    Some(if unused_fields.is_empty() {
+        format!(
+            "no field is left for --columns {}, so {CONVERT}",
+            columns.join(",")
+        )
+    } else {
+        format!(
+            "say --columns {}, where FIELD is one of {}; --print-reading writes a draft. \
+             If no field has that, {CONVERT}",
+            columns.join(","),
+            unused_fields.join(", ")
+        )
+    })
+}
+
+/// Names the parts of an operation, such as its key, for which `error` shows that no field is
+/// known. The list is empty if a field has a malformed value. Returns `None` if the error is not
+/// about fields.
+fn parts_without_field(error: &CompactError, draft: &DraftReading) -> Option<Vec<&'static str>> {
     let lacking_in_draft: Vec<&str> = draft.lacking.iter().map(|part| part.name()).collect();
     let lacking = match error {
-        CompactError::History(error)
-            if matches!(error.problem, HistoryProblem::MissingArgument { .. }) =>
-        {
-            vec!["argument"]
-        }
-        CompactError::History(error)
-            if matches!(error.problem, HistoryProblem::MissingKey { .. }) =>
-        {
-            vec!["key"]
-        }
+        CompactError::History(error) => match error.problem {
+            HistoryProblem::MissingArgument { .. } => vec!["argument"],
+            HistoryProblem::MissingKey { .. } => vec!["key"],
+            _ => return None,
+        },
         CompactError::Read(error) => match &error.problem {
             ReadProblem::LacksColumns(_) | ReadProblem::NoRecord
                 if !lacking_in_draft.is_empty() =>
@@ -151,49 +184,13 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
         },
         _ => return None,
     };
-
-    if lacking.is_empty() {
-        return Some(format!(
-            "no reading changes how a value is spelt; unless this is the wrong field \
-             (--print-reading), {CONVERT}"
-        ));
-    }
-
-    let columns: Vec<String> = lacking.iter().map(|part| format!("{part}=FIELD")).collect();
-    let unread: Vec<&str> = draft.unread.iter().take(12).map(|field| &**field).collect();
-    Some(if unread.is_empty() {
-        format!(
-            "no field is left for --columns {}, so {CONVERT}",
-            columns.join(",")
-        )
-    } else {
-        format!(
-            "say --columns {}, where FIELD is one of {}; --print-reading writes a draft. \
-             If no field has that, {CONVERT}",
-            columns.join(","),
-            unread.join(", ")
-        )
-    })
+    Some(lacking)
 }
 
-/// The failure for a file that cannot be read, with a hint based only on the error.
+/// Turns the error of a file that cannot be read into a failure, with a hint based only on that
+/// error.
 pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
-    let hint = match &error {
-        CompactError::UnknownOperation { name, .. } => Some(about_unknown(name)),
-        CompactError::History(error) => match &error.problem {
-            HistoryProblem::UnknownFunction { f, .. } => Some(about_unknown(f)),
-            HistoryProblem::TwoOpenCalls { .. } => Some(
-                "end a call that timed out with an event of the type info; if another field names \
-                 the client, say --columns client=FIELD"
-                    .to_owned(),
-            ),
-            HistoryProblem::WrongAnswer { .. } | HistoryProblem::WrongArgument { .. } => Some(
-                format!("if no bundled model fits this workload, {OWN_MODEL}"),
-            ),
-            _ => None,
-        },
-        _ => None,
-    };
+    let hint = hint_about_operation(&error);
 
     match error {
         CompactError::Io(error) => {
@@ -208,6 +205,26 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
             )),
         ),
         error => Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint.as_deref()),
+    }
+}
+
+/// Suggests what to do if the error is about one operation, such as a call of an unknown function.
+fn hint_about_operation(error: &CompactError) -> Option<String> {
+    match error {
+        CompactError::UnknownOperation { name, .. } => Some(about_unknown(name)),
+        CompactError::History(error) => match &error.problem {
+            HistoryProblem::UnknownFunction { f, .. } => Some(about_unknown(f)),
+            HistoryProblem::TwoOpenCalls { .. } => Some(
+                "end a call that timed out with an event of the type info; if another field names \
+                 the client, say --columns client=FIELD"
+                    .to_owned(),
+            ),
+            HistoryProblem::WrongAnswer { .. } | HistoryProblem::WrongArgument { .. } => Some(
+                format!("if no bundled model fits this workload, {OWN_MODEL}"),
+            ),
+            _ => None,
+        },
+        _ => None,
     }
 }
 

@@ -66,8 +66,10 @@ impl HistoryFile {
         self.database.is_none() && (self.promise().is_none() || !witness.partitions.is_empty())
     }
 
-    /// Writes the promise into the header, and refuses one that cannot be judged.
-    pub(super) fn settle_promise(
+    /// Chooses the consistency guarantee (promise) by which the history is judged, and writes it
+    /// into the header. The user's options take precedence over the file. Fails if that promise
+    /// cannot be checked on this history.
+    pub(super) fn choose_promise(
         &mut self,
         reading: &Reading,
         model_from: ModelFrom,
@@ -82,22 +84,23 @@ impl HistoryFile {
             header.set_promise(Promise::Eventual(None));
         }
 
-        let refuse = |problem: &str| Failure::usage(anyhow!("{}: {problem}", self.name));
-        let weaker = reading
+        let usage_error = |problem: &str| Failure::usage(anyhow!("{}: {problem}", self.name));
+        let weaker_than_linearizable = reading
             .weaker_promise(&self.recording.header, self.model())
-            .map_err(|problem| refuse(&problem))?;
-        if weaker.is_some() && self.beginning == Beginning::Any {
-            return Err(refuse(
+            .map_err(|problem| usage_error(&problem))?;
+        if weaker_than_linearizable.is_some() && self.beginning == Beginning::Any {
+            return Err(usage_error(
                 "a promise needs a known initial value: give it with --initial",
             ));
         }
-        if !matches!(weaker, Some(Promise::Lease(_))) && self.history.calls(Action::Renew) {
-            return Err(refuse(
+        let is_lease = matches!(weaker_than_linearizable, Some(Promise::Lease(_)));
+        if !is_lease && self.history.calls(Action::Renew) {
+            return Err(usage_error(
                 "only a lease can be renewed: give its duration, as in --promise \"lease 10s\"",
             ));
         }
 
-        if let Some(promise) = weaker.or(reading.promised) {
+        if let Some(promise) = weaker_than_linearizable.or(reading.promised) {
             self.recording.header.set_promise(promise);
         }
         Ok(())

@@ -85,7 +85,7 @@ pub(super) fn read(
 }
 
 /// An empty placeholder for a history that could not be read within the memory limit.
-pub(super) fn nothing() -> Intake {
+pub(super) fn empty_intake() -> Intake {
     let nothing = RecordedHistory::from_operations(Vec::new());
     Intake::stated(CompactRecording {
         header: Header::default(),

@@ -24,30 +24,30 @@ impl HistoryFile {
     /// For a history of transactions, fills `database` with them and with the isolation levels to
     /// check. It uses `scanned` if the reader has built them already, and otherwise converts the
     /// operations.
-    pub(super) fn open_database(
+    pub(super) fn load_transactions(
         &mut self,
         scanned: Option<Transactions>,
         reading: &Reading,
     ) -> Result<(), Failure> {
         let name = self.name.clone();
-        let wrong = |problem: String| Failure::usage(anyhow!("{name}: {problem}"));
+        let usage_error = |problem: String| Failure::usage(anyhow!("{name}: {problem}"));
         let model = self.model();
         let header = &mut self.recording.header;
         if model != Model::Txn {
-            return reading.refuse_level(header, model).map_err(wrong);
+            return reading.refuse_level(header, model).map_err(usage_error);
         }
 
         header.model = Some(Model::Txn);
         header.initial = self.initial.clone();
-        let mut levels = reading.promise(header).map_err(wrong)?;
+        let mut levels = reading.promise(header).map_err(usage_error)?;
         if reading.as_text && header.first_values().is_ok_and(|values| !values.is_empty()) {
             let why = "--as-text does not apply to first values; spell them as the reads do";
-            return Err(wrong(why.to_owned()));
+            return Err(usage_error(why.to_owned()));
         }
 
         let transactions = match scanned {
             Some(transactions) => transactions,
-            None => self.transactions().map_err(wrong)?,
+            None => self.convert_to_transactions().map_err(usage_error)?,
         };
         let header = &mut self.recording.header;
         if header.is_excerpt() {
@@ -55,6 +55,7 @@ impl HistoryFile {
             self.recording.warnings.push(Warning::Excerpt { earlier });
         }
 
+        // Choose a default level, except for a bank, which is judged by its reads of all balances.
         if reading.defaults_to_strict
             && header.get("level").is_none()
             && transactions.audits().is_none()
@@ -65,18 +66,19 @@ impl HistoryFile {
                 Level::StrongSessionSerializable
             });
         }
-        let question = Question::new(header, &levels).map_err(wrong)?;
+        let question = Question::new(header, &levels).map_err(usage_error)?;
 
         // From here on only the database holds the operations.
         self.database = Some(Database {
             transactions,
             question,
         });
-        self.history = CompactHistory::of(Model::Txn, &self.history.select(&[]));
+        let no_operations = self.history.select(&[]);
+        self.history = CompactHistory::of(Model::Txn, &no_operations);
         Ok(())
     }
 
-    fn transactions(&self) -> Result<Transactions, String> {
+    fn convert_to_transactions(&self) -> Result<Transactions, String> {
         let mut history = self.history.expand();
         if self.beginning == Beginning::Any {
             history = with_deletes(history);
@@ -87,7 +89,7 @@ impl HistoryFile {
                 .source
                 .bytes()
                 .ok()
-                .and_then(|bytes| self.understood.read(&bytes).ok());
+                .and_then(|bytes| self.settings.read(&bytes).ok());
             let placed =
                 recording.and_then(|recording| Transactions::of_recording(&recording).err());
             placed
@@ -135,22 +137,7 @@ impl Reading {
     /// Writes the user's options for transactions into the header, and returns the isolation levels
     /// that were asked for.
     pub(crate) fn promise(&self, header: &mut Header) -> Result<Vec<Level>, String> {
-        let is_awdit = header.get("source") == Some(&Value::str("awdit"));
-        let mut levels = Vec::new();
-        for word in &self.level {
-            if is_awdit && word == "read-committed" {
-                console::tell(
-                    "note: in AWDIT's format read-committed is AWDIT's level, which is called \
-                     monotonic-read-committed here; Adya's is --level pl-2",
-                );
-                levels.push(Level::MonotonicReadCommitted);
-            } else {
-                levels.push(word.parse()?);
-            }
-        }
-        if levels.is_empty() && self.model.as_deref() == Some("long-fork") {
-            levels.push(header.level()?.unwrap_or(Level::SnapshotIsolation));
-        }
+        let levels = self.parse_levels(header)?;
         if let Some(&level) = levels.first() {
             header.set_level(level);
         }
@@ -170,6 +157,27 @@ impl Reading {
         }
         if self.allow_negative_balances {
             header.set("negative-balances", true.into());
+        }
+        Ok(levels)
+    }
+
+    /// Parses the isolation levels of `--level`, or returns the one that `--model` implies.
+    fn parse_levels(&self, header: &Header) -> Result<Vec<Level>, String> {
+        let is_awdit = header.get("source") == Some(&Value::str("awdit"));
+        let mut levels = Vec::new();
+        for word in &self.level {
+            if is_awdit && word == "read-committed" {
+                console::tell(
+                    "note: in AWDIT's format read-committed is AWDIT's level, which is called \
+                     monotonic-read-committed here; Adya's is --level pl-2",
+                );
+                levels.push(Level::MonotonicReadCommitted);
+            } else {
+                levels.push(word.parse()?);
+            }
+        }
+        if levels.is_empty() && self.model.as_deref() == Some("long-fork") {
+            levels.push(header.level()?.unwrap_or(Level::SnapshotIsolation));
         }
         Ok(levels)
     }

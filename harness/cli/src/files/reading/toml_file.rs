@@ -25,7 +25,7 @@ impl Reading {
             })?;
             table
                 .iter()
-                .try_for_each(|(key, value)| reading.take(key, value))
+                .try_for_each(|(key, value)| reading.apply_setting(key, value))
         };
         read()
             .with_context(|| path.display().to_string())
@@ -40,41 +40,44 @@ impl Reading {
         Ok(reading)
     }
 
-    /// Applies one top-level key of a reading's file.
-    fn take(&mut self, key: &str, setting: &toml::Value) -> anyhow::Result<()> {
+    /// Sets the option that one top-level key of the TOML file of `--reading` names. Fails if the
+    /// key is unknown, or if its value has the wrong type.
+    fn apply_setting(&mut self, key: &str, setting: &toml::Value) -> anyhow::Result<()> {
         let value = value_of(setting)?;
-        let wrong = |expected: &str| anyhow!("{key} must be {expected}, not {value}");
-        let word = setting.as_str().ok_or_else(|| wrong("a text"));
-        let truth = setting.as_bool().ok_or_else(|| wrong("true or false"));
+        let type_error = |expected: &str| anyhow!("{key} must be {expected}, not {value}");
+        let as_text = setting.as_str().ok_or_else(|| type_error("a text"));
+        let as_bool = setting.as_bool().ok_or_else(|| type_error("true or false"));
 
         // An option that is set already comes from the command line, which takes precedence.
         match key {
-            "model" => self.model = self.model.take().or(Some(word?.to_owned())),
-            "format" => self.format = self.format.take().or(Some(word?.to_owned())),
-            "initial" => self.initial = self.initial.take().or(Some(word?.to_owned())),
+            "model" => self.model = self.model.take().or(Some(as_text?.to_owned())),
+            "format" => self.format = self.format.take().or(Some(as_text?.to_owned())),
+            "initial" => self.initial = self.initial.take().or(Some(as_text?.to_owned())),
             "keyed" => {
-                let answer = if truth? { YesOrNo::Yes } else { YesOrNo::No };
+                let answer = if as_bool? { YesOrNo::Yes } else { YesOrNo::No };
                 self.keyed = self.keyed.or(Some(answer));
             }
-            "as-text" => self.as_text |= truth?,
+            "as-text" => self.as_text |= as_bool?,
             "failed-cas" => {
-                let meaning = match word?.to_lowercase().as_str() {
+                let meaning = match as_text?.to_lowercase().as_str() {
                     "detect" => FailedCas::Detect,
                     "silent" => FailedCas::Silent,
                     "mismatch" => FailedCas::Mismatch,
-                    _ => return Err(wrong("detect, silent or mismatch")),
+                    _ => return Err(type_error("detect, silent or mismatch")),
                 };
                 if let FailedCas::Detect = self.failed_cas {
                     self.failed_cas = meaning;
                 }
             }
             "clock-error" => {
-                let error =
-                    humantime::parse_duration(word?).map_err(|_| wrong("such as \"2ms\""))?;
+                let error = humantime::parse_duration(as_text?)
+                    .map_err(|_| type_error("such as \"2ms\""))?;
                 self.clock_error = self.clock_error.or(Some(error));
             }
             "not-clients" => {
-                let names = setting.as_array().ok_or_else(|| wrong("a list of names"))?;
+                let names = setting
+                    .as_array()
+                    .ok_or_else(|| type_error("a list of names"))?;
                 for name in names {
                     self.not_client.push(match name.as_str() {
                         Some(text) => text.to_owned(),
@@ -83,7 +86,7 @@ impl Reading {
                 }
             }
             "fields" | "outcomes" | "operations" | "updates" => {
-                for (name, value) in setting.as_table().ok_or_else(|| wrong("a table"))? {
+                for (name, value) in setting.as_table().ok_or_else(|| type_error("a table"))? {
                     let entry = Entry::parse(&[key, name], &value_of(value)?);
                     self.entries.push(entry.map_err(anyhow::Error::msg)?);
                 }
@@ -263,43 +266,22 @@ fn section(title: &str, account: &Account, belongs: fn(&Entry) -> bool) -> Strin
 /// Lists each ambiguity of a history once, as TOML comments, with the entries that would resolve
 /// it. If the file has a verdict, only the `decisive` ones are listed, which would change it.
 fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
-    // If the file has no verdict, omit the doubts about whether a field's value marks an outcome.
-    // The file has bigger problems.
-    let doubts = decisive
-        .unwrap_or(all)
-        .iter()
-        .filter(|doubt| decisive.is_some() || !is_about_a_mark(doubt))
-        .flat_map(|doubt| match &doubt.narrower[..] {
-            [] => std::slice::from_ref(doubt),
-            narrower => narrower,
-        });
-
-    // Doubts that ask the same question share one list of entries.
-    let mut questions: Vec<(String, Vec<&Entry>)> = Vec::new();
-    for doubt in doubts {
-        let question = format!("Line {}: {}. To settle it:", doubt.line, doubt.question);
-        let at = questions
-            .iter()
-            .position(|(asked, _)| *asked == question)
-            .unwrap_or_else(|| {
-                questions.push((question, Vec::new()));
-                questions.len() - 1
-            });
-        let (_, entries) = &mut questions[at];
-        let choices = doubt
-            .as_read
-            .iter()
-            .chain([&doubt.otherwise])
-            .chain(&doubt.further);
-        for entry in choices {
-            if !entries.contains(&entry) {
-                entries.push(entry);
-            }
+    let mut questions = Vec::new();
+    for doubt in decisive.unwrap_or(all) {
+        // A file without a verdict has bigger problems than such a doubt.
+        if decisive.is_none() && is_about_outcome_marker(doubt) {
+            continue;
+        }
+        if doubt.narrower.is_empty() {
+            add_question(&mut questions, doubt);
+        }
+        for narrower in &doubt.narrower {
+            add_question(&mut questions, narrower);
         }
     }
 
     let mut text = String::new();
-    for (question, entries) in questions {
+    for ReadingQuestion { question, entries } in questions {
         text += "\n";
         text += &comment(&question);
         text.extend(entries.iter().map(|entry| comment(&entry.to_string())));
@@ -311,8 +293,40 @@ fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
     text
 }
 
+/// An ambiguity in words, and the entries of a reading among which the user can choose.
+struct ReadingQuestion<'a> {
+    question: String,
+    entries: Vec<&'a Entry>,
+}
+
+/// Adds a doubt to `questions`. Doubts that ask the same question share one list of entries.
+fn add_question<'a>(questions: &mut Vec<ReadingQuestion<'a>>, doubt: &'a Doubt) {
+    let question = format!("Line {}: {}. To settle it:", doubt.line, doubt.question);
+    let index = questions
+        .iter()
+        .position(|listed| listed.question == question);
+    let listed = match index {
+        Some(index) => &mut questions[index],
+        None => questions.push_mut(ReadingQuestion {
+            question,
+            entries: Vec::new(),
+        }),
+    };
+
+    let choices = doubt
+        .as_read
+        .iter()
+        .chain([&doubt.otherwise])
+        .chain(&doubt.further);
+    for entry in choices {
+        if !listed.entries.contains(&entry) {
+            listed.entries.push(entry);
+        }
+    }
+}
+
 /// Whether the doubt is that a field's value may mark an outcome.
-fn is_about_a_mark(doubt: &Doubt) -> bool {
+fn is_about_outcome_marker(doubt: &Doubt) -> bool {
     matches!(&doubt.otherwise, Entry::Outcome(word, _) if word.contains('='))
 }
 

@@ -6,7 +6,7 @@ use testimony_checker::{Exhausted, Reason, Standing};
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::{Clause, Entry, Meaning, Model, Part};
 
-use super::alternative::{Advice, Doubted};
+use super::alternative::{Advice, BaselineVerdict};
 use super::readings;
 use super::trial::{Changed, Trial};
 use crate::shell::failure::Failure;
@@ -20,14 +20,17 @@ pub(super) fn in_words(standing: Standing) -> &'static str {
 }
 
 /// Returns why the verdict is undecided, or an error if the file has to be refused.
-pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhausted, Failure> {
+pub(super) fn reason(
+    baseline: &BaselineVerdict<'_>,
+    changed: Changed,
+) -> Result<Exhausted, Failure> {
     let other = in_words(changed.standing);
     Ok(Exhausted::because(match changed.advice {
         Advice::Undecided(why) => return Ok(why),
         Advice::Refusal(why) => {
-            return Err(Failure::usage(anyhow!("{}: {why}", subject.file.name)));
+            return Err(Failure::usage(anyhow!("{}: {why}", baseline.file.name)));
         }
-        Advice::PassesIf(how) if subject.file.promise().is_some() => {
+        Advice::PassesIf(how) if baseline.file.promise().is_some() => {
             Reason::Reading(format!("the promise may be kept if {how}"))
         }
         Advice::PassesIf(how) => Reason::Reading(format!("linearizable if {how}")),
@@ -37,61 +40,71 @@ pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhauste
             if let [doubt] = &doubts[..] {
                 let alone = |narrower: &Doubt| readings::of_doubts(vec![narrower.clone()]);
                 let narrower = doubt.narrower.iter().map(alone).collect();
-                if let Some(changed) = Trial::default().run(subject, narrower) {
-                    return reason(subject, changed);
+                if let Some(changed) = Trial::default().run(baseline, narrower) {
+                    return reason(baseline, changed);
                 }
             }
-            Reason::NotUnderstood(about_doubts(subject, &doubts, other))
+            Reason::NotUnderstood(explain_doubts(baseline, &doubts, other))
         }
     }))
 }
 
-/// Explains how resolving the ambiguities in `doubts` the other way changes the verdict. `other` is
-/// the changed verdict, in words.
-fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String {
-    let now = in_words(subject.standing);
-    let question = |doubt: &Doubt| format!("line {}: {}", doubt.line, doubt.question);
-    let mut questions = Vec::new();
-    for (at, doubt) in doubts.iter().enumerate() {
-        if doubts[..at]
-            .iter()
-            .all(|earlier| earlier.question != doubt.question)
-        {
-            questions.push(question(doubt));
-        }
-    }
-    let questions = questions.join("; ");
+/// Writes the message for a verdict that depends on the ambiguities in `doubts`: what is unclear,
+/// and which option leads to `new_verdict`.
+fn explain_doubts(baseline: &BaselineVerdict<'_>, doubts: &[Doubt], new_verdict: &str) -> String {
+    let verdict = in_words(baseline.standing);
+    let questions = join_distinct_questions(doubts);
 
     let [doubt] = doubts else {
-        let entries = Vec::from_iter(readings::entries(doubts).iter().map(offered)).join(" and ");
-        return format!("{questions}. As it was read, {now}; with {entries} together, {other}");
+        let entries =
+            Vec::from_iter(readings::entries(doubts).iter().map(suggest_entry)).join(" and ");
+        return format!(
+            "{questions}. As it was read, {verdict}; with {entries} together, {new_verdict}"
+        );
     };
-    let otherwise = &doubt.otherwise;
-    let choice = as_option(otherwise).unwrap_or_else(|| otherwise.to_string());
-    let mut consequence = format!("As it was read, {now}; with `{choice}`, {other}");
-    match (doubt.concern, otherwise, subject.file.model()) {
-        (Concern::Untested, ..) => return describe_doubt(doubt, "So this is no pass"),
-        (Concern::Sessions, ..) => {
-            let mut fields: Vec<String> = doubt.further.iter().map(offered).collect();
-            if fields.is_empty() {
-                fields.push(offered(&Entry::Fields(
-                    Part::Process,
-                    vec!["FIELD".into()],
-                    None,
-                )));
-            }
-            return format!(
-                "{questions}, and the verdict depends on which client made each call. Name the \
-                 field, as in {}, or say `{otherwise}` if each operation has a client of its own",
-                fields.join(" or ")
-            );
-        }
-        (_, Entry::Updates(Clause::Expiry, _), Model::Mutex) => {
-            consequence += ". A lock that expires is judged with `--promise \"lease DURATION\"`";
-        }
+    match doubt.concern {
+        Concern::Untested => return describe_doubt(doubt, "So this is no pass"),
+        Concern::Sessions => return ask_for_client_field(doubt, &questions),
         _ => {}
     }
+
+    let otherwise = &doubt.otherwise;
+    let choice = as_option(otherwise).unwrap_or_else(|| otherwise.to_string());
+    let mut consequence = format!("As it was read, {verdict}; with `{choice}`, {new_verdict}");
+    let is_expiry = matches!(otherwise, Entry::Updates(Clause::Expiry, _));
+    if is_expiry && baseline.file.model() == Model::Mutex {
+        consequence += ". A lock that expires is judged with `--promise \"lease DURATION\"`";
+    }
     describe_doubt(doubt, &consequence)
+}
+
+/// Joins the questions of the doubts, each with the line of its first occurrence in the list.
+fn join_distinct_questions(doubts: &[Doubt]) -> String {
+    let mut questions = Vec::new();
+    for (index, doubt) in doubts.iter().enumerate() {
+        let is_repeat = doubts[..index]
+            .iter()
+            .any(|earlier| earlier.question == doubt.question);
+        if !is_repeat {
+            questions.push(format!("line {}: {}", doubt.line, doubt.question));
+        }
+    }
+    questions.join("; ")
+}
+
+/// Asks the user to name the field that says which client made a call.
+fn ask_for_client_field(doubt: &Doubt, question: &str) -> String {
+    let mut fields: Vec<String> = doubt.further.iter().map(suggest_entry).collect();
+    if fields.is_empty() {
+        let placeholder = Entry::Fields(Part::Process, vec!["FIELD".into()], None);
+        fields.push(suggest_entry(&placeholder));
+    }
+    format!(
+        "{question}, and the verdict depends on which client made each call. Name the field, as in \
+         {}, or say `{}` if each operation has a client of its own",
+        fields.join(" or "),
+        doubt.otherwise
+    )
 }
 
 /// Describes an ambiguity of the file: its line, the question, the consequence, and the entries for
@@ -103,7 +116,7 @@ pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
         .chain(&doubt.as_read);
 
     // An option needs no file, so it is the simpler way where each choice has one.
-    let options: Option<Vec<String>> = entries.clone().map(offered_as_option).collect();
+    let options: Option<Vec<String>> = entries.clone().map(suggest_option).collect();
     if let Some(options) = options {
         return format!(
             "line {}: {}. {consequence}. Choose {}",
@@ -113,21 +126,9 @@ pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
         );
     }
 
-    let is_of_pass = matches!(doubt.concern, Concern::Pass | Concern::Untested);
-    let offer = |entry: &Entry| match entry {
-        Entry::Ignore(_) if is_of_pass => {
-            format!("`{entry}`, which checks less: that field is not judged,")
-        }
-        Entry::Updates(Clause::Answer, _)
-            if matches!(doubt.otherwise, Entry::Updates(Clause::Previous, _)) =>
-        {
-            let found = &doubt.otherwise;
-            let unjudged = offered(entry);
-            format!("(if answers are the current value) both `{found}` and {unjudged}")
-        }
-        _ => offered(entry),
-    };
-    let entries: Vec<String> = entries.map(offer).collect();
+    let entries: Vec<String> = entries
+        .map(|entry| suggest_for_doubt(entry, doubt))
+        .collect();
     format!(
         "line {}: {}. {consequence}. A reading settles it with {}",
         doubt.line,
@@ -136,16 +137,34 @@ pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
     )
 }
 
+/// Formats an entry as a way to resolve `doubt`, with the caveats that only this doubt needs.
+fn suggest_for_doubt(entry: &Entry, doubt: &Doubt) -> String {
+    let is_of_pass = matches!(doubt.concern, Concern::Pass | Concern::Untested);
+    match entry {
+        Entry::Ignore(_) if is_of_pass => {
+            format!("`{entry}`, which checks less: that field is not judged,")
+        }
+        Entry::Updates(Clause::Answer, _)
+            if matches!(doubt.otherwise, Entry::Updates(Clause::Previous, _)) =>
+        {
+            let found = &doubt.otherwise;
+            let unjudged = suggest_entry(entry);
+            format!("(if answers are the current value) both `{found}` and {unjudged}")
+        }
+        _ => suggest_entry(entry),
+    }
+}
+
 /// Formats an entry of a reading as a suggestion: with its command-line option, and with a warning
 /// if it checks less.
-fn offered(entry: &Entry) -> String {
+fn suggest_entry(entry: &Entry) -> String {
     match as_option(entry) {
         Some(option) => format!("`{entry}` (`{option}`){}", weakness(entry)),
         None => format!("`{entry}`{}", weakness(entry)),
     }
 }
 
-fn offered_as_option(entry: &Entry) -> Option<String> {
+fn suggest_option(entry: &Entry) -> Option<String> {
     Some(format!("`{}`{}", as_option(entry)?, weakness(entry)))
 }
 

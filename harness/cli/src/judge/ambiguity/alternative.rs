@@ -22,7 +22,7 @@ pub(super) struct Alternative {
     pub(super) change: Change,
     pub(super) advice: Advice,
     /// The alternative's name in a report, if a violation may be shown under it.
-    pub(super) shown_as: Option<String>,
+    pub(super) name_in_report: Option<String>,
 }
 
 /// Rewrites a file under an alternative.
@@ -75,7 +75,7 @@ impl Alternative {
             concern,
             change,
             advice,
-            shown_as: None,
+            name_in_report: None,
         }
     }
 
@@ -101,7 +101,7 @@ impl Change {
 
 /// A file under one interpretation and its verdict, with which other interpretations are compared.
 #[derive(Clone, Copy)]
-pub(super) struct Doubted<'a> {
+pub(super) struct BaselineVerdict<'a> {
     pub(super) file: &'a HistoryFile,
     pub(super) limits: &'a Limits,
     pub(super) standing: Standing,
@@ -109,10 +109,10 @@ pub(super) struct Doubted<'a> {
     pub(super) detailed: Option<&'a DetailedJudgement>,
     pub(super) found: Option<&'a Counterexample>,
     /// The result of searching for initial values that explain the violation, if they are unknown.
-    pub(super) from_any: Option<&'a AnyBeginning>,
+    pub(super) initial_search: Option<&'a AnyBeginning>,
 }
 
-impl Doubted<'_> {
+impl BaselineVerdict<'_> {
     pub(super) fn level(&self) -> Option<Level> {
         self.detailed?.detail.levels.as_ref()?.asked
     }

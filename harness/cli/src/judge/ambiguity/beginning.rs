@@ -5,13 +5,13 @@ use testimony_checker::{Budget, Counterexample, Standing, Verdict, decide_compac
 use testimony_history::account::Concern;
 use testimony_history::{Answer, Outcome, Promise, Property, Value};
 
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, BaselineVerdict, Change};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::shell::limits::Limits;
 
 /// Searches for initial values from which the history is linearizable, if they are unknown.
-pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning> {
+pub(super) fn search_initial_values(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning> {
     let check = match (file.property(), file.beginning) {
         (Property::Linearizable, Beginning::Any) => check_from_any,
         (Property::Linearizable, Beginning::Unstated) => check_from_plausible,
@@ -21,60 +21,29 @@ pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning
     Some(check(file.model(), &file.history.expand(), &budget))
 }
 
-/// Other interpretations of a violation, in which the objects had initial values instead of
-/// starting empty.
-pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
+/// Lists the interpretations of a violation in which the objects had initial values instead of
+/// starting empty. The list is empty if no initial value could explain the violation.
+pub(super) fn with_initial_values(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
     // For linearizability, the whole history has already been searched for initial values.
-    if let Some(from_any_start) = subject.from_any {
-        return match &from_any_start.judgement.verdict {
-            Verdict::Linearizable(_) => {
-                // Suggest a value only if it suits all keys, since `--initial` also applies to the
-                // keys that started empty.
-                let common = from_any_start.common().filter(|value| {
-                    from_any_start.beginnings.len() == from_any_start.judgement.partitions
-                        || linearizability(subject.file, Some(value), subject.limits)
-                            == Standing::Holds
-                });
-                let how = match common {
-                    Some(value) => started_as(value),
-                    None => "each key started as another value: `--initial unknown`".to_owned(),
-                };
-                vec![Alternative::untestable(Advice::PassesIf(how))]
-            }
-            Verdict::Undecided(why) => {
-                vec![Alternative::untestable(Advice::Undecided(why.clone()))]
-            }
-            Verdict::Illegal(_) => Vec::new(),
-        };
+    if let Some(search) = baseline.initial_search {
+        return alternatives_from_search(baseline, search);
     }
 
-    // Without that search, ask whether initial values could explain the counterexample.
-    let file = subject.file;
-    let (Beginning::Unstated, Some(found)) = (file.beginning, subject.found) else {
+    let file = baseline.file;
+    let (Beginning::Unstated, Some(counterexample)) = (file.beginning, baseline.found) else {
         return Vec::new();
     };
 
-    let (budget, _deadline) = subject.limits.start();
-    let may_be_filled = if let Some(census) = subject.census() {
-        census.may_have_started_filled
-    } else {
-        let from_any_start = check_from_plausible(file.model(), &found.operations, &budget);
-        match from_any_start.judgement.verdict {
-            // If no key needs an initial value, the keys contradict each other from any start.
-            Verdict::Linearizable(_) => !from_any_start.beginnings.is_empty(),
-            Verdict::Undecided(_) => true,
-            Verdict::Illegal(_) => false,
-        }
-    };
-    if !may_be_filled {
+    let (budget, _deadline) = baseline.limits.start();
+    if !may_initial_values_explain(baseline, counterexample, &budget) {
         return Vec::new();
     }
 
-    // Suggest a value only if the promise is kept from it. Otherwise the suggested `--initial`
-    // would lead to a violation that may be false.
+    // The likeliest value is tried before it is suggested, since a wrong `--initial` could lead to
+    // a false violation. If it fails, the general advice below applies.
     let mut alternatives = Vec::new();
-    if let Some(value) = likely_value(file, found, &budget) {
-        let advice = Advice::PassesIf(started_as(&value));
+    if let Some(value) = likely_initial_value(file, counterexample, &budget) {
+        let advice = Advice::PassesIf(suggest_initial(&value));
         let change = Change::to(move |file| {
             let mut other = file.with_history(&file.history.expand());
             other.initial = Some(value.clone());
@@ -90,18 +59,64 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     alternatives
 }
 
+/// Turns the result of a search for initial values into the advice that the user gets.
+fn alternatives_from_search(
+    baseline: &BaselineVerdict<'_>,
+    search: &AnyBeginning,
+) -> Vec<Alternative> {
+    match &search.judgement.verdict {
+        Verdict::Linearizable(_) => {
+            // Suggest a value only if it suits all keys, since `--initial` also applies to the
+            // keys that started empty.
+            let common = search.common().filter(|value| {
+                search.beginnings.len() == search.judgement.partitions
+                    || linearizability(baseline.file, Some(value), baseline.limits)
+                        == Standing::Holds
+            });
+            let how = match common {
+                Some(value) => suggest_initial(value),
+                None => "each key started as another value: `--initial unknown`".to_owned(),
+            };
+            vec![Alternative::untestable(Advice::PassesIf(how))]
+        }
+        Verdict::Undecided(why) => {
+            vec![Alternative::untestable(Advice::Undecided(why.clone()))]
+        }
+        Verdict::Illegal(_) => Vec::new(),
+    }
+}
+
+/// Whether the counterexample may be legal if its objects did not start empty.
+fn may_initial_values_explain(
+    baseline: &BaselineVerdict<'_>,
+    counterexample: &Counterexample,
+    budget: &Budget,
+) -> bool {
+    if let Some(census) = baseline.census() {
+        return census.may_have_started_filled;
+    }
+
+    let search = check_from_plausible(baseline.file.model(), &counterexample.operations, budget);
+    match search.judgement.verdict {
+        // If no key needs an initial value, the keys contradict each other from any start.
+        Verdict::Linearizable(_) => !search.beginnings.is_empty(),
+        Verdict::Undecided(_) => true,
+        Verdict::Illegal(_) => false,
+    }
+}
+
 /// Doubts a violation across keys if the initial values are unknown, since that order is searched
 /// only from an empty start. The violation stands if all of its answers are empty, because no other
 /// start would explain them.
-pub(super) fn across_keys(subject: &Doubted<'_>) -> Option<Alternative> {
-    if subject.file.beginning != Beginning::Any || !subject.detailed?.keys.is_across_keys {
+pub(super) fn across_keys(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    if baseline.file.beginning != Beginning::Any || !baseline.detailed?.keys.is_across_keys {
         return None;
     }
     let shows_something = |answer: &Answer| {
         let is_something = |value: &Value| *value != Value::Null && *value != Value::list([]);
         answer.swapped.is_some() || answer.value.iter().chain(&answer.result).any(is_something)
     };
-    let mut operations = subject.found?.operations.operations().iter();
+    let mut operations = baseline.found?.operations.operations().iter();
     operations
         .find(|op| matches!(&op.outcome, Outcome::Completed(answer) if shows_something(answer)))?;
     let advice = Advice::undecided(
@@ -117,7 +132,11 @@ pub(super) fn across_keys(subject: &Doubted<'_>) -> Option<Alternative> {
 }
 
 /// The initial value that explains a counterexample.
-fn likely_value(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Option<Value> {
+fn likely_initial_value(
+    file: &HistoryFile,
+    found: &Counterexample,
+    budget: &Budget,
+) -> Option<Value> {
     if Promise::only_for(file.model()).is_some() {
         return None;
     }
@@ -126,7 +145,7 @@ fn likely_value(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> 
         .cloned()
 }
 
-fn started_as(value: &Value) -> String {
+fn suggest_initial(value: &Value) -> String {
     let typed = testimony_engine::quoted(&value.to_string());
     format!("it started as {value}: `--initial {typed}`")
 }

@@ -25,23 +25,32 @@ pub(super) fn contradictions(file: &HistoryFile) -> u64 {
         return double_grants(file);
     }
 
-    let examined = examination::covers(file.model(), file.history.len()).and_then(|()| {
-        let history = file.history.expand();
-        // Only the counts are needed, so a stop flag that is already set skips the search for
-        // weaker guarantees.
-        examine_within(
-            file.model(),
-            file.initial.as_ref(),
-            &history,
-            0,
-            &|search| search(Some(Arc::new(true.into()))),
-        )
-    });
-    if let Ok(examination) = examined {
+    if let Ok(examination) = examine_staleness(file) {
         return wrong_answers(&examination);
     }
 
-    // If staleness cannot be analysed, count only the reads of values that were never written.
+    count_reads_of_unwritten_values(file)
+}
+
+/// Finds the stale and the unexplained answers. Fails if the model or the length of the history
+/// rules that out.
+fn examine_staleness(file: &HistoryFile) -> Result<Examination, String> {
+    examination::covers(file.model(), file.history.len())?;
+    let history = file.history.expand();
+    let clock_error = 0;
+    // Only the counts are needed, so a stop flag that is already set skips the search for weaker
+    // guarantees.
+    examine_within(
+        file.model(),
+        file.initial.as_ref(),
+        &history,
+        clock_error,
+        &|search| search(Some(Arc::new(true.into()))),
+    )
+}
+
+/// Counts the reads and dequeues that returned a value which no call gave to their key.
+fn count_reads_of_unwritten_values(file: &HistoryFile) -> u64 {
     let rows = file.history.rows();
     let written: HashSet<(ValueId, ValueId)> = rows
         .iter()

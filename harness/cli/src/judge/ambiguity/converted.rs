@@ -4,14 +4,14 @@
 //! copy. `convert` tries them, and writes the ambiguities that remain into the header.
 
 use testimony_checker::{Exhausted, Reason, Standing};
-use testimony_history::account::Concern;
+use testimony_history::account::{Concern, Doubt};
 use testimony_history::{Header, Value};
 
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, BaselineVerdict, Change};
 use super::readings::{self, can_combine};
 use super::trial::Trial;
 use super::{AsRead, advice, extent, is_decided, values};
-use crate::files::history_file::Unpaired;
+use crate::files::history_file::{HistoryFile, Unpaired};
 use crate::files::reading::options::Reading;
 use crate::files::reading::{Beginning, DOUBTS, doubts_in};
 use crate::shell::limits::Limits;
@@ -24,91 +24,71 @@ const CONCERNS: [(Concern, &str); 5] = [
     (Concern::Sessions, "sessions"),
 ];
 
-/// Records in the header the ambiguities (doubts) of `original` that may change a verdict, so that
-/// the converted file keeps them. Returns a sentence for each that changes the verdict of `check`
-/// with the same options.
+/// Writes the ambiguities (doubts) of a file into its header before it is converted, since the
+/// converted records no longer show them. A doubt is dropped if trying its other interpretation
+/// leaves the verdict as it is. Returns a sentence for each doubt that changes the verdict.
 pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) -> Vec<String> {
-    let doubts = &original.account.doubts;
     let states_initial = !original.account.lacks_initial;
     let beginning = Beginning::of(reading, &original.recording.header, states_initial);
 
-    // Judge the file only for ambiguities that can be tested now. The others concern promises that
-    // only a later `check` will name.
-    let can_be_tried = beginning == Beginning::Unstated
-        || !original.account.restarts.is_empty()
-        || doubts.iter().any(|doubt| can_combine(doubt.concern));
-    let is_judged = can_be_tried && reading.model_program.is_none();
-    let mut file = if is_judged {
-        original.paired(reading).ok()
-    } else {
-        None
-    };
-    let judgement = file
-        .as_mut()
-        .and_then(|file| AsRead::judge(file, limits).ok());
-    let judged = file.as_ref().zip(judgement.as_ref());
-    let as_read = judged.map(|(file, judgement)| judgement.subject(file, limits));
-    let subject = as_read.filter(is_decided);
+    let judged = judge_if_doubts_are_testable(original, reading, beginning, limits);
+    let baseline = judged
+        .as_ref()
+        .map(|(file, as_read)| as_read.baseline(file, limits));
+    let decided = baseline.filter(is_decided);
 
-    // Keep the doubts of an earlier conversion, but decide anew on the one about initial values.
-    let mut kept = KeptDoubts {
-        entries: doubts_in(&original.recording.header).to_vec(),
-        ..KeptDoubts::default()
-    };
-    kept.entries
-        .retain(|doubt| Beginning::of_doubt(doubt).is_none());
-    let passes = subject.is_some_and(|subject| subject.standing == Standing::Holds);
+    let mut kept = KeptDoubts::from_earlier_conversion(&original.recording.header);
+    // Unstated initial values cast no doubt on a history that passes from an empty start.
+    let passes = decided.is_some_and(|baseline| baseline.standing == Standing::Holds);
     if beginning == Beginning::Any || !passes {
         kept.entries.extend(beginning.as_doubt());
     }
 
-    // Try the other interpretations. Without a verdict to compare with, a file that may hold
-    // several runs leaves both a pass and a violation in doubt.
-    if let Some(subject) = &subject {
-        let mut alternatives = readings::of_reader(subject);
-        alternatives.retain(|alternative| can_combine(alternative.concern));
-        alternatives.extend(extent::several_runs(subject));
-        let mut trial = Trial {
-            combines: true,
-            ..Trial::default()
-        };
-        if let Some(changed) = trial.run(subject, alternatives)
-            && let Ok(why) = advice::reason(subject, changed)
-        {
-            kept.note(subject.either(), why.reason.to_string(), true);
-        }
+    if let Some(baseline) = &decided {
+        kept.try_other_readings(baseline);
     } else if let Some(question) = extent::question_of_runs(&original.account) {
-        kept.note(Concern::Pass, question.clone(), false);
-        kept.note(Concern::Violation, question, false);
+        // The file may hold several runs, and there is no verdict on which to test that.
+        kept.note(Concern::Pass, question.clone(), Impact::Unknown);
+        kept.note(Concern::Violation, question, Impact::Unknown);
     }
 
-    // Record it if the violation depends on a missing argument that the reader filled in. The
-    // converted file would hide that.
-    if let Some(subject) = &as_read
-        && let Some(changed) = Trial::default().run(subject, values::unrecorded_arguments(subject))
-        && let Ok(why) = advice::reason(subject, changed)
-    {
-        kept.note(Concern::Violation, format!("calls: {}", why.reason), true);
+    if let Some(baseline) = &baseline {
+        kept.try_unrecorded_arguments(baseline);
     }
 
-    // A doubt that was not tried above may still change the verdict of a later `check`.
-    for doubt in doubts {
-        let is_tried = subject.is_some_and(|subject| {
-            subject.standing == Standing::Holds || subject.is_concerned(doubt.concern)
-        });
-        if !is_tried || !can_combine(doubt.concern) {
-            let sentence = advice::describe_doubt(doubt, "The verdict may depend on that");
-            kept.note(doubt.concern, sentence, doubt.concern == Concern::Untested);
-        }
+    for doubt in &original.account.doubts {
+        kept.note_if_untried(doubt, decided);
     }
 
-    if !kept.entries.is_empty() || has_doubts(&original.recording.header) {
-        original
-            .recording
-            .header
-            .set(DOUBTS, Value::list(kept.entries));
+    let header = &mut original.recording.header;
+    if !kept.entries.is_empty() || has_doubts(header) {
+        header.set(DOUBTS, Value::list(kept.entries));
     }
     kept.decisive
+}
+
+/// Judges the file if it has ambiguities that can be tested now. The others concern promises that
+/// only a later `check` will name. Also returns `None` if the file cannot be judged.
+fn judge_if_doubts_are_testable(
+    original: &Unpaired,
+    reading: &Reading,
+    beginning: Beginning,
+    limits: &Limits,
+) -> Option<(HistoryFile, AsRead)> {
+    let account = &original.account;
+    let is_testable = beginning == Beginning::Unstated
+        || !account.restarts.is_empty()
+        || account
+            .doubts
+            .iter()
+            .any(|doubt| can_combine(doubt.concern));
+    if !is_testable || reading.model_program.is_some() {
+        return None;
+    }
+
+    let mut file = original.paired(reading).ok()?;
+    let as_read = AsRead::judge(&mut file, limits).ok()?;
+    Some((file, as_read))
 }
 
 /// The ambiguities that go into the header of a converted file.
@@ -121,10 +101,77 @@ struct KeptDoubts {
     decisive: Vec<String>,
 }
 
+/// What is known of an ambiguity's effect on the verdict.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Impact {
+    ChangesVerdict,
+    Unknown,
+}
+
 impl KeptDoubts {
+    /// Starts with the doubts in the header, except the one about initial values, which is decided
+    /// anew.
+    fn from_earlier_conversion(header: &Header) -> Self {
+        let mut entries = doubts_in(header).to_vec();
+        entries.retain(|doubt| Beginning::of_doubt(doubt).is_none());
+        KeptDoubts {
+            entries,
+            ..KeptDoubts::default()
+        }
+    }
+
+    /// Notes the first other reading of the file that changes the verdict.
+    fn try_other_readings(&mut self, baseline: &BaselineVerdict<'_>) {
+        let mut alternatives = readings::of_reader(baseline);
+        alternatives.retain(|alternative| can_combine(alternative.concern));
+        alternatives.extend(extent::several_runs(baseline));
+        let mut trial = Trial {
+            combines: true,
+            ..Trial::default()
+        };
+        if let Some(changed) = trial.run(baseline, alternatives)
+            && let Ok(why) = advice::reason(baseline, changed)
+        {
+            self.note(
+                baseline.either(),
+                why.reason.to_string(),
+                Impact::ChangesVerdict,
+            );
+        }
+    }
+
+    /// Notes if a violation depends on a missing argument that the reader filled in.
+    fn try_unrecorded_arguments(&mut self, baseline: &BaselineVerdict<'_>) {
+        if let Some(changed) =
+            Trial::default().run(baseline, values::unrecorded_arguments(baseline))
+            && let Ok(why) = advice::reason(baseline, changed)
+        {
+            let sentence = format!("calls: {}", why.reason);
+            self.note(Concern::Violation, sentence, Impact::ChangesVerdict);
+        }
+    }
+
+    /// Notes a doubt that was not tried on the `decided` verdict, since it may still change that of
+    /// a later `check`.
+    fn note_if_untried(&mut self, doubt: &Doubt, decided: Option<BaselineVerdict<'_>>) {
+        let is_tried = decided.is_some_and(|baseline| {
+            baseline.standing == Standing::Holds || baseline.is_concerned(doubt.concern)
+        });
+        if is_tried && can_combine(doubt.concern) {
+            return;
+        }
+
+        let impact = match doubt.concern {
+            Concern::Untested => Impact::ChangesVerdict,
+            _ => Impact::Unknown,
+        };
+        let sentence = advice::describe_doubt(doubt, "The verdict may depend on that");
+        self.note(doubt.concern, sentence, impact);
+    }
+
     /// Records only the first ambiguity of each kind, which is enough to make the verdict
     /// undecided.
-    fn note(&mut self, concern: Concern, sentence: String, decides: bool) {
+    fn note(&mut self, concern: Concern, sentence: String, impact: Impact) {
         let row = CONCERNS.iter().find(|(listed, _)| *listed == concern);
         let kind = row.map_or("pass", |(_, word)| word);
         if self.kinds.contains(&kind) {
@@ -134,7 +181,7 @@ impl KeptDoubts {
         self.kinds.push(kind);
         self.entries
             .push(Value::list([kind, &sentence].map(Value::str)));
-        if decides {
+        if impact == Impact::ChangesVerdict {
             self.decisive.push(sentence);
         }
     }
@@ -146,7 +193,7 @@ pub(crate) fn has_doubts(header: &Header) -> bool {
 
 /// Turns each ambiguity that `convert` recorded in the header into an alternative that makes the
 /// verdict undecided.
-pub(super) fn kept(subject: &Doubted<'_>) -> Vec<Alternative> {
+pub(super) fn kept(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
     let alternative = |entry: &Value| {
         let [Value::Str(word), Value::Str(sentence)] = values::parts(entry) else {
             return None;
@@ -158,6 +205,6 @@ pub(super) fn kept(subject: &Doubted<'_>) -> Vec<Alternative> {
         ))));
         Some(Alternative::new(*concern, Change::Unknown, advice))
     };
-    let entries = doubts_in(&subject.file.recording.header);
+    let entries = doubts_in(&baseline.file.recording.header);
     entries.iter().filter_map(alternative).collect()
 }

@@ -1,28 +1,29 @@
 //! A file may hold more than one history, or only a part of one.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use testimony_history::account::{Account, Concern};
 use testimony_history::{
     Answer, Call, Function, Micro, Model, Operation, Outcome, RecordedHistory, Value, Warning,
 };
 
-use super::alternative::{Advice, Alternative, Change, Doubted, NoRewrite};
+use super::alternative::{Advice, Alternative, BaselineVerdict, Change, NoRewrite};
 use super::outsiders::matters;
 use super::values::{parts, values_of};
-use crate::files::history_file::HistoryFile;
+use crate::files::history_file::{HistoryFile, Unpaired};
 use crate::files::source::Source;
 
 /// The interpretation in which the file holds several runs in a row, each with its own objects.
 /// Judging them as one history may cause a false violation or hide a real one.
-pub(super) fn several_runs(subject: &Doubted<'_>) -> Option<Alternative> {
-    let advice = Advice::undecided(question_of_runs(&subject.file.account)?);
-    if subject.file.database.is_some() {
-        return Some(Alternative::new(subject.either(), Change::Unknown, advice));
+pub(super) fn several_runs(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    let advice = Advice::undecided(question_of_runs(&baseline.file.account)?);
+    if baseline.file.database.is_some() {
+        return Some(Alternative::new(baseline.either(), Change::Unknown, advice));
     }
     Some(Alternative {
-        shown_as: Some("each run's number before its keys".to_owned()),
-        ..Alternative::new(subject.either(), Change::to(with_runs_apart), advice)
+        name_in_report: Some("each run's number before its keys".to_owned()),
+        ..Alternative::new(baseline.either(), Change::to(with_runs_apart), advice)
     })
 }
 
@@ -60,75 +61,40 @@ fn with_runs_apart(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
     Ok(file.with_history(&RecordedHistory::from_operations(operations)))
 }
 
-/// Doubts a violation if another file on the command line may hold other clients of the same run.
-/// That file must have an update, from the same period and on the same key, that may explain the
-/// counterexample.
-pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
-    let file = subject.file;
-    let verdict = &subject.detailed?.judgement.verdict;
-    let accused = verdict.counterexample()?.operations.operations();
-    // Only timestamps can show that two files cover the same period.
-    accused.first()?.call.time?;
-
-    // Files that share a client are separate runs, and their first lines usually show that.
-    let other_name = file.others().next()?;
-    if let Some(own) = TimedFile::read_head(&file.name, file.source(), file)
-        && let Some(other) = TimedFile::read_head(other_name, Source::File(other_name.into()), file)
-        && !own.clients.is_disjoint(&other.clients)
-    {
+/// Makes a violation undecided if another file on the command line may hold other clients of the
+/// same run. That file must have an update, from the same period and on the same key, that may
+/// explain the counterexample. Returns `None` if there is no such file.
+pub(super) fn other_files(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    let file = baseline.file;
+    let verdict = &baseline.detailed?.judgement.verdict;
+    let counterexample = verdict.counterexample()?.operations.operations();
+    // Only timestamps can show that two files cover the same period. Files that share a client are
+    // separate runs.
+    let has_times = counterexample.first()?.call.time.is_some();
+    if !has_times || first_lines_share_a_client(file, file.others().next()?) {
         return None;
     }
 
-    let own = TimedFile::read(&file.name, file.source(), file)?;
-    let own_times: BTreeSet<u64> = own
-        .operations
-        .iter()
-        .flat_map(|operation| own.span(operation))
-        .collect();
+    let this_file = TimedFile::read(&file.name, file.source(), file)?;
 
-    // Collect the counterexample's values and keys, also those in the steps of transactions.
-    let mut accused_values = values_of(accused);
-    let steps: Vec<_> = accused_values.iter().filter_map(Micro::of).collect();
-    accused_values.extend(steps.iter().flat_map(|step| parts(&step.value)).cloned());
-    if own.clients.is_empty() {
-        // Without client names, only a value that this file never wrote suggests that the run has
-        // more files.
-        let calls = own
-            .operations
-            .iter()
-            .flat_map(|operation| updates(&operation.input));
-        for value in calls.filter_map(|call| call.value) {
-            accused_values.remove(&value);
-        }
-        accused_values.remove(&Value::Null);
-        if accused_values.is_empty() {
-            return None;
-        }
-    }
-
-    let mut accused_keys: Vec<_> = accused
-        .iter()
-        .map(|operation| operation.input.key.clone())
-        .collect();
-    accused_keys.extend(steps.into_iter().map(|step| Some(step.key)));
+    let footprint = CounterexampleFootprint::collect(counterexample, &this_file)?;
+    let period = this_file.period_of_run();
 
     for name in file.others() {
         let Some(other) = TimedFile::read(name, Source::File(name.into()), file) else {
             continue;
         };
-        if !own.clients.is_disjoint(&other.clients) {
+        if this_file.shares_a_client(&other) {
             return None;
         }
 
-        let earliest = own_times.first()?.saturating_sub(HEAD_START);
-        let period = earliest..=*own_times.last()?;
+        let period = period.as_ref()?;
         let update = other.operations.iter().find(|operation| {
             operation.outcome != Outcome::Failed
-                && other.span(operation).any(|time| period.contains(&time))
-                && updates(&operation.input).iter().any(|call| {
-                    accused_keys.contains(&call.key)
-                        && matters(file.model(), &call.f, call.value.as_ref(), &accused_values)
-                })
+                && other
+                    .event_times(operation)
+                    .any(|time| period.contains(&time))
+                && footprint.may_be_explained_by(&operation.input, file.model())
         });
         if let Some(update) = update {
             let why = format!(
@@ -141,6 +107,61 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
         }
     }
     None
+}
+
+/// Whether the beginnings of two files name the same client. That saves reading them whole.
+fn first_lines_share_a_client(file: &HistoryFile, other_name: &str) -> bool {
+    let Some(this_file) = TimedFile::read_head(&file.name, file.source(), file) else {
+        return false;
+    };
+    TimedFile::read_head(other_name, Source::File(other_name.into()), file)
+        .is_some_and(|other| this_file.shares_a_client(&other))
+}
+
+/// The keys and the values of a counterexample, also those in the steps of its transactions.
+struct CounterexampleFootprint {
+    keys: Vec<Option<Value>>,
+    values: BTreeSet<Value>,
+}
+
+impl CounterexampleFootprint {
+    /// Collects the keys and values of the counterexample's operations. Returns `None` if no value
+    /// is left that another file could explain.
+    fn collect(counterexample: &[Operation<Call, Answer>], this_file: &TimedFile) -> Option<Self> {
+        let mut values = values_of(counterexample);
+        let steps: Vec<_> = values.iter().filter_map(Micro::of).collect();
+        values.extend(steps.iter().flat_map(|step| parts(&step.value)).cloned());
+        if this_file.clients.is_empty() {
+            // Without client names, only a value that this file never wrote suggests that the run
+            // has more files.
+            let calls = this_file
+                .operations
+                .iter()
+                .flat_map(|operation| updates(&operation.input));
+            for value in calls.filter_map(|call| call.value) {
+                values.remove(&value);
+            }
+            values.remove(&Value::Null);
+            if values.is_empty() {
+                return None;
+            }
+        }
+
+        let mut keys: Vec<_> = counterexample
+            .iter()
+            .map(|operation| operation.input.key.clone())
+            .collect();
+        keys.extend(steps.into_iter().map(|step| Some(step.key)));
+        Some(CounterexampleFootprint { keys, values })
+    }
+
+    /// Whether the call updates one of the keys in a way that may explain the counterexample.
+    fn may_be_explained_by(&self, call: &Call, model: Model) -> bool {
+        updates(call).iter().any(|update| {
+            self.keys.contains(&update.key)
+                && matters(model, &update.f, update.value.as_ref(), &self.values)
+        })
+    }
 }
 
 /// The number of lines that are read to find the clients of a long file.
@@ -162,35 +183,17 @@ struct TimedFile {
 impl TimedFile {
     /// Reads a file with the same options as the file `like`. `None` if that gives no history.
     fn read(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
-        let read = like.read_alike(name, source)?;
+        let file = like.read_alike(name, source)?;
         // One client need not call every function, so its file may suggest a smaller model.
         let mut models = [like.model(), Model::CasRegister, Model::Kv].into_iter();
-        let (history, _) = models.find_map(|model| read.recording.history(model).ok())?;
+        let (history, _) = models.find_map(|model| file.recording.history(model).ok())?;
 
-        // Clients are compared across files, so only the names that the file itself gives them
-        // count.
-        let mut clients: BTreeSet<String> = history
-            .operations()
-            .iter()
-            .map(|operation| history.client(operation.process).to_string())
-            .collect();
-        for warning in &read.recording.warnings {
-            if let Warning::NamedClients { clients: named } = warning {
-                clients = named.iter().map(|(name, _)| name.to_string()).collect();
-            }
-        }
-        let doubts = &read.account.doubts;
-        if doubts
-            .iter()
-            .any(|doubt| doubt.concern == Concern::Sessions)
-        {
-            clients.clear();
-        }
+        let clients = client_names(&file, &history);
 
         Some(TimedFile {
-            name: read.name,
+            name: file.name,
             operations: history.into_operations(),
-            zero: read.account.zero,
+            zero: file.account.zero,
             clients,
         })
     }
@@ -199,11 +202,50 @@ impl TimedFile {
         TimedFile::read(name, Source::Start(Box::new(source), HEAD_LINES), like)
     }
 
+    fn shares_a_client(&self, other: &TimedFile) -> bool {
+        !self.clients.is_disjoint(&other.clients)
+    }
+
+    /// The absolute times at which another client of the same run may have acted. `None` if the
+    /// file has no times.
+    fn period_of_run(&self) -> Option<RangeInclusive<u64>> {
+        let times: BTreeSet<u64> = self
+            .operations
+            .iter()
+            .flat_map(|operation| self.event_times(operation))
+            .collect();
+        Some(times.first()?.saturating_sub(HEAD_START)..=*times.last()?)
+    }
+
     /// The absolute times of an operation's call and end, where they were recorded.
-    fn span(&self, operation: &Operation<Call, Answer>) -> impl Iterator<Item = u64> {
+    fn event_times(&self, operation: &Operation<Call, Answer>) -> impl Iterator<Item = u64> {
         let ends = [Some(operation.call), operation.end].into_iter();
         ends.filter_map(|end| Some(end?.time?.wrapping_add(self.zero)))
     }
+}
+
+/// Returns the names that the file itself gives its clients, since only those can be compared
+/// across files. The set is empty if it is unclear which field names the client.
+fn client_names(file: &Unpaired, history: &RecordedHistory) -> BTreeSet<String> {
+    let doubts = &file.account.doubts;
+    if doubts
+        .iter()
+        .any(|doubt| doubt.concern == Concern::Sessions)
+    {
+        return BTreeSet::new();
+    }
+
+    // If the reader has numbered the clients, a warning has their original names.
+    for warning in file.recording.warnings.iter().rev() {
+        if let Warning::NamedClients { clients } = warning {
+            return clients.iter().map(|(name, _)| name.to_string()).collect();
+        }
+    }
+    history
+        .operations()
+        .iter()
+        .map(|operation| history.client(operation.process).to_string())
+        .collect()
 }
 
 /// A call, or each write of a transaction as a call of its own.

@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use testimony_history::account::Concern;
 use testimony_history::compact::NEVER;
-use testimony_history::{Micro, Outcome, Transactions, Value};
+use testimony_history::{Answer, Call, Micro, Operation, Outcome, Transactions, Value};
 
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, BaselineVerdict, Change};
 use super::values::parts;
 use crate::files::history_file::{Database, HistoryFile};
 use crate::files::reading::Beginning;
@@ -14,16 +14,19 @@ use crate::judge::detailed_judgement::DetailedJudgement;
 
 /// A history of transactions in which values that were read but never written count as initial
 /// values. `key` and `value` are one example, for the message.
-pub(super) struct Seeded {
+pub(super) struct SeededDatabase {
     pub(super) database: Database,
     key: Value,
     value: Value,
 }
 
-impl Seeded {
+impl SeededDatabase {
     /// Assumes initial values for a violation that they may explain. `None` if a list would need
     /// one, since tests rarely start with filled lists.
-    pub(super) fn assume(file: &HistoryFile, detailed: &DetailedJudgement) -> Option<Self> {
+    pub(super) fn assume_initial_values(
+        file: &HistoryFile,
+        detailed: &DetailedJudgement,
+    ) -> Option<Self> {
         let original = file.database.as_ref()?;
         detailed.judgement.verdict.counterexample()?;
         let levels = detailed.detail.levels.as_ref();
@@ -41,7 +44,7 @@ impl Seeded {
             return None;
         }
         let (key, value) = read_before_written(&original.transactions, &first_values)?.clone();
-        Some(Seeded {
+        Some(SeededDatabase {
             database,
             key,
             value,
@@ -51,12 +54,12 @@ impl Seeded {
 
 /// The interpretation in which values that were read but never written are the keys' initial
 /// values.
-pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
-    let Seeded {
+pub(super) fn unwritten(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    let SeededDatabase {
         database,
         key,
         value,
-    } = Seeded::assume(subject.file, subject.detailed?)?;
+    } = SeededDatabase::assume_initial_values(baseline.file, baseline.detailed?)?;
     let change = Change::to(move |file| {
         let mut other = file.with_history(&file.history.expand());
         other.database = Some(database.clone());
@@ -73,29 +76,33 @@ pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
 /// Makes a violation undecided if a value is read before it is written, since the key may have
 /// started with that value. No isolation level can be checked then, because each read must identify
 /// its writer.
-pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
-    if subject.file.database.is_none() || subject.file.beginning != Beginning::Any {
+pub(super) fn written_again(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    if baseline.file.database.is_none() || baseline.file.beginning != Beginning::Any {
         return None;
     }
 
+    // For each key and value, the first transaction of the counterexample that read it.
     let mut first_reads = HashMap::new();
-    for operation in subject.found?.operations.operations() {
-        let steps = match &operation.outcome {
+    for transaction in baseline.found?.operations.operations() {
+        // Only the answer of a transaction has the values that it read.
+        let steps = match &transaction.outcome {
             Outcome::Completed(answer) if answer.value.is_some() => &answer.value,
-            _ => &operation.input.value,
+            _ => &transaction.input.value,
         };
 
         for step in steps.iter().filter_map(Micro::decode).flatten() {
             let Micro { key, value, .. } = &step;
             if step.verb.reads() {
-                for part in parts(value).iter().filter(|part| **part != Value::Null) {
+                for element in parts(value)
+                    .iter()
+                    .filter(|element| **element != Value::Null)
+                {
                     first_reads
-                        .entry((key.clone(), part.clone()))
-                        .or_insert(operation);
+                        .entry((key.clone(), element.clone()))
+                        .or_insert(transaction);
                 }
             } else if let Some(reader) = first_reads.get(&(key.clone(), value.clone()))
-                && (reader.call == operation.call
-                    || reader.returned.is_some_and(|end| end < operation.called))
+                && is_same_or_earlier(reader, transaction)
             {
                 let advice = Advice::undecided(format!(
                     "key {key} may have started with {value}, which is read before it is written. \
@@ -107,6 +114,11 @@ pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
         }
     }
     None
+}
+
+/// Whether `reader` is `writer` itself, or returned before `writer` was called.
+fn is_same_or_earlier(reader: &Operation<Call, Answer>, writer: &Operation<Call, Answer>) -> bool {
+    reader.call == writer.call || reader.returned.is_some_and(|end| end < writer.called)
 }
 
 /// Finds one of `first_values` that is read before any write of its key has returned. A value that

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use testimony_history::account::Concern;
 use testimony_history::{Contents, Event, Function, Model, Process, Value, Warning};
 
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, BaselineVerdict, Change};
 use super::values::{parts, values_of};
 use crate::files::reading::options::Reading;
 
 /// In our own formats only numbered processes are clients. This alternative takes the named
 /// processes for clients too.
-pub(super) fn named_clients(subject: &Doubted<'_>) -> Option<Alternative> {
-    let call = subject.file.named_call()?;
+pub(super) fn named_clients(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    let call = baseline.file.named_call()?;
     let name = call.process.to_string();
     let before = format!(
         "only numbered processes are checked, but {name:?} calls {} at event {}. If that is a \
@@ -23,18 +23,18 @@ pub(super) fn named_clients(subject: &Doubted<'_>) -> Option<Alternative> {
     let as_clients = |reading: &mut Reading| reading.has_named_clients = true;
     let is_of_object = call.key.is_some() || !matches!(call.f, Function::Other(_));
     // A process whose calls fit no object injects faults.
-    if !is_of_object && subject.file.read_otherwise(as_clients).is_err() {
+    if !is_of_object && baseline.file.read_otherwise(as_clients).is_err() {
         return None;
     }
     let change = Change::options(as_clients);
     let advice = Advice::Compared { before, after };
-    Some(Alternative::new(subject.either(), change, advice))
+    Some(Alternative::new(baseline.either(), change, advice))
 }
 
 /// Refuses the file if an update by a named process may explain its violation.
-pub(super) fn named_update(subject: &Doubted<'_>) -> Option<Alternative> {
-    let file = subject.file;
-    let found = subject.found?;
+pub(super) fn named_update(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    let file = baseline.file;
+    let found = baseline.found?;
     let mut warnings = file.recording.warnings.iter();
     warnings.find(|warning| matches!(warning, Warning::NamedCaller { .. }))?;
     let seen = values_of(found.operations.operations());

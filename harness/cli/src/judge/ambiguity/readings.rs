@@ -9,7 +9,7 @@ use testimony_history::compact::ValueId;
 use testimony_history::{Clause, Entry, Level, Meaning, Model, Part, Promise, Reading};
 
 use super::advice::in_words;
-use super::alternative::{Advice, Alternative, Change, Doubted, NoRewrite};
+use super::alternative::{Advice, Alternative, BaselineVerdict, Change, NoRewrite};
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
 use crate::files::reading::options::{self, YesOrNo};
@@ -18,8 +18,8 @@ use crate::files::reading::options::{self, YesOrNo};
 const KEY_FIELDS_MAX: usize = 3;
 
 /// One alternative interpretation for each unresolved ambiguity that the reader found.
-pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
-    let mut doubts = open_doubts(subject, subject.file);
+pub(super) fn of_reader(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
+    let mut doubts = open_doubts(baseline, baseline.file);
     doubts.sort_by_key(|doubt| can_combine(doubt.concern));
 
     let mut all = Vec::new();
@@ -28,7 +28,7 @@ pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
             all.push(of_doubts(vec![doubt]));
             continue;
         }
-        for change in other_clients(subject, &doubt) {
+        for change in other_clients(baseline, &doubt) {
             let advice = Advice::Entries(vec![doubt.clone()]);
             all.push(Alternative::new(Concern::Sessions, change, advice));
         }
@@ -37,15 +37,15 @@ pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
 }
 
 /// The changes that a verdict has to outlast if no field names the client.
-fn other_clients(subject: &Doubted<'_>, doubt: &Doubt) -> Vec<Change> {
+fn other_clients(baseline: &BaselineVerdict<'_>, doubt: &Doubt) -> Vec<Change> {
     // Clients of one call each ask the least of a system, but none could release a lock.
-    if subject.standing != Standing::Holds && subject.file.model() != Model::Mutex {
+    if baseline.standing != Standing::Holds && baseline.file.model() != Model::Mutex {
         return vec![with_entries(vec![doubt.otherwise.clone()])];
     }
 
     // Real time asks the most, since it implies the order of every session.
-    if subject.judges_sessions() {
-        return vec![match subject.level() {
+    if baseline.judges_sessions() {
+        return vec![match baseline.level() {
             Some(_) => Change::options(|reading| {
                 reading.level = vec![Level::StrictSerializable.to_string()];
             }),
@@ -68,11 +68,11 @@ pub(super) fn can_combine(concern: Concern) -> bool {
 
 /// The ambiguities of `read` that may change the verdict, and that the user's options do not
 /// resolve.
-fn open_doubts(subject: &Doubted<'_>, read: &HistoryFile) -> Vec<Doubt> {
-    let file = subject.file;
+fn open_doubts(baseline: &BaselineVerdict<'_>, read: &HistoryFile) -> Vec<Doubt> {
+    let file = baseline.file;
     let mut doubts = read.account.doubts.clone();
     doubts.retain(|doubt| match &doubt.otherwise {
-        _ if !subject.is_concerned(doubt.concern) => false,
+        _ if !baseline.is_concerned(doubt.concern) => false,
         // A known initial value already says how an untouched key reads, so no other value can mean
         // "absent".
         Entry::Absent(value) => {
@@ -100,7 +100,7 @@ pub(super) fn of_doubts(doubts: Vec<Doubt>) -> Alternative {
         _ => with_entries(entries),
     };
     Alternative {
-        shown_as: can_combine(concern).then(|| names.join(" and ")),
+        name_in_report: can_combine(concern).then(|| names.join(" and ")),
         ..Alternative::new(concern, change, Advice::Entries(doubts))
     }
 }
@@ -151,13 +151,13 @@ pub(super) fn signature(doubts: &[Doubt]) -> BTreeSet<String> {
 /// that can move a verdict in only one direction are added all at once: if it stands under all of
 /// them, it stands under any.
 pub(super) fn extensions(
-    subject: &Doubted<'_>,
+    baseline: &BaselineVerdict<'_>,
     chosen: &[Doubt],
     read: &HistoryFile,
 ) -> Vec<Alternative> {
     let mut all = chosen.to_vec();
     let mut extended = Vec::new();
-    for doubt in open_doubts(subject, read) {
+    for doubt in open_doubts(baseline, read) {
         if !can_combine(doubt.concern) || !can_combine(chosen[0].concern) {
             continue;
         }
@@ -212,8 +212,8 @@ fn is_compatible(chosen: &[Doubt], doubt: &Doubt) -> bool {
 }
 
 /// The message for a file with more combinations of doubts than could be tried.
-pub(super) fn too_many(subject: &Doubted<'_>, tried: usize) -> String {
-    let doubts = open_doubts(subject, subject.file);
+pub(super) fn too_many(baseline: &BaselineVerdict<'_>, tried: usize) -> String {
+    let doubts = open_doubts(baseline, baseline.file);
     let example = |doubt: &Doubt| format!(", such as on line {}: {}", doubt.line, doubt.question);
     format!(
         "the file leaves {} doubts{}. None changes the verdict alone, but only {tried} of their \
@@ -224,34 +224,34 @@ pub(super) fn too_many(subject: &Doubted<'_>, tried: usize) -> String {
 }
 
 /// An alternative for each unknown key of the header that may be a misspelling of a known one.
-pub(super) fn misspelt_keys(subject: &Doubted<'_>) -> Vec<Alternative> {
+pub(super) fn misspelt_keys(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
     let mut all = Vec::new();
-    for (found, known) in misspelt::keys(&subject.file.recording.header) {
-        let header = subject.file.recording.header.clone();
+    for (found, known) in misspelt::keys(&baseline.file.recording.header) {
+        let header = baseline.file.recording.header.clone();
         if !misspelt::correct(&header, &found, known, &mut options::Reading::default()) {
             continue;
         }
         let before = format!(
             "line 1: the header's key {found:?} means nothing. Without it, {}; if it is meant to \
              be {known:?}, ",
-            in_words(subject.standing)
+            in_words(baseline.standing)
         );
         let after = ". Correct the key or remove it";
         let change = Change::options(move |reading| {
             misspelt::correct(&header, &found, known, reading);
         });
         let advice = Advice::Compared { before, after };
-        all.push(Alternative::new(subject.either(), change, advice));
+        all.push(Alternative::new(baseline.either(), change, advice));
     }
     all
 }
 
 /// elle-cli's `set-full` knows no keys, and takes `[0 7]` for an element. If all pairs have the
 /// same first item, they may be meant as elements.
-pub(super) fn pairs_as_elements(subject: &Doubted<'_>) -> Option<Alternative> {
-    let rows = subject.file.history.rows();
+pub(super) fn pairs_as_elements(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    let rows = baseline.file.history.rows();
     let key = rows.first()?.key;
-    let is_set_full = subject.file.promise() == Some(Promise::SetFull);
+    let is_set_full = baseline.file.promise() == Some(Promise::SetFull);
     if !is_set_full || key == ValueId::ABSENT || rows.iter().any(|row| row.key != key) {
         return None;
     }

@@ -10,7 +10,7 @@ use testimony_history::{
     Warning, spelled_alike,
 };
 
-use super::alternative::{Advice, Alternative, Change, Doubted, NoRewrite};
+use super::alternative::{Advice, Alternative, BaselineVerdict, Change, NoRewrite};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 
@@ -19,20 +19,20 @@ const ARGUMENTS_MAX: usize = 64;
 
 /// Whether misread values may explain the violation. False if a single-pass check counted no value
 /// that was never sent, which saves expanding the history.
-fn may_be_misread(subject: &Doubted<'_>) -> bool {
-    subject
+fn may_be_misread(baseline: &BaselineVerdict<'_>) -> bool {
+    baseline
         .census()
         .is_none_or(|census| census.number("never sent") > 0)
 }
 
 /// The alternatives in which a number and its text, such as 523 and `"523"`, are the same value.
-pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
-    let file = subject.file;
-    if file.compares_text || !may_be_misread(subject) || !file.history.values().spells_alike() {
+pub(super) fn as_text(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
+    let file = baseline.file;
+    if file.compares_text || !may_be_misread(baseline) || !file.history.values().spells_alike() {
         return Vec::new();
     }
     // Jepsen's checkers for these promises tell numbers from strings, and EDN keeps the types.
-    if subject.census().is_some() && file.is_edn() {
+    if baseline.census().is_some() && file.is_edn() {
         return Vec::new();
     }
 
@@ -44,12 +44,12 @@ pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
         Ok(other)
     });
     let mut all = vec![Alternative {
-        shown_as: (file.account.records > 0).then(|| "`--as-text`".to_owned()),
+        name_in_report: (file.account.records > 0).then(|| "`--as-text`".to_owned()),
         ..Alternative::new(Concern::Violation, change, advice("`--as-text`"))
     }];
 
     // `--as-text` does not apply to the messages of a poll or the events of a watch.
-    if subject.census().is_some() {
+    if baseline.census().is_some() {
         all.push(Alternative::untestable(advice("record both alike")));
     }
     all
@@ -57,8 +57,8 @@ pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
 
 /// The interpretation in which a counter's additions return the value before them, as `fetch_add`
 /// does.
-pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
-    let file = subject.file;
+pub(super) fn earlier_balances(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+    let file = baseline.file;
     // Another tool's key-value history may also have counters among its keys.
     let is_foreign_map = file.account.records > 0 && file.model() == Model::Kv;
     if file.model().contents() != Contents::Number && !is_foreign_map {
@@ -74,7 +74,7 @@ pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
     let shows_initial = initial.is_some_and(|initial| answers.contains(&initial));
     // A lost addition also makes later answers too low, so more evidence is needed that the answers
     // are earlier balances.
-    if answers.len() < 2 || !(shows_initial || (are_all_answered && subject.census().is_none())) {
+    if answers.len() < 2 || !(shows_initial || (are_all_answered && baseline.census().is_none())) {
         return None;
     }
     let why = "its additions were answered with the balance before each of them; record the new \
@@ -82,7 +82,7 @@ pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
     let name = "each addition's answer as the balance before it";
     let change = Change::to(with_new_balances);
     Some(Alternative {
-        shown_as: (shows_initial && file.promise().is_none()).then(|| name.to_owned()),
+        name_in_report: (shows_initial && file.promise().is_none()).then(|| name.to_owned()),
         ..Alternative::new(Concern::Violation, change, Advice::Refusal(why.to_owned()))
     })
 }
@@ -109,19 +109,13 @@ fn with_new_balances(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
     Ok(other)
 }
 
-/// The interpretations in which an update without a recorded argument wrote another value. It timed
-/// out and may have written anything, but the reader gave it a value that no other update wrote.
-pub(super) fn unrecorded_arguments(subject: &Doubted<'_>) -> Vec<Alternative> {
-    let file = subject.file;
-    let calls = file
-        .recording
-        .warnings
-        .iter()
-        .find_map(|warning| match warning {
-            Warning::UnlearntArguments { calls, .. } if may_be_misread(subject) => Some(calls),
-            _ => None,
-        });
-    let (Some(calls), Some(found)) = (calls, subject.found) else {
+/// Lists the interpretations in which an update without a recorded argument wrote another value:
+/// one for each value that occurs on the counterexample's key. Such an update may have written
+/// anything, but the reader gave it a value that no other update wrote.
+pub(super) fn unrecorded_arguments(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
+    let file = baseline.file;
+
+    let (Some(calls), Some(found)) = (calls_without_argument(baseline), baseline.found) else {
         return Vec::new();
     };
     if file.promise().is_some() {
@@ -129,38 +123,53 @@ pub(super) fn unrecorded_arguments(subject: &Doubted<'_>) -> Vec<Alternative> {
         return vec![Alternative::untestable(Advice::PassesIf(how.to_owned()))];
     }
 
-    let of_key = file
+    let key_operations = file
         .history
         .select(&file.history.on_key(found.key.as_ref()))
         .into_operations();
-    let mut unrecorded = (0..of_key.len()).filter(|&at| calls.contains(&of_key[at].call.index));
-    let Some(first) = unrecorded.next() else {
+    let mut unrecorded = (0..key_operations.len())
+        .filter(|&index| calls.contains(&key_operations[index].call.index));
+    let Some(update_index) = unrecorded.next() else {
         return Vec::new();
     };
     let advice = Advice::Undecided(Exhausted::because(Reason::Reading(format!(
         "the {} at event {} has no recorded value and may have taken effect with any; record the \
          argument in the invocation",
-        of_key[first].input.f, of_key[first].call.index
+        key_operations[update_index].input.f, key_operations[update_index].call.index
     ))));
 
     // Each value costs a check, so they are tried only for a single call, and only if they are few.
-    let values = values_of(&of_key);
-    if unrecorded.next().is_some() || values.len() > ARGUMENTS_MAX {
+    let values = values_of(&key_operations);
+    let has_several_calls = unrecorded.next().is_some();
+    if has_several_calls || values.len() > ARGUMENTS_MAX {
         return vec![Alternative::untestable(advice)];
     }
 
-    let of_key = std::rc::Rc::new(of_key);
+    let key_operations = std::rc::Rc::new(key_operations);
     let mut alternatives = Vec::new();
     for value in values {
-        let of_key = of_key.clone();
+        let key_operations = key_operations.clone();
         let change = Change::to(move |file| {
-            let mut operations = of_key.to_vec();
-            operations[first].input.value = Some(value.clone());
+            let mut operations = key_operations.to_vec();
+            operations[update_index].input.value = Some(value.clone());
             Ok(file.with_history(&RecordedHistory::from_operations(operations)))
         });
         alternatives.push(Alternative::new(Concern::Violation, change, advice.clone()));
     }
     alternatives
+}
+
+/// Returns the event indices of the calls whose arguments were not recorded, if those may explain
+/// the violation.
+fn calls_without_argument<'a>(baseline: &BaselineVerdict<'a>) -> Option<&'a [u64]> {
+    for warning in &baseline.file.recording.warnings {
+        if let Warning::UnlearntArguments { calls, .. } = warning
+            && may_be_misread(baseline)
+        {
+            return Some(calls);
+        }
+    }
+    None
 }
 
 /// The arguments and answers of some operations, with each list taken apart.

@@ -13,7 +13,7 @@ pub(super) struct Restarts<'a> {
     /// The faults whose nodes may still be down, in the order of their kills.
     faults: VecDeque<&'a mut InjectionRecord>,
     /// When each process made the call that it waits for.
-    calls: HashMap<Process, Nanos>,
+    pending_calls: HashMap<Process, Nanos>,
 }
 
 impl<'a> Restarts<'a> {
@@ -23,7 +23,7 @@ impl<'a> Restarts<'a> {
         faults.sort_by_key(|fault| fault.started_at);
         Restarts {
             faults: faults.into(),
-            calls: HashMap::new(),
+            pending_calls: HashMap::new(),
         }
     }
 
@@ -34,24 +34,31 @@ impl<'a> Restarts<'a> {
             return;
         };
         if event.kind == Kind::Invoke {
-            self.calls.insert(event.process.clone(), now);
+            self.pending_calls.insert(event.process.clone(), now);
             return;
         }
 
-        let called = self.calls.remove(&event.process);
+        let called_at = self.pending_calls.remove(&event.process);
         let (Kind::Ok, Some(node)) = (event.kind, event.node.as_deref()) else {
             return;
         };
 
-        let is_over = |fault: &InjectionRecord| fault.ended_at <= Some(now);
+        // A fault without a recorded end has no end to move.
+        let is_over = |fault: &InjectionRecord| fault.ended_at.is_none_or(|end| end <= now);
         while self.faults.front().is_some_and(|fault| is_over(fault)) {
             self.faults.pop_front();
         }
 
         // A call from before the kill may have been answered before the kill, so it proves no
         // restart.
-        let faults = self.faults.iter_mut();
-        for fault in faults.take_while(|fault| fault.started_at < called) {
+        let Some(called_at) = called_at else { return };
+        for fault in &mut self.faults {
+            if fault
+                .started_at
+                .is_some_and(|killed_at| called_at <= killed_at)
+            {
+                break;
+            }
             if is_over(fault) {
                 continue;
             }

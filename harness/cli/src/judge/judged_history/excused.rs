@@ -61,24 +61,19 @@ impl JudgedHistory {
 
         // No fault excuses a value that no update has supplied.
         let mut operations = self.file.history.expand().into_operations();
-        for history in invented::suspects(&operations, self.file.model()) {
-            let judged = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
-            if !judged.detailed.judgement.verdict.holds() {
-                return Ok(judged);
-            }
+        if let Some(judged) = self.find_invented_value(&operations, limits)? {
+            return Ok(judged);
         }
 
         let mut excused = ExcusedAnswers::default();
         excused.results = results_after_first_fault(&operations, faults);
         operations.retain(|operation| !is_excused_read(operation, &stale_times));
-        let mut pass = self.detailed.judgement.clone();
-        pass.verdict = Verdict::Linearizable(Witness::default());
-        pass.operations = 0;
 
         // Writes may be lost in the excused times, so judge each stretch between them alone.
-        let mut undecided = None;
-        for stretch in between(loss_times) {
-            let history = seen_in(&operations, &stretch, EarlierUpdates::Unknown);
+        let mut completed_total = 0;
+        let mut first_undecided = None;
+        for stretch in stretches_between(loss_times) {
+            let history = history_of_stretch(&operations, &stretch, EarlierUpdates::Unknown);
             let completed = history
                 .operations()
                 .iter()
@@ -87,41 +82,75 @@ impl JudgedHistory {
             if completed == 0 {
                 continue;
             }
-            pass.operations += completed;
+            completed_total += completed;
             excused.judged += results_after_first_fault(history.operations(), faults);
 
             let judged = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
             match judged.detailed.judgement.verdict.standing() {
                 Standing::VIOLATED => return Ok(judged),
-                Standing::Undecided => undecided = undecided.or(Some(judged)),
+                Standing::Undecided => first_undecided = first_undecided.or(Some(judged)),
                 Standing::Holds => {}
             }
 
-            // Above, an earlier update could take effect at any time, and so hide a stale read.
+            // That check lets an update from before the stretch take effect at any time, which can
+            // hide a stale read. So check again without those updates, from any initial state.
             if stretch.start > 0
-                && let Some(file) = wrong_from_any_state(&self.file, &operations, &stretch, limits)
+                && let Some(file) =
+                    key_illegal_from_any_state(&self.file, &operations, &stretch, limits)
             {
-                let mut judged = JudgedHistory::judge_recorded(file, limits)?;
-                if judged.detailed.judgement.verdict.holds() {
-                    let why = "a key is illegal from every state, but not from the likeliest";
-                    let reason = Reason::EvidenceFailed(why.to_owned());
-                    judged.detailed.withdraw(Exhausted::because(reason));
-                }
-                return Ok(judged);
+                return JudgedHistory::judge_illegal_key(file, limits);
             }
         }
-        if let Some(undecided) = undecided {
-            return Ok(undecided);
+        if let Some(first_undecided) = first_undecided {
+            return Ok(first_undecided);
         }
 
+        Ok(self.into_excused_pass(excused, completed_total))
+    }
+
+    /// Judges the answers whose values no update seems to have supplied, and returns the first
+    /// judgement that does not pass.
+    fn find_invented_value(
+        &self,
+        operations: &[RecordedCall],
+        limits: &Limits,
+    ) -> Result<Option<Self>, Failure> {
+        for history in invented::suspects(operations, self.file.model()) {
+            let judged = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
+            if !judged.detailed.judgement.verdict.holds() {
+                return Ok(Some(judged));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Judges a key that is known to be illegal from every state, to get its counterexample. A pass
+    /// would contradict that, and becomes undecided.
+    fn judge_illegal_key(file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
+        let mut judged = JudgedHistory::judge_recorded(file, limits)?;
+        if judged.detailed.judgement.verdict.holds() {
+            let why = "a key is illegal from every state, but not from the likeliest";
+            let reason = Reason::EvidenceFailed(why.to_owned());
+            judged.detailed.withdraw(Exhausted::because(reason));
+        }
+        Ok(judged)
+    }
+
+    /// Replaces the verdict by a pass of this many operations, and notes the violation that was
+    /// excused.
+    fn into_excused_pass(self, mut excused: ExcusedAnswers, operations: usize) -> Self {
         if self.detailed.judgement.verdict.counterexample().is_some() {
             excused.first = self.report().cause().map(|(_, text)| text);
         }
-        Ok(JudgedHistory {
+
+        let mut pass = self.detailed.judgement.clone();
+        pass.verdict = Verdict::Linearizable(Witness::default());
+        pass.operations = operations;
+        JudgedHistory {
             detailed: DetailedJudgement::new(pass, self.detailed.check_seconds),
             excused: Some(excused),
             ..self
-        })
+        }
     }
 }
 
@@ -153,13 +182,13 @@ fn excused_nanos(finding: Excusable, plan: &RunSpec, faults: &[FaultTime]) -> Ve
 
 /// The history of a key that no state at the beginning of the stretch explains. An earlier update
 /// that may be lost could otherwise take effect at any later time, and so explain a stale read.
-fn wrong_from_any_state(
+fn key_illegal_from_any_state(
     file: &HistoryFile,
     operations: &[RecordedCall],
     stretch: &Range<u64>,
     limits: &Limits,
 ) -> Option<HistoryFile> {
-    let history = seen_in(operations, stretch, EarlierUpdates::Absent);
+    let history = history_of_stretch(operations, stretch, EarlierUpdates::Absent);
     let (budget, _deadline) = limits.start();
     let any = check_from_any(file.model(), &history, &budget);
     let key = &any.judgement.verdict.counterexample()?.key;
@@ -171,7 +200,7 @@ fn wrong_from_any_state(
 }
 
 /// The stretches of a run that lie outside these times, which are in order and apart.
-fn between(times: Vec<Range<u64>>) -> Vec<Range<u64>> {
+fn stretches_between(times: Vec<Range<u64>>) -> Vec<Range<u64>> {
     let mut stretches = Vec::new();
     let mut start = 0;
     for time in times {
@@ -185,7 +214,7 @@ fn between(times: Vec<Range<u64>>) -> Vec<Range<u64>> {
 
 /// The operations that lie within the stretch, and as unknown ones the updates that may reach into
 /// it.
-fn seen_in(
+fn history_of_stretch(
     operations: &[RecordedCall],
     stretch: &Range<u64>,
     earlier: EarlierUpdates,

@@ -6,11 +6,13 @@ use std::thread;
 
 use testimony_checker::examination::{self, Examination, examine_within};
 use testimony_checker::promises::{Inquiry, check_recording};
-use testimony_checker::{Budget, Judgement, Verdict, decide_compact, decide_recorded};
+use testimony_checker::{
+    Budget, Counterexample, Judgement, Verdict, decide_compact, decide_recorded,
+};
 use testimony_history::Recording;
 use testimony_history::compact::{Action, Fate, Row, ValueId};
 use testimony_report::denied::Denied;
-use testimony_report::{behind, evidence, neighbours};
+use testimony_report::{Detail, behind, evidence, neighbours};
 
 use super::{Check, as_recorded, promise};
 use crate::files::history_file::HistoryFile;
@@ -26,41 +28,32 @@ const ACROSS_KEYS_MAX: usize = 20_000;
 pub(in crate::judge) struct Linearizability(pub(in crate::judge) Scrutiny);
 
 impl Check for Linearizability {
+    /// Checks each key for linearizability, and then the order across keys. For a violation, it
+    /// picks the key with the simplest counterexample and explains that one.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
-        let mut detailed = each_key(file, limits);
+        let Linearizability(test_certainty) = *self;
+        let mut detailed = judge_each_key(file, limits);
         match &mut detailed.judgement.verdict {
-            Verdict::Linearizable(_) => across_keys(&mut detailed, file, limits),
-            Verdict::Illegal(found) if !limits.verdict_only => {
-                if detailed.judgement.partitions > 1 && found.key.is_some() {
+            Verdict::Linearizable(_) => judge_across_keys(&mut detailed, file, limits),
+            Verdict::Illegal(counterexample) if !limits.verdict_only => {
+                if detailed.judgement.partitions > 1 && counterexample.key.is_some() {
                     let log = &mut detailed.shrinking;
                     detailed.keys = limits.search_after_verdict(|budget| {
                         Comparison::choose_simplest(
-                            found,
+                            counterexample,
                             detailed.has_preface,
                             log,
                             file,
-                            self.0,
+                            test_certainty,
                             budget,
                         )
                     });
                 }
 
-                // The explanation needs details that only the file has.
-                let denied = Denied::of(found, &file.history, file.initial.as_ref());
-                let updates = denied.iter().flat_map(|denied| &denied.updates);
-                let shown = [as_recorded(found, file), neighbours(found, &file.history)];
-                file.recall(shown.iter().flatten().chain(updates));
-
-                behind::sharpen(found, &file.recording.events);
-                // A sentence that is added from here on may put the blame on the recording, so a
-                // brief report keeps it.
-                if found.explanation.is_plain() {
-                    detailed.detail.elaboration = Some(found.explanation.sentences.clone());
-                }
-                if let Some(denied) = denied {
-                    denied.blame(found, &file.recording.events);
-                }
-                detailed.keys.name_others(found, &mut detailed.detail);
+                explain_from_events(counterexample, &mut detailed.detail, file);
+                detailed
+                    .keys
+                    .name_other_illegal_keys(counterexample, &mut detailed.detail);
             }
             _ => detailed.detail.examination = None,
         }
@@ -78,9 +71,28 @@ impl Check for Linearizability {
     }
 }
 
+/// Adds to a counterexample's explanation what only the file's events show: which answer was
+/// behind, and whether an update that was recorded as failed would explain it.
+fn explain_from_events(found: &mut Counterexample, detail: &mut Detail, file: &mut HistoryFile) {
+    let failed_updates = Denied::of(found, &file.history, file.initial.as_ref());
+    let updates = failed_updates.iter().flat_map(|failed| &failed.updates);
+    let shown = [as_recorded(found, file), neighbours(found, &file.history)];
+    file.recall(shown.iter().flatten().chain(updates));
+
+    behind::sharpen(found, &file.recording.events);
+    // A sentence that is added from here on may put the blame on the recording, so a
+    // brief report keeps it.
+    if found.explanation.is_plain() {
+        detail.elaboration = Some(found.explanation.sentences.clone());
+    }
+    if let Some(failed_updates) = failed_updates {
+        failed_updates.blame(found, &file.recording.events);
+    }
+}
+
 /// Judges each key by itself. Examining an illegal history takes as long as shrinking it, so both
 /// run at once.
-fn each_key(file: &HistoryFile, limits: &Limits) -> DetailedJudgement {
+fn judge_each_key(file: &HistoryFile, limits: &Limits) -> DetailedJudgement {
     let watch = Stopwatch::start();
     let (budget, deadline) = limits.start();
     let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
@@ -138,7 +150,7 @@ fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> 
 
 /// Checks the order across keys. Where the clock cannot order a client's calls, their order may
 /// close a cycle through several keys that are each linearizable.
-fn across_keys(detailed: &mut DetailedJudgement, file: &mut HistoryFile, limits: &Limits) {
+fn judge_across_keys(detailed: &mut DetailedJudgement, file: &mut HistoryFile, limits: &Limits) {
     let key = |op: u32| file.history.rows()[op as usize].key;
     let links = file.history.links();
     if links
@@ -154,7 +166,7 @@ fn across_keys(detailed: &mut DetailedJudgement, file: &mut HistoryFile, limits:
     });
     match across {
         Some(across) if across.verdict.counterexample().is_some() => {
-            promise::recall(&across, file);
+            promise::reread_counterexample_events(&across, file);
             detailed.judgement = across;
             detailed.keys.is_across_keys = true;
         }

@@ -18,30 +18,33 @@ const MARKED_MAX: usize = 10_000;
 pub(super) struct OnePass(pub(super) Promise);
 
 impl Check for OnePass {
-    /// Judges the history, and notes in the header where the final reads begin, since a
-    /// counterexample alone cannot show that.
+    /// Judges the history by a promise that needs no search, such as eventual consistency. It also
+    /// notes in the header where the final reads begin, since a counterexample alone cannot show
+    /// that.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
+        let OnePass(promise) = *self;
         let watch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
-        let judge_with = |file: &HistoryFile, marked: &[u64]| {
+        let judge_with = |file: &HistoryFile, marked_final_reads: &[u64]| {
             let mut circumstances = Circumstances::of(&file.recording.header);
             circumstances.initial = file.initial.as_ref();
             circumstances.healed_at = healed_at(&file.recording);
-            circumstances.marked = marked;
+            circumstances.marked = marked_final_reads;
             circumstances.budget = Some(&budget);
-            judge(&file.history, self.0, circumstances)
+            judge(&file.history, promise, circumstances)
         };
         let (mut judgement, mut census) = judge_with(file, &[]);
 
-        // A file may mark its final reads itself, which only a second look at its events shows.
-        let uses_marks = match self.0 {
-            Promise::Eventual(quiet) => quiet.is_none() || census.final_from.is_none(),
+        // Unless a quiet time has identified the final reads, look for reads that the file marks as
+        // final, and judge again with those.
+        let needs_marks = match promise {
+            Promise::Eventual(quiet_time) => quiet_time.is_none() || census.final_from.is_none(),
             _ => false,
         };
-        if uses_marks && !budget.stopped() {
-            let marked = marked_reads(file, census.final_from.unwrap_or(u64::MAX));
-            if !marked.is_empty() {
-                (judgement, census) = judge_with(file, &marked);
+        if needs_marks && !budget.stopped() {
+            let marked_final_reads = find_marked_reads(file, census.final_from.unwrap_or(u64::MAX));
+            if !marked_final_reads.is_empty() {
+                (judgement, census) = judge_with(file, &marked_final_reads);
             }
         }
         if let Some(index) = census.final_from {
@@ -51,7 +54,7 @@ impl Check for OnePass {
         let mut detailed = DetailedJudgement::new(judgement, watch.seconds());
         detailed.detail.census = Some(census);
         if !limits.verdict_only {
-            promise::recall(&detailed.judgement, file);
+            promise::reread_counterexample_events(&detailed.judgement, file);
         }
         detailed
     }
@@ -63,7 +66,7 @@ impl Check for OnePass {
 
 /// The `index` of each read before `end` whose invocation is marked as final, as by Jepsen's
 /// `:final? true`. The compact history drops that field, so the last reads are parsed again.
-fn marked_reads(file: &mut HistoryFile, end: u64) -> Vec<u64> {
+fn find_marked_reads(file: &mut HistoryFile, end: u64) -> Vec<u64> {
     let reads = last_reads(&file.history).into_iter().rev();
     let reads = reads
         .filter(|&read| file.history.index(read) < end)

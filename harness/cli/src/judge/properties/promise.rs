@@ -17,12 +17,16 @@ use crate::shell::stopwatch::Stopwatch;
 const LARGE: usize = 100_000;
 
 /// The memory that an `Inquiry` needs for each operation before it searches, as measured on maps.
-const INQUIRY_BYTES: u64 = 700;
+const INQUIRY_BYTES_PER_OPERATION: u64 = 700;
 
 pub(super) struct WeakerPromise(pub(super) Promise);
 
 impl Check for WeakerPromise {
+    /// Judges the history by a consistency promise that is weaker than linearizability. For the
+    /// report, it also finds which other promises hold, and which elements of a queue were never
+    /// delivered.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
+        let WeakerPromise(promise) = *self;
         let watch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
         let mut circumstances = Circumstances::of(&file.recording.header);
@@ -30,39 +34,32 @@ impl Check for WeakerPromise {
 
         // A large history may be decided without the full search, which is the `Inquiry` below.
         if file.history.len() >= LARGE
-            && let Some(found) = shortcut(&file.history, self.0, circumstances, &budget)
+            && let Some(found) = shortcut(&file.history, promise, circumstances, &budget)
         {
             let mut detailed = DetailedJudgement::new(found.judgement, watch.seconds());
             detailed.detail.other_promises = found.other_promises;
             detailed.detail.undelivered = found.undelivered;
-            recall(&detailed.judgement, file);
+            reread_counterexample_events(&detailed.judgement, file);
             return detailed;
         }
 
         // An inquiry needs this memory before its search begins.
-        let is_too_large = file.history.len() as u64 * INQUIRY_BYTES > budget.bytes;
+        let is_too_large = file.history.len() as u64 * INQUIRY_BYTES_PER_OPERATION > budget.bytes;
         if is_too_large || budget.stopped() {
             let reason = if is_too_large {
                 Reason::Bytes
             } else {
                 Reason::Stopped
             };
-            let judgement = Judgement {
-                verdict: Verdict::Undecided(Exhausted::because(reason)),
-                operations: file.history.len(),
-                partitions: 0,
-                steps: 0,
-                stored: 0,
-                algorithms: Vec::new(),
-            };
-            return DetailedJudgement::new(judgement, watch.seconds());
+
+            return DetailedJudgement::new(undecided(file, reason), watch.seconds());
         }
 
         let model = file.model();
         let initial = file.initial.as_ref();
         let clock_error = file.recording.header.clock_error();
         let mut inquiry = Inquiry::of_columns(initial, &file.history, &budget, clock_error);
-        let mut detailed = DetailedJudgement::new(inquiry.judge(self.0), watch.seconds());
+        let mut detailed = DetailedJudgement::new(inquiry.judge(promise), watch.seconds());
         if limits.verdict_only {
             return detailed;
         }
@@ -70,15 +67,15 @@ impl Check for WeakerPromise {
         // The verdict is known. The rest only adds details for the report.
         detailed.detail.other_promises = limits.search_after_verdict(|budget| {
             inquiry.stop_with(budget);
-            inquiry.others(self.0)
+            inquiry.others(promise)
         });
         drop(inquiry);
 
         if Promise::AtLeastOnce.fitting(model).is_ok() {
             let history = file.history.expand();
-            detailed.detail.undelivered = undelivered(model, initial, &history, self.0);
+            detailed.detail.undelivered = undelivered(model, initial, &history, promise);
         }
-        recall(&detailed.judgement, file);
+        reread_counterexample_events(&detailed.judgement, file);
         detailed
     }
 
@@ -87,9 +84,21 @@ impl Check for WeakerPromise {
     }
 }
 
+/// The judgement on a history whose search has not begun.
+fn undecided(file: &HistoryFile, reason: Reason) -> Judgement {
+    Judgement {
+        verdict: Verdict::Undecided(Exhausted::because(reason)),
+        operations: file.history.len(),
+        partitions: 0,
+        steps: 0,
+        stored: 0,
+        algorithms: Vec::new(),
+    }
+}
+
 /// Rereads from the file the events of a counterexample and of the operations around it, for the
 /// report.
-pub(super) fn recall(judgement: &Judgement, file: &mut HistoryFile) {
+pub(super) fn reread_counterexample_events(judgement: &Judgement, file: &mut HistoryFile) {
     if let Some(found) = judgement.verdict.counterexample() {
         let near = neighbours(found, &file.history);
         file.recall(found.operations.operations().iter().chain(&near));

@@ -31,15 +31,16 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Starts the command with `streams` as its standard input and output, in `folder` or else
-    /// here.
+    /// Starts a shell command with `streams` as its standard input and output, in `folder` or else
+    /// in the current one. A second shell, the guard, kills the command's process group if this
+    /// program dies.
     pub(super) fn start(
         command: &str,
         folder: Option<&Path>,
         streams: OwnedFd,
     ) -> io::Result<Self> {
-        let (stderr, their_stderr) = io::pipe()?;
-        let relayed = relay(stderr)?;
+        let (stderr_reader, stderr_writer) = io::pipe()?;
+        let relayed = relay_stderr(stderr_reader)?;
 
         let mut shell = sh(command);
         if let Some(folder) = folder {
@@ -48,7 +49,7 @@ impl Process {
         let shell = shell
             .stdin(streams.try_clone()?)
             .stdout(streams)
-            .stderr(their_stderr)
+            .stderr(stderr_writer)
             .spawn()?;
 
         // If the guard cannot be started, dropping `process` kills the shell.
@@ -94,7 +95,7 @@ fn sh(script: &str) -> Command {
 
 /// Copies the model program's stderr to ours on a thread, escaped because a traceback may quote the
 /// history. The returned channel closes when all is copied.
-fn relay(stderr: PipeReader) -> io::Result<Receiver<()>> {
+fn relay_stderr(stderr: PipeReader) -> io::Result<Receiver<()>> {
     let (running, relayed) = mpsc::channel();
     std::thread::Builder::new().spawn(move || {
         let _running = running;
