@@ -10,6 +10,7 @@ use testimony_engine::{NodeSource, RunSpec, quoted, span};
 use testimony_report::{Report, RunOutcome};
 use testimony_sim::Simulator;
 
+use crate::shell::console::warnings::{Warning, WarningList};
 use fields::OrderedFields;
 
 /// The least time that the next command gets, after one whose time was too short for any gain.
@@ -22,7 +23,7 @@ pub(crate) struct Answer {
     /// The command's own fields of the JSON object.
     fields: OrderedFields,
     what: Option<String>,
-    warnings: Vec<String>,
+    pub(crate) warnings: WarningList,
     pub(crate) next: Option<NextStep>,
 }
 
@@ -71,7 +72,7 @@ struct ConclusionJson<'a> {
     /// The finding in a sentence, or why there is no verdict. Of several findings it is the first.
     what: Option<&'a str>,
     /// The warnings of the text and of stderr, such as why a pass is weak.
-    warnings: &'a [String],
+    warnings: Vec<String>,
     /// The next shell command to run, which prints JSON too. Null if nothing is left to do.
     next: Option<String>,
     /// What you have to do before that command, such as `fix the bug`.
@@ -206,7 +207,7 @@ impl Answer {
             outcome,
             fields: OrderedFields::collect(fields).expect("the fields are an object"),
             what: None,
-            warnings: Vec::new(),
+            warnings: WarningList::default(),
             next,
         }
     }
@@ -221,20 +222,13 @@ impl Answer {
 
     /// Takes the finding and the warnings from a report.
     pub(crate) fn about_report(mut self, report: &Report<'_>) -> Self {
-        self.warnings = report.all_warnings();
+        for sentence in report.all_warnings() {
+            self.warnings.add(Warning::new(sentence));
+        }
         if report.outcome() != RunOutcome::Pass {
             self.what = report.cause().map(|(_, what)| what);
         }
         self
-    }
-
-    /// Adds the warnings that the answer lacks. On stderr, a history's name precedes its warning.
-    pub(crate) fn add_warnings(&mut self, warnings: Vec<String>) {
-        for warning in warnings {
-            if !self.warnings.iter().any(|known| warning.ends_with(known)) {
-                self.warnings.push(warning);
-            }
-        }
     }
 
     pub(crate) fn to_object(&self) -> AnswerJson<'_> {
@@ -243,7 +237,7 @@ impl Answer {
             fields: &self.fields,
             conclusion: ConclusionJson {
                 what: self.what.as_deref(),
-                warnings: &self.warnings,
+                warnings: self.warnings.to_sentences(),
                 next: next.map(NextStep::for_programs),
                 before_next: next.and_then(|step| step.before.as_deref()),
             },

@@ -16,6 +16,7 @@ use testimony_report::RunOutcome;
 
 use crate::campaign::schedule::{FirstRun, Part};
 use crate::judge::own_coverage::OwnCoverage;
+use crate::shell::console::warnings::WarningList;
 use activity::Activity;
 use cause::Cause;
 use circumstances::CircumstanceCounts;
@@ -85,6 +86,9 @@ pub(crate) struct Account {
     pub(crate) kinds: RunsByKind,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hunt: Option<HuntFacts>,
+    /// The warnings that the shard has printed.
+    #[serde(default, skip_serializing_if = "WarningList::is_empty")]
+    pub(crate) warnings: WarningList,
 }
 
 impl Account {
@@ -169,6 +173,7 @@ impl Account {
                     .or_insert(*runs);
             }
             best.kinds.adopt_findings(&other.kinds);
+            best.warnings.add_all(&other.warnings);
             best.panics.extend(other.panics.clone());
             best.coverage.assertions.extend(&other.coverage.assertions);
         }

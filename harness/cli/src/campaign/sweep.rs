@@ -13,7 +13,7 @@ use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Schedule, Seeds};
 use crate::campaign::subject::Subject;
 use crate::campaign::views::files::ResultFiles;
-use crate::shell::console::{Bar, PROGRESS_SECONDS, activity};
+use crate::shell::console::{Bar, PROGRESS_SECONDS, activity, warnings};
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::processor::Processor;
@@ -269,6 +269,7 @@ impl Sweep {
         if self.files.is_empty() {
             return;
         }
+        self.results.own().warnings.add_all(&warnings::printed());
         let written = self.files.write(&Review::new(&self.results));
         if !self.has_complained {
             self.has_complained = !console::warn_on_error(written);

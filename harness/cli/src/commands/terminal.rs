@@ -17,15 +17,13 @@ use testimony_report::text::Layout;
 
 use crate::answer::{Answer, NextStep};
 use crate::commands::args::{FormatArgs, GlobalArgs};
-use crate::shell::console::{self, Console, Importance};
+use crate::shell::console::{self, Console, Importance, warnings};
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 use crate::shell::program;
 
 static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
 static CURRENT_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
-/// The warnings on stderr that no answer has taken yet.
-static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static HAS_ANSWERED: AtomicBool = AtomicBool::new(false);
 
 /// Installs the terminal as the console, with the user's options for colour and verbosity.
@@ -48,10 +46,6 @@ impl Console for Terminal {
             let line = escaped(line, Destination::here(false));
             let _ = beside_the_bar(|| writeln!(io::stderr().lock(), "{line}"));
         }
-    }
-
-    fn keep_warning(&self, sentence: &str) {
-        lock_warnings().push(sentence.to_owned());
     }
 
     fn has_colours(&self) -> bool {
@@ -169,21 +163,12 @@ pub(crate) fn objects(mut answers: Vec<Answer>) {
     let Some(last) = answers.last_mut() else {
         return;
     };
-    last.add_warnings(take_warnings());
+    last.warnings.add_all(&warnings::take_printed());
 
     match &answers[..] {
         [only] => verdict(&only.to_line()),
         many => verdict(&Answer::list_to_line(many)),
     }
-}
-
-/// The warnings that were printed to stderr since the last call.
-pub(crate) fn take_warnings() -> Vec<String> {
-    std::mem::take(&mut lock_warnings())
-}
-
-fn lock_warnings() -> MutexGuard<'static, Vec<String>> {
-    WARNINGS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether what goes to a stream may be coloured.

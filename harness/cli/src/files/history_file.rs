@@ -269,7 +269,7 @@ impl HistoryFile {
     pub(crate) fn warn(&self) {
         for warning in &self.recording.warnings {
             if !testimony_report::understanding::is_said(warning) {
-                console::warn(&format!("{}: {warning}", self.name));
+                console::warn_about_history(&self.name, warning.to_string());
             }
         }
     }

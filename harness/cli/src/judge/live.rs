@@ -177,7 +177,7 @@ impl Live {
         if let Some(warning) = warning
             && !testimony_report::understanding::is_said(&warning)
         {
-            console::warn(&format!("{}: {warning}", self.name));
+            console::warn_about_history(&self.name, warning.to_string());
         }
         Ok(())
     }

@@ -157,12 +157,12 @@ fn wrong_command_error(path: &Path) -> Option<anyhow::Error> {
 /// Adapts a simulated plan to a real lab: removes what only a simulation can do, and warns that the
 /// timing will differ.
 fn for_real_lab(mut draft: Draft, lab: &str) -> Draft {
-    console::tell(
+    console::warn(
         "this plan was made for the simulated lab; real messages, disks and clocks have other \
          timings, so the result may differ",
     );
     if draft.site_delays.take().is_some() {
-        console::tell("left out: the latency between sites: only a simulation has it");
+        console::warn("left out: the latency between sites: only a simulation has it");
     }
     only_possible(draft, lab, "only a simulation can do that")
 }
@@ -175,7 +175,7 @@ fn only_possible(mut draft: Draft, lab: &str, why: &str) -> Draft {
             .partition(|injection| injection.kind.is_possible_in(lab));
         *injections = kept;
         for injection in left {
-            console::tell(&format!(
+            console::warn(&format!(
                 "left out: injection {}, {}: {why}",
                 injection.id, injection.kind
             ));

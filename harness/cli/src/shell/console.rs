@@ -3,6 +3,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod waiting;
+pub(crate) mod warnings;
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -14,6 +15,7 @@ use testimony_report::text::Layout;
 
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
+use warnings::Warning;
 
 /// The seconds between two lines of progress, where no bar can be shown.
 pub(crate) const PROGRESS_SECONDS: f64 = 15.0;
@@ -33,9 +35,6 @@ pub(crate) enum Importance {
 /// Shows warnings and progress.
 pub(crate) trait Console: Sync {
     fn say(&self, importance: Importance, line: &str);
-
-    /// Keeps a warning for the command's JSON.
-    fn keep_warning(&self, _sentence: &str) {}
 
     /// Whether reports may have colours.
     fn has_colours(&self) -> bool {
@@ -104,10 +103,22 @@ pub(crate) fn tell(line: &str) {
     installed().say(Importance::Warning, line);
 }
 
-/// Prints a warning to stderr. The command's JSON lists it too.
+/// Prints a warning to stderr. The command's JSON and its results list it too.
 pub(crate) fn warn(sentence: &str) {
-    installed().keep_warning(sentence);
-    tell(&format!("{WARNING_PREFIX}{sentence}"));
+    print_warning(Warning::new(sentence.to_owned()));
+}
+
+/// Prints a reader's warning about the history with this name.
+pub(crate) fn warn_about_history(name: &str, sentence: String) {
+    print_warning(Warning {
+        history: Some(name.to_owned()),
+        sentence,
+    });
+}
+
+pub(crate) fn print_warning(warning: Warning) {
+    tell(&format!("{WARNING_PREFIX}{warning}"));
+    warnings::keep(warning);
 }
 
 /// Prints a line that a lab or a child process has written for stderr. Each node of each run may

@@ -13,6 +13,7 @@ use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::account::kinds::RunsByKind;
 use crate::campaign::schedule::FirstRun;
 use crate::judge::own_coverage::OwnCoverage;
+use crate::shell::console::warnings::WarningList;
 
 impl Results {
     pub(crate) fn sum(&self, of: impl Fn(&Account) -> u64) -> u64 {
@@ -181,6 +182,14 @@ impl Results {
             all.add(facts);
         }
         Some(all)
+    }
+
+    pub(crate) fn warnings(&self) -> WarningList {
+        let mut all = WarningList::default();
+        for account in &self.accounts {
+            all.add_all(&account.warnings);
+        }
+        all
     }
 
     pub(crate) fn coverage(&self) -> OwnCoverage {

@@ -12,7 +12,7 @@ use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::schedule::shard::Shard;
 use crate::files::disk::write_to;
-use crate::shell::console;
+use crate::shell::console::{self, warnings};
 use crate::shell::failure::Failure;
 
 pub(crate) const RESULTS: &str = "results.json";
@@ -80,7 +80,10 @@ impl ResultFiles {
 
     pub(crate) fn write(&self, review: &Review<'_>) -> Result<(), Failure> {
         if let Some(path) = &self.json {
-            replace(path, &|_| review.to_answer(Lists::OfRuns, self).to_line())?;
+            let mut answer = review.to_answer(Lists::OfRuns, self);
+            // The warnings of `merge` itself are in no shard's account.
+            answer.warnings.add_all(&warnings::printed());
+            replace(path, &|_| answer.to_line())?;
         }
         if let Some(path) = &self.page {
             replace(path, &|folder| review.to_page(folder).to_html())?;

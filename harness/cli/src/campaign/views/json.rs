@@ -323,9 +323,7 @@ impl Review<'_> {
             None => self.why_no_pass(),
         };
         let mut answer = Answer::new(results.outcome(), json, self.next()).about(what);
-        if let Some(reach) = &self.reach {
-            answer.add_warnings(reach.facts.weaker_lab.clone());
-        }
+        answer.warnings = results.warnings();
         answer
     }
 

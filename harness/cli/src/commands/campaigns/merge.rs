@@ -79,6 +79,10 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
 
 /// Writes the page and the JSON file, and prints the results.
 pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
+    for warning in results.warnings().iter() {
+        console::print_warning(warning.clone());
+    }
+
     let review = Review::new(results);
     let files = ResultFiles::choose_for_whole(out);
     console::warn_on_error(files.write(&review));

@@ -16,7 +16,7 @@ use crate::commands::args::SharedArguments;
 use crate::commands::terminal;
 use crate::files::disk::write_to;
 use crate::running::rendered_run::RenderedRun;
-use crate::shell::console;
+use crate::shell::console::{self, warnings};
 use crate::shell::escaping::Destination;
 use crate::shell::failure::Failure;
 
@@ -90,7 +90,7 @@ impl Output {
     }
 
     fn keep(&mut self, seed: u64, interleaving: Option<u64>, mut answer: Answer) {
-        answer.add_warnings(terminal::take_warnings());
+        answer.warnings.add_all(&warnings::take_printed());
         self.objects.push(RunObject {
             seed,
             interleaving,

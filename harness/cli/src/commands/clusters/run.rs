@@ -31,6 +31,7 @@ use crate::running::planning::targets::info;
 use crate::running::planning::{overridden, resolved, warn_of_unused_keys};
 use crate::running::runner::Runner;
 use crate::running::scenario_file;
+use crate::shell::console::warnings::{self, Warning};
 use crate::shell::failure::Failure;
 use crate::shell::{chance, console};
 
@@ -171,8 +172,8 @@ fn tell_limits_of_one_pass(tried: &Counts) {
         let kinds = Vec::from_iter(tried.keys().map(String::as_str)).join(", ");
         sentence += &format!("; this run tried {kinds}, and no other kind of fault");
     }
-    console::installed().keep_warning(&sentence);
     console::progress(&sentence);
+    warnings::keep(Warning::new(sentence));
 }
 
 /// Warns of the kinds of faults that no run has tried. Each seed draws only some, so a few seeds

@@ -25,7 +25,7 @@ use crate::files::source::Source;
 use crate::judge::ambiguity;
 use crate::judge::decided_run::check_answer::CheckAnswer;
 use crate::judge::judged_history::JudgedHistory;
-use crate::shell::console;
+use crate::shell::console::{self, warnings};
 use crate::shell::failure::Failure;
 
 /// Judges every file; the worst outcome counts. An unreadable file does not stop the others from
@@ -213,7 +213,7 @@ fn to_object(answer: &CheckAnswer, next: Option<NextStep>, arguments: &CheckArgu
         Some(RunObjection::Judged(run)) => object.about_report(run),
         Some(RunObjection::Unreadable(why)) => object.about_report(&history).about(why.clone()),
     };
-    object.add_warnings(terminal::take_warnings());
+    object.warnings.add_all(&warnings::take_printed());
     object
 }
 
