@@ -561,7 +561,7 @@ impl Conductor {
     /// every second call goes to one of them.
     fn pick(&mut self) -> Option<Caller> {
         let awaited = if self.phase == Phase::Healing && self.healed_at.is_some() {
-            self.silent()
+            self.unserved_nodes()
         } else if self.injections.is_held {
             self.monitor.suspects()
         } else {

@@ -185,7 +185,7 @@ impl Account {
             RunOutcome::Broken,
         ] {
             let causes = attempts.iter().rev().flat_map(|attempt| &attempt.causes);
-            for cause in causes.filter(|cause| cause.outcome == outcome && cause.stands()) {
+            for cause in causes.filter(|cause| cause.outcome == outcome && cause.survives_retry()) {
                 best.adopt(cause);
             }
         }
@@ -204,7 +204,7 @@ impl Account {
         }
         let failed = BTreeSet::from_iter(other.causes.iter().flat_map(|cause| &cause.seeds));
         for cause in &mut self.causes {
-            if !cause.stands() {
+            if !cause.survives_retry() {
                 self.passed += cause.drop_seeds(|seed| !failed.contains(&seed));
             }
         }
@@ -218,7 +218,7 @@ impl Account {
         let at_least_as_bad = self
             .causes
             .iter()
-            .filter(|known| known.outcome >= cause.outcome && known.stands());
+            .filter(|known| known.outcome >= cause.outcome && known.survives_retry());
         let counted_seeds: BTreeSet<&u64> = at_least_as_bad
             .clone()
             .flat_map(|known| &known.seeds)

@@ -110,15 +110,17 @@ impl Regressions<'_> {
         tried.find_map(Result::transpose).transpose()
     }
 
+    /// Runs the regression plan in `file` as often as the file asks. Returns the run that had a
+    /// violation, or `None` if the plan passed or is about another system.
     fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
-        let (plan, runs) = read(file).map_err(Failure::usage)?;
+        let (plan, required_runs) = read(file).map_err(Failure::usage)?;
         let name = file.display();
         let Some(plan) = self.plan_for_today(plan, file)? else {
             console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
         };
 
-        console::progress(&format!("trying {name}: {}", counted(runs, "run")));
+        console::progress(&format!("trying {name}: {}", counted(required_runs, "run")));
         let repetition = Repetition {
             grace: Duration::ZERO,
             plan: &planning::overridden(plan, self.overrides)?,
@@ -132,18 +134,18 @@ impl Regressions<'_> {
             simulator: self.simulator,
             out: self.out,
         };
-        let repeated = repetition.until(Goal::Passes(runs))?;
+        let repeated = repetition.until(Goal::Passes(required_runs))?;
 
-        if let Some(red) = &repeated.red {
+        if let Some(failed_run) = &repeated.red {
             console::tell(&format!("{name} is red again"));
-            RunFolder::open(red.folder())?.point_latest_here(self.out);
+            RunFolder::open(failed_run.folder())?.point_latest_here(self.out);
             let id = RunId {
-                seed: red.plan().seed,
+                seed: failed_run.plan().seed,
                 ..RunId::default()
             };
             return Ok(Some(RunResult {
                 is_extra: true,
-                ..RunResult::recorded(id, red)
+                ..RunResult::recorded(id, failed_run)
             }));
         }
 
@@ -159,7 +161,7 @@ impl Regressions<'_> {
         if repeated.is_interrupted && !is_late {
             return Err(Failure::Broken(anyhow!("interrupted")));
         }
-        if repeated.rate.runs < runs {
+        if repeated.rate.runs < required_runs {
             return Err(Failure::Broken(anyhow!(
                 "the time of {} was used up after {} of its runs; give more time",
                 Caller::of(self.usual).duration_option(),

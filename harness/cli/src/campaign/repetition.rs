@@ -123,34 +123,25 @@ impl Repetition<'_> {
             ..Runner::new(Runs::unlimited(scratch.path()), self.limits)
         };
         let jobs = sweep.jobs.count;
-        let workers = Workers::apart(runner, self.earlier.clone(), jobs);
+        let workers = Workers::in_processes(runner, self.earlier.clone(), jobs);
         let watch = sweep.watch;
-        let end = self.duration.map(|time| time.saturating_add(self.grace));
-        let stop_request = || StopRequest::at(watch, end, self.plan.lab_kind());
+        let hard_time_limit = self.duration.map(|time| time.saturating_add(self.grace));
+        let stop_request = || StopRequest::at(watch, hard_time_limit, self.plan.lab_kind());
 
         if let Goal::Rate(earlier) = goal {
             sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
         }
         let race_search = RaceSearch::new(goal);
         let make_run = |id: RunId| {
-            let perform_whole = |plan| workers.perform_until(id, plan, &stop_request);
-            let plan = self.plan_of(id.seed)?;
-            let mut run = if let (Goal::Rate(_), Some(finding)) = (goal, self.finding) {
-                race_search.perform(plan, id.seed, &|plan| {
-                    brief_ending::perform(plan, finding, &perform_whole)
-                })?
-            } else {
-                race_search.perform(plan, id.seed, &perform_whole)?
-            };
-            run.settlement = self.settlement(&run);
-            run.is_unfinished = run.is_interrupted && !run.is_judged();
-            Ok(run)
+            self.run_once(id, goal, &race_search, &|plan| {
+                workers.perform_until(id, plan, &stop_request)
+            })
         };
 
         let mut kept_violation = None;
         let ends_at_violation = !matches!(goal, Goal::Rate(_));
         let has_ended = |kept: &Option<DecidedRun>| ends_at_violation && kept.is_some();
-        let mut repeated = self.read(sweep.results(), goal);
+        let mut repeated = self.summarize(sweep.results(), goal);
         // Runs that test nothing are made up for in a further round.
         while !has_ended(&kept_violation) && !repeated.is_over(goal) && !sweep.is_late() {
             if let Some(passes) = repeated.passes_wanted(goal) {
@@ -159,7 +150,7 @@ impl Repetition<'_> {
 
             let mut failure = None;
             sweep.run(&make_run, &mut |results, run| {
-                let so_far = self.read(results, goal);
+                let so_far = self.summarize(results, goal);
                 if jobs == 1 {
                     console::progress(&format!("run {}: {}", so_far.made, run.in_brief()));
                 }
@@ -172,7 +163,7 @@ impl Repetition<'_> {
             if let Some(failure) = failure {
                 return Err(failure);
             }
-            repeated = self.read(sweep.results(), goal);
+            repeated = self.summarize(sweep.results(), goal);
         }
 
         if repeated.is_hopeless() && !has_ended(&kept_violation) && !repeated.is_interrupted {
@@ -180,6 +171,28 @@ impl Repetition<'_> {
         }
         repeated.red = kept_violation;
         Ok(repeated)
+    }
+
+    /// Makes one repeat with `perform`. A run that only measures the rate of a finding may end
+    /// early.
+    fn run_once(
+        &self,
+        id: RunId,
+        goal: Goal,
+        race_search: &RaceSearch,
+        perform: &dyn Fn(RunSpec) -> Result<RunResult, Failure>,
+    ) -> Result<RunResult, Failure> {
+        let plan = self.plan_of(id.seed)?;
+        let mut run = if let (Goal::Rate(_), Some(finding)) = (goal, self.finding) {
+            race_search.perform(plan, id.seed, &|plan| {
+                brief_ending::perform(plan, finding, perform)
+            })?
+        } else {
+            race_search.perform(plan, id.seed, perform)?
+        };
+        run.settlement = self.settlement(&run);
+        run.is_unfinished = run.is_interrupted && !run.is_judged();
+        Ok(run)
     }
 
     /// The plan of the run with this number.
@@ -282,7 +295,7 @@ impl Repetition<'_> {
 
     /// Sums up the runs so far: the finding's rate, other findings, and the runs that tested
     /// nothing.
-    fn read(&self, results: &Results, goal: Goal) -> Repeated {
+    fn summarize(&self, results: &Results, goal: Goal) -> Repeated {
         let is_other_finding = |cause: &&Cause| {
             cause.outcome == RunOutcome::Violation && !self.is_the_finding(Some(&cause.signature))
         };
@@ -291,9 +304,9 @@ impl Repetition<'_> {
             cause.outcome != RunOutcome::Violation || may_hide_finding
         };
 
-        let others = results.count_where(is_other_finding);
+        let other_findings = results.count_where(is_other_finding);
         let untested = results.count_where(is_untested);
-        let hits = results.count(RunOutcome::Violation) - others;
+        let hits = results.count(RunOutcome::Violation) - other_findings;
         let mut rate = Rate::of(hits, results.runs() - untested);
         if let Goal::Rate(earlier) = goal {
             rate = rate.and(earlier);
@@ -302,15 +315,15 @@ impl Repetition<'_> {
         // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
         // a run is tolerated, for up to half of all. It cannot show the finding, so it is no
         // evidence of a fix.
-        let unserved = results.sum(|account| account.unserved).min(rate.runs);
+        let runs_with_failed_calls = results.sum(|account| account.unserved).min(rate.runs);
         if matches!(goal, Goal::Rate(_) | Goal::Passes(_)) {
-            rate.runs += unserved;
+            rate.runs += runs_with_failed_calls;
         }
 
         // Report the main reason for untested runs: an unexplained symptom if there is one, or else
         // the most frequent reason.
         let causes = results.accounts.iter().flat_map(|account| &account.causes);
-        let main_obstacle = causes
+        let main_untested_cause = causes
             .clone()
             .filter(is_untested)
             .max_by_key(|cause| (cause.open, cause.count));
@@ -322,13 +335,13 @@ impl Repetition<'_> {
         Repeated {
             rate,
             made: results.runs() + results.unfinished().len() as u64,
-            others,
+            others: other_findings,
             other_finding: other_run.map(|run| format!("{}: {}", run.finding, run.brief())),
             red: None,
             is_interrupted: results.is_interrupted(),
-            has_open_run: main_obstacle.is_some_and(|cause| cause.open),
-            untested: untested - unserved,
-            why_untested: main_obstacle
+            has_open_run: main_untested_cause.is_some_and(|cause| cause.open),
+            untested: untested - runs_with_failed_calls,
+            why_untested: main_untested_cause
                 .map(|cause| cause.smallest.what.clone())
                 .unwrap_or_default(),
             panic: results.panics().into_iter().next(),
@@ -443,8 +456,12 @@ mod tests {
         }
 
         let fix = Goal::Fix(Rate::of(6, 6));
-        assert!(!repetition.read(&results, fix).is_over(fix));
+        assert!(!repetition.summarize(&results, fix).is_over(fix));
         let regression = Goal::Passes(6);
-        assert!(repetition.read(&results, regression).is_over(regression));
+        assert!(
+            repetition
+                .summarize(&results, regression)
+                .is_over(regression)
+        );
     }
 }

@@ -129,7 +129,7 @@ impl Results {
         let examples = causes.map(|cause| &mut cause.smallest);
         for found in examples.chain(self.findings.values_mut()) {
             if change(found) {
-                found.command = self.subject.again(found);
+                found.command = self.subject.repeat_command(found);
             }
         }
     }
@@ -141,7 +141,7 @@ impl Results {
         let listed = self.findings.get_mut(&id);
         for found in examples.filter(|found| found.id() == id).chain(listed) {
             change(found);
-            found.command = self.subject.again(found);
+            found.command = self.subject.repeat_command(found);
         }
     }
 
@@ -195,7 +195,8 @@ impl Results {
         doubts.fold(self.ruling().outcome(), RunOutcome::worse)
     }
 
-    /// The shards that are absent or unfinished, in sentences.
+    /// Returns a sentence for each shard that is absent or unfinished, and for each other gap in
+    /// the results. A `part` is shard number `part.part` out of `part.of`, counted from 1.
     pub(crate) fn missing(&self) -> Vec<String> {
         let mut missing = Vec::new();
         if self.is_whole {

@@ -125,7 +125,7 @@ impl Subject {
     }
 
     /// The command that repeats a run.
-    pub(crate) fn again(&self, found: &Found) -> String {
+    pub(crate) fn repeat_command(&self, found: &Found) -> String {
         let seed = found.seed;
         if self.caller == Caller::RustTest {
             return if found.folder.is_empty() {

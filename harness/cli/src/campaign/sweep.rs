@@ -175,10 +175,15 @@ impl Sweep {
         }
     }
 
+    /// Whether the run of any seed has begun.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.schedule.begun() > 0
+    }
+
     /// Whether the sweep's time is up. Always false before the first run has begun.
     pub(crate) fn is_late(&self) -> bool {
         let is_over = |time: Duration| self.watch.left_of(time).is_zero();
-        self.schedule.begun() > 0 && self.stop.duration.is_some_and(is_over)
+        self.has_begun() && self.stop.duration.is_some_and(is_over)
     }
 
     /// Adds a run that is outside the range of seeds.

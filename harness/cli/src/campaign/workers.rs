@@ -43,7 +43,7 @@ pub(crate) struct Workers<'a> {
     earlier: Option<RunFolder>,
     jobs: usize,
     /// Whether each run has a process of its own.
-    are_apart: bool,
+    uses_processes: bool,
     /// The numbers of the jobs that have no run at the moment.
     idle: Mutex<Vec<usize>>,
 }
@@ -130,16 +130,20 @@ impl<'a> Workers<'a> {
             runner: Mutex::new(runner),
             earlier,
             jobs,
-            are_apart: jobs > 1 && program::is_running(),
+            uses_processes: jobs > 1 && program::is_running(),
             idle: Mutex::new(Vec::from_iter(0..jobs)),
         }
     }
 
     /// Gives each run a process of its own, even with one job: this process may be outside of the
     /// lab's namespaces, or in those of another lab.
-    pub(crate) fn apart(runner: Runner<'a>, earlier: Option<RunFolder>, jobs: usize) -> Self {
+    pub(crate) fn in_processes(
+        runner: Runner<'a>,
+        earlier: Option<RunFolder>,
+        jobs: usize,
+    ) -> Self {
         Workers {
-            are_apart: program::is_running(),
+            uses_processes: program::is_running(),
             ..Workers::new(runner, earlier, jobs)
         }
     }
@@ -153,6 +157,8 @@ impl<'a> Workers<'a> {
     }
 
     /// Runs a plan and judges it. A run in a worker process is stopped when `stop_request` says so.
+    ///
+    /// A run that breaks off gives a broken result, and not an error.
     pub(crate) fn perform_until(
         &self,
         id: RunId,
@@ -162,11 +168,11 @@ impl<'a> Workers<'a> {
         #[cfg(feature = "cli")]
         crate::running::machine::check(&plan)?;
 
-        let result = if self.are_apart {
-            let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let job = idle().pop().unwrap_or_default();
-            let result = self.delegate(id, &plan, job, stop_request);
-            idle().push(job);
+        let result = if self.uses_processes {
+            let idle_slots = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let slot = idle_slots().pop().unwrap_or_default();
+            let result = self.delegate(id, &plan, slot, stop_request);
+            idle_slots().push(slot);
             result
         } else {
             perform_here(&mut self.runner(), id, &plan, self.earlier.as_ref())

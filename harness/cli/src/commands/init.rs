@@ -73,7 +73,7 @@ struct InitJson {
 pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
     let path = &arguments.file;
     let kind = arguments.target;
-    let (text, first) = match &arguments.from[..] {
+    let (text, advice) = match &arguments.from[..] {
         [] => (scenario(kind), first_step(kind).to_owned()),
         files => from_compose_files(files, kind)?,
     };
@@ -104,14 +104,14 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
         ));
     }
 
-    console::tell(&format!("{}: {first}", path.display()));
+    console::tell(&format!("{}: {advice}", path.display()));
     let mut next = NextStep::on("run", path);
     if !matches!(kind, InitKind::Raft) {
         let task = format!("fill in {}", files.join(" and "));
         next = NextStep::on("run --dry-run", path).after(&task);
     }
-    let object = Answer::new(RunOutcome::Pass, InitJson { files }, Some(next));
-    Ok(terminal::conclude(arguments.format, "", &object))
+    let answer = Answer::new(RunOutcome::Pass, InitJson { files }, Some(next));
+    Ok(terminal::conclude(arguments.format, "", &answer))
 }
 
 fn create(path: &Path, text: &str) -> Result<(), Failure> {

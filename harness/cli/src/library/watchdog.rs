@@ -114,13 +114,13 @@ pub(super) fn guard<T: Send + 'static>(
             continue;
         };
 
-        if halt >= Halt::Stuck(patience) {
+        let fatal_halt = match halt {
+            Halt::Stuck(time) if time < patience => None,
+            Halt::Stuck(_) => Some(Halt::Stuck(patience)),
+            Halt::Panic | Halt::Overflow => Some(halt),
+        };
+        if let Some(halt) = fatal_halt {
             watchdog.has_given_up.store(true, Relaxed);
-            let halt = if let Halt::Stuck(_) = halt {
-                Halt::Stuck(patience)
-            } else {
-                halt
-            };
             let failure = pulse.failure(halt, simulator, out);
             if halt == Halt::Overflow {
                 console::tell_past_capture(&failure.to_string());
@@ -131,7 +131,10 @@ pub(super) fn guard<T: Send + 'static>(
             return Err(failure);
         }
 
-        if halt >= Halt::Stuck(WARNING_AFTER) && !has_warned {
+        if let Halt::Stuck(time) = halt
+            && time >= WARNING_AFTER
+            && !has_warned
+        {
             has_warned = true;
             let warning = pulse.describe(Halt::Stuck(WARNING_AFTER));
             console::tell_past_capture(&format!("warning: {warning}"));

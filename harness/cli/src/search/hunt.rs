@@ -113,6 +113,7 @@ enum SeedShare {
 }
 
 impl Hunter {
+    /// Sets up a hunt's seeds, stop rule and result files, and loads the results of earlier hunts.
     fn new(setup: &HuntSetup<'_>) -> Result<Self, Failure> {
         let files = setup.result_files();
         evidence::check_known(setup)?;
@@ -148,6 +149,9 @@ impl Hunter {
         })
     }
 
+    /// Makes all runs of a hunt: the regressions, the preliminary measurements, and then the seeds.
+    /// It records their statistics even after an error, which it returns unless a run had a
+    /// violation.
     fn make_runs<'a>(
         &mut self,
         setup: &mut HuntSetup<'a>,
@@ -157,13 +161,13 @@ impl Hunter {
         self.try_regressions(setup)?;
 
         let cost = CostMeter::start();
-        let mut swept = match setup.options.variety {
+        let mut result = match setup.options.variety {
             Variety::Drawn => self.make_first_runs(setup, &runs),
             Variety::Seeds => Ok(()),
         };
         self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
-        if swept.is_ok() {
-            swept = self.run_seeds(setup, &runs, SeedShare::AllThatAreLeft);
+        if result.is_ok() {
+            result = self.run_seeds(setup, &runs, SeedShare::AllThatAreLeft);
         }
 
         if let Some(run) = runs.failed_control.take() {
@@ -176,8 +180,10 @@ impl Hunter {
             facts.dropped = runs.dropped().iter().map(ToString::to_string).collect();
         });
 
-        let outcome = self.sweep.results().outcome();
-        swept.or_else(|failure| console::unless_violation(failure, outcome).map(drop))
+        if let Err(failure) = result {
+            console::unless_violation(failure, self.sweep.results().outcome())?;
+        }
+        Ok(())
     }
 
     fn run_seeds(
@@ -339,10 +345,17 @@ fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
         name += &format!(" ({})", run.faults_in_words());
     }
     let line = format!("{name}: {}", run.in_brief());
-    let alike = results.count_where(|cause| Some(&cause.signature) == run.signature.as_ref());
-    let own_pass = u64::from(run.outcome == RunOutcome::Pass);
-    let has_passed_before = results.count(RunOutcome::Pass) > own_pass;
-    if run.counts_as() == RunOutcome::Violation && alike == 1 {
+
+    // The results already include this run.
+    let runs_with_signature =
+        results.count_where(|cause| Some(&cause.signature) == run.signature.as_ref());
+    let passes = results.count(RunOutcome::Pass);
+    let has_passed_before = match run.outcome {
+        RunOutcome::Pass => passes > 1,
+        _ => passes > 0,
+    };
+
+    if run.counts_as() == RunOutcome::Violation && runs_with_signature == 1 {
         // Print each new finding at once, since a long hunt may be killed before its summary.
         console::tell(&line);
     } else if !is_seed && run.outcome == RunOutcome::Pass {

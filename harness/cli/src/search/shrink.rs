@@ -132,10 +132,10 @@ fn conclude(
 
 /// Builds the result of shrinking: the summary, followed by the folder, the timeline and the
 /// finding of the shrunk run.
-fn with_story(summary: ShrinkSummary, again: &DecidedRun) -> Shrunk {
+fn with_story(summary: ShrinkSummary, shrunk_run: &DecidedRun) -> Shrunk {
     let ShrinkSummary { mut text, ending } = summary;
-    let _ = writeln!(text, "  recorded in {}", again.folder().display());
-    let report = again.report();
+    let _ = writeln!(text, "  recorded in {}", shrunk_run.folder().display());
+    let report = shrunk_run.report();
     let brief_text = text.clone();
     let finding = report
         .finding()
@@ -144,15 +144,19 @@ fn with_story(summary: ShrinkSummary, again: &DecidedRun) -> Shrunk {
     // The 2 is for the lines printed afterwards: the report's path and the next command.
     let other_lines =
         text.lines().count() + finding.iter().flat_map(|text| text.lines()).count() + 2;
-    for sentence in again.story_beside(other_lines).into_iter().chain(finding) {
+    for sentence in shrunk_run
+        .story_beside(other_lines)
+        .into_iter()
+        .chain(finding)
+    {
         let _ = writeln!(text, "{sentence}");
     }
-    if let Some(page) = again.page() {
+    if let Some(page) = shrunk_run.page() {
         let _ = writeln!(text, "report: {page}");
     }
     let summary = report.run.as_ref().map(|run| run.summary);
     Shrunk {
-        folder: again.folder().to_owned(),
+        folder: shrunk_run.folder().to_owned(),
         text,
         brief_text,
         fault_names: report.fault_names(),

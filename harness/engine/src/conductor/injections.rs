@@ -422,7 +422,8 @@ impl Injections {
         true
     }
 
-    /// Resolves an injection to an action, if it can begin now.
+    /// Resolves the injection at `index` to an action on particular nodes. The error says why it
+    /// cannot begin now, such as a missing leader or a conflict with a fault that is in effect.
     fn action(&self, index: usize, status: Option<&ClusterStatus>) -> Result<Action, Obstacle> {
         let down = self.down();
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
@@ -437,13 +438,13 @@ impl Injections {
             });
         }
 
-        let own_kind = self.list[index].planned.kind;
-        let own_nodes = self.taken_down(own_kind, &action);
+        let new_kind = self.list[index].planned.kind;
+        let nodes_to_stop = self.taken_down(new_kind, &action);
         for (id, kind, other) in self.in_effect() {
             if action.fights(other)
-                || !own_nodes.is_disjoint(&self.taken_down(kind, other))
+                || !nodes_to_stop.is_disjoint(&self.taken_down(kind, other))
                 || self.declared.conflict(&action, other)
-                || takes_turns(own_kind, kind)
+                || takes_turns(new_kind, kind)
                 || self.strikes_a_second_member(index, id)
             {
                 return Err(Obstacle::Conflicts { id, kind });

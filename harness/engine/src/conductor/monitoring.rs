@@ -47,7 +47,7 @@ impl Conductor {
     /// machine lets them run.
     pub fn awaited_nodes(&self) -> Vec<NodeName> {
         match self.phase {
-            Phase::Healing if self.healed_at.is_some() => self.silent(),
+            Phase::Healing if self.healed_at.is_some() => self.unserved_nodes(),
             Phase::FinalReads if self.behaviours.awaits_final_reads => self.remaining(),
             Phase::Done => self.remaining(),
             _ => self.monitor.majority(self.now),
@@ -194,7 +194,7 @@ impl Conductor {
     }
 
     /// How much longer to wait for nodes that have not served in the plan's time, if at all.
-    pub(super) fn patience_for(&mut self, silent: &[NodeName]) -> Option<Duration> {
+    pub(super) fn extra_wait_for(&mut self, silent: &[NodeName]) -> Option<Duration> {
         let unanswering = silent.iter().filter(|node| !self.is_present(node));
         let silence = Silence {
             nodes: silent.to_vec(),

@@ -80,7 +80,7 @@ impl Conductor {
             self.lower_rate.note_waiting(is_late);
         }
 
-        let mut unserved_nodes = self.silent();
+        let mut unserved_nodes = self.unserved_nodes();
         if unserved_nodes.is_empty() {
             self.monitor.recovered(self.now);
             let after = self.now.since(healed_at);
@@ -92,12 +92,12 @@ impl Conductor {
         }
 
         // The time is up, but a node that was not asked in time could not have answered.
-        unserved_nodes.retain(|name| self.had_time(name));
+        unserved_nodes.retain(|name| self.was_asked_in_time(name));
         if unserved_nodes.is_empty() && self.may_ask_longer() {
             self.deadline = self.now + ASKING_STEP;
             return;
         }
-        if let Some(longer) = self.patience_for(&unserved_nodes) {
+        if let Some(longer) = self.extra_wait_for(&unserved_nodes) {
             self.deadline = self.now + longer;
             return;
         }
@@ -187,7 +187,7 @@ impl Conductor {
 
     /// The nodes that have not served since the last heal. A real node that has crashed is not
     /// awaited, since the run has its finding.
-    pub(super) fn silent(&self) -> Vec<NodeName> {
+    pub(super) fn unserved_nodes(&self) -> Vec<NodeName> {
         let mut silent = self.remaining();
         let has_served = |name: &NodeName| self.has_program || self.served.contains(name);
         silent.retain(|name| !(has_served(name) && self.is_present(name)));
@@ -206,7 +206,7 @@ impl Conductor {
 
     /// Whether a node was asked in the first half of the time that it has to serve again, or would
     /// have been if clients did not still wait for answers. A node that is not asked cannot answer.
-    pub(super) fn had_time(&self, node: &NodeName) -> bool {
+    pub(super) fn was_asked_in_time(&self, node: &NodeName) -> bool {
         let half = self.deadline - self.plan.recovery / 2;
         let asked = self.asked.get(node).is_some_and(|asked| *asked <= half);
         self.has_program || asked || self.processes.any_open_since(half)

@@ -95,7 +95,7 @@ impl<'a> Chain<'a> {
             cuts.retain(|cut| matches!(cut, Strike::Isolate | Strike::Pause | Strike::Mute));
         }
 
-        // A scenario that limits the lengths of faults rules out that they stay.
+        // A held fault outlasts its duration, so a scenario that limits durations has none.
         let mut hold_percent = 0;
         if run.recipe.holds && run.hunt.bounds.are_open() {
             hold_percent = chance.one_of(HOLD_PERCENTS);
@@ -182,6 +182,8 @@ impl<'a> Chain<'a> {
     /// Draws the trigger that begins an episode of faults after a time without any. On real servers
     /// an episode has a time limit: they have many rare events while they restart, so each kill
     /// would provoke the next and keep them down.
+    ///
+    /// Times without a unit are in thousandths of a failover.
     pub(super) fn after_calm(&mut self, strike: Vec<Strike>) -> Trigger {
         const SIMULATED_CALM: RangeInclusive<u64> = 100..=1_200;
         const SIMULATED_EPISODE: RangeInclusive<u64> = 1_000..=16_000;
@@ -240,6 +242,8 @@ impl<'a> Chain<'a> {
 
     /// Draws three triggers that fire at rare events of nodes: one for kills, one for network
     /// faults and pauses, and one for admin requests.
+    ///
+    /// The ranges of time are in thousandths of a failover.
     fn at_rare_events(&mut self) -> [Trigger; 3] {
         /// A brief chain of faults hits the first events of an episode, and leaves time for many
         /// episodes. A long one reaches the states that only many faults in a row build.

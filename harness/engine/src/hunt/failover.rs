@@ -19,8 +19,9 @@ const GAP: Duration = Duration::from_secs(1);
 /// The status is polled ten times a second, so nothing shorter can be measured.
 const FAILOVER_MIN: Duration = Duration::from_millis(100);
 
-/// The runs that measure the failover: the scenario under a light load, with one of the `faults`
-/// that depose the leader. It takes the first of those that the bounds let last the longest.
+/// Builds the scenarios that measure the failover time, each with a longer fault than the last.
+/// They depose the leader under a light load, with the one of `faults` that `bounds` lets last
+/// longest.
 pub(super) fn runs(
     scenario: &Scenario,
     usual: &Plan,

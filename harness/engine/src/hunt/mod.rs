@@ -96,7 +96,9 @@ impl Hunt {
 
         // Drawn faults keep their distance from an excuse, so that some time is left to judge.
         let findings = &mut scenario.keys.findings;
-        findings.spaced |= !findings.excuses.is_empty() && scenario.draft.injections.is_none();
+        if !findings.excuses.is_empty() && scenario.draft.injections.is_none() {
+            findings.spaced = true;
+        }
 
         // The target's choices yield to the settings of the scenario and the profile, and the sizes
         // in `[hunt]` yield to the scenario's `nodes`.
@@ -111,20 +113,7 @@ impl Hunt {
             keys.nodes.clear();
         }
 
-        // A small cluster has three nodes, or as near to three as the scenario and target allow.
-        let nearest_to_three = keys
-            .nodes
-            .iter()
-            .copied()
-            .min_by_key(|nodes| nodes.abs_diff(3));
-        // Listed faults that take a minority of the usual nodes could take a majority of fewer.
-        let nodes_of_listed_faults = draft.injections.as_ref().map(|_| usual.nodes);
-        let given_nodes = draft.nodes.or(nearest_to_three).or(nodes_of_listed_faults);
-        let mut small = scenario.clone();
-        small.draft.nodes = given_nodes.or(profile.nodes).or(Some(3));
-        let few_nodes = small
-            .resolve(&target)
-            .map_or(usual.nodes, |plan| plan.nodes);
+        let few_nodes = Hunt::small_cluster_size(&scenario, &target, &usual, &keys.nodes);
 
         let repertoire = Repertoire::new(&scenario, &target, &usual);
         let known_patterns = keys
@@ -146,15 +135,41 @@ impl Hunt {
             promises: Promises::default(),
         };
 
-        // Try the variables, sizes and settings now, so that a mistake shows before the first run.
-        for name in hunt.keys.variables.keys() {
-            hunt.usual.clone().set_variable(name, "")?;
-        }
-        hunt.check_sizes()?;
-        let mut with_all_choices = hunt.scenario.clone();
-        hunt.choose_settings(&mut with_all_choices, 100, 0);
-        with_all_choices.resolve(&hunt.target)?;
+        hunt.check_choices()?;
         Ok(hunt)
+    }
+
+    /// Tries the variables, sizes and settings that the hunt may draw, so that a mistake shows
+    /// before the first run.
+    fn check_choices(&self) -> Result<(), PlanError> {
+        for name in self.keys.variables.keys() {
+            self.usual.clone().set_variable(name, "")?;
+        }
+        self.check_sizes()?;
+        let mut with_all_choices = self.scenario.clone();
+        self.choose_settings(&mut with_all_choices, 100, 0);
+        with_all_choices.resolve(&self.target)?;
+        Ok(())
+    }
+
+    /// Chooses the size of a small cluster: three nodes, or as near to three as the scenario, the
+    /// target and the `sizes` of `[hunt]` allow.
+    fn small_cluster_size(
+        scenario: &Scenario,
+        target: &TargetInfo,
+        usual: &RunSpec,
+        sizes: &[u32],
+    ) -> u32 {
+        let draft = &scenario.draft;
+        let profile = target.profile_of(usual.mode.as_deref());
+
+        let nearest_to_three = sizes.iter().copied().min_by_key(|nodes| nodes.abs_diff(3));
+        // Listed faults that take a minority of the usual nodes could take a majority of fewer.
+        let nodes_of_listed_faults = draft.injections.as_ref().map(|_| usual.nodes);
+        let given_nodes = draft.nodes.or(nearest_to_three).or(nodes_of_listed_faults);
+        let mut small = scenario.clone();
+        small.draft.nodes = given_nodes.or(profile.nodes).or(Some(3));
+        small.resolve(target).map_or(usual.nodes, |plan| plan.nodes)
     }
 
     fn check_sizes(&self) -> Result<(), PlanError> {

@@ -91,20 +91,26 @@ pub(super) struct RunRecipe {
 }
 
 impl RunRecipe {
-    /// The choices as they are dealt, before they are fitted to each other and to a scenario.
+    /// Chooses the properties of a seed's run, before they are fitted to each other and to a
+    /// scenario.
+    ///
+    /// Each property has a shuffled deck in which every value has a fixed number of cards, and
+    /// consecutive seeds take consecutive cards. Unlike independent draws, this gives each value
+    /// its share within a few seeds. The opening is the run's style of faults.
     pub(super) fn dealt(dealer: Dealer) -> Self {
         let openings = OPENINGS.iter();
         let openings = Vec::from_iter(openings.map(|opening| (*opening, opening.row().cards)));
-        let mut cards = dealer.shuffled(&openings, "hunt openings");
+        let mut deck = dealer.shuffled(&openings, "hunt openings");
         // A short hunt of real servers makes only a few runs, so their order matters.
         if !dealer.is_simulated {
-            cards.sort_by_key(|card| card.value.row().order_of(card.number));
+            deck.sort_by_key(|card| card.value.row().order_of(card.number));
         }
-        let card = dealer.take(&cards);
+        let card = dealer.take(&deck);
 
-        let place = dealer.seed % ROUND;
+        // Some openings give way to another in the second half of each round of seeds.
+        let is_second_half = dealer.seed % ROUND >= DECK;
         let opening = match card.value.row().in_longer_runs {
-            Some(other) if place >= DECK => other,
+            Some(replacement) if is_second_half => replacement,
             _ => card.value,
         };
         let is_dense = dealer.deal(IS_DENSE, "hunt rates");

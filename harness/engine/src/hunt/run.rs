@@ -37,8 +37,9 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Deals the recipe of a seed. A choice that the scenario rules out is replaced by a common
-    /// one.
+    /// Chooses the cluster size, length and recipe of a seed's run. The recipe has the style of
+    /// faults (`opening`), the events that trigger further faults (`moment`), and the mix of calls.
+    /// A choice that the scenario rules out is replaced by a common one.
     pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
         let recipe = RunRecipe::dealt(hunt.dealer(seed));
         let drawn_time = recipe.length.time(hunt.failover());
@@ -53,6 +54,7 @@ impl<'a> Run<'a> {
             nodes: nodes(hunt, sizes, &mut Chance::new(seed, "hunt nodes")),
             time: hunt.scenario.draft.time.unwrap_or(drawn_time),
         };
+
         let opening = run.fitting_opening();
         run = run.sized_for(opening);
         let mut fitted = RunRecipe {
@@ -67,11 +69,14 @@ impl<'a> Run<'a> {
             run.recipe.moment = StrikeAt::Never;
         }
 
-        run.recipe.is_steady |= !run.may_calm();
+        // A run that is not steady lowers its rate between faults, and may then last longer.
+        if !run.may_calm() {
+            run.recipe.is_steady = true;
+        }
         if !run.recipe.is_steady && hunt.has_lengths() {
             let failovers = hunt.failover().saturating_mul(CALM_FAILOVERS);
-            let worthwhile = failovers.clamp(*CALM_TIME.start(), *CALM_TIME.end());
-            run.time = run.time.max(worthwhile);
+            let min_time = failovers.clamp(*CALM_TIME.start(), *CALM_TIME.end());
+            run.time = run.time.max(min_time);
         }
         run
     }

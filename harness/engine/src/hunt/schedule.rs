@@ -51,7 +51,8 @@ impl Run<'_> {
         }
     }
 
-    /// Draws a nemesis of a few kinds, with the durations and gaps that the scenario leaves open.
+    /// Draws the settings of a random fault schedule with a few kinds of faults. It keeps the
+    /// durations, gaps and overlap that the scenario sets. Times are in thousandths of a failover.
     fn few_kinds(&self) -> Option<NemesisDraft> {
         const KINDS: RangeInclusive<u32> = 2..=7;
         /// The middles of the run's ranges, which reach from half of their middle to twice that.

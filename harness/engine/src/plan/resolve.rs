@@ -100,9 +100,9 @@ impl Scenario {
 
         // The first validation did not see the injections.
         spec.validate()?;
-        // These checks spare stored plans, which name both their version and `start_wait`. A
-        // scenario hardly ever names both.
-        if draft.version.is_none() || draft.start_wait.is_none() {
+        // A stored plan names both its version and `start_wait`, and a scenario hardly ever does.
+        let is_stored_plan = draft.version.is_some() && draft.start_wait.is_some();
+        if !is_stored_plan {
             spec.check_unstored()?;
         }
         spec.check_events()?;
@@ -124,15 +124,15 @@ impl RunSpec {
         profile: &NemesisDraft,
         target: &TargetInfo,
     ) -> Result<Vec<PlannedInjection>, PlanError> {
-        let mut named: BTreeSet<FaultKind> = BTreeSet::new();
+        let mut requested_kinds: BTreeSet<FaultKind> = BTreeSet::new();
         if let Some(chosen) = chosen {
             for kind in chosen.kinds.iter().flatten() {
                 large_enough(*kind, self.nodes)?;
-                named.insert(*kind);
+                requested_kinds.insert(*kind);
             }
-            named.extend(chosen.weights.keys());
+            requested_kinds.extend(chosen.weights.keys());
         }
-        for kind in &named {
+        for kind in &requested_kinds {
             self.supports(target, *kind)?;
         }
 
@@ -143,11 +143,11 @@ impl RunSpec {
         let mut params = self.nemesis(&draft, commands, target)?;
         // Faults that a lab gained later come only if named, so that seeds keep their schedules.
         let lab = self.lab_kind().row();
-        params
-            .weights
-            .retain(|kind, _| named.contains(kind) || !lab.named_only.contains(&kind.needs()));
+        params.weights.retain(|kind, _| {
+            requested_kinds.contains(kind) || !lab.named_only.contains(&kind.needs())
+        });
 
-        let mut drawn = nemesis::schedule_up_to(
+        let mut schedule = nemesis::schedule_up_to(
             nemesis::INJECTIONS_MAX,
             self.seed,
             &params,
@@ -156,11 +156,11 @@ impl RunSpec {
             self.time,
         )
         .ok_or_else(|| too_many_faults(self.time))?;
-        self.name_nodes_of(&mut drawn);
+        self.name_nodes_of(&mut schedule);
 
         // The schedule knows only the names of the user's faults, and not whether they have a heal.
         let declared = self.declared_faults();
-        for injection in &mut drawn {
+        for injection in &mut schedule {
             if let Fault::Command { name, node } = &injection.fault {
                 injection.fault = declared.planned(name.clone(), node.clone());
                 if injection.fault.is_instant() {
@@ -170,19 +170,19 @@ impl RunSpec {
         }
 
         let speaks_maelstrom = lab.nodes == NodeSource::Stdio;
-        if speaks_maelstrom && !named.contains(&FaultKind::LossyLinks) {
-            nemesis::never_twice(&mut drawn);
+        if speaks_maelstrom && !requested_kinds.contains(&FaultKind::LossyLinks) {
+            nemesis::never_twice(&mut schedule);
         }
 
         // A run that is meant to have faults must not pass without any.
         let nothing_offered = draft.kinds.is_none() && target.faults.is_empty();
-        if drawn.is_empty() && !draft.is_none() && !nothing_offered {
+        if schedule.is_empty() && !draft.is_none() && !nothing_offered {
             return Err(PlanError::NoFaultFits {
                 time: span::format(self.time),
                 nodes: self.nodes,
             });
         }
-        Ok(drawn)
+        Ok(schedule)
     }
 
     /// The parameters from which a schedule of faults is drawn: the possible kinds with their

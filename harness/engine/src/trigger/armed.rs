@@ -115,7 +115,7 @@ struct Deferred {
     decision: Decision,
     /// A sample of the kind of event that the deferred fault waits for; `None` for any event.
     awaited: Option<NodeEvent>,
-    to_pass: u64,
+    events_to_skip: u64,
     until: Nanos,
 }
 
@@ -223,7 +223,8 @@ impl ArmedTriggers {
             return Vec::new();
         }
 
-        // A held sync is reported again when it goes on, and the other triggers see it then.
+        // A disk call that has not begun concerns only triggers on `before`. A sync is reported
+        // again when it goes on, and the other triggers see it then.
         if let NodeEvent::Before { call, files, .. } = event {
             let Some(index) = self.count_call(now, node, *call, files) else {
                 return Vec::new();
@@ -236,13 +237,14 @@ impl ArmedTriggers {
 
         self.note_send(node, event);
         // A fault that was deferred earlier may be waiting for this event.
-        let mut decisions: Vec<Decision> = self.due(now, node, event).into_iter().collect();
+        let mut decisions: Vec<Decision> =
+            self.take_deferred(now, node, event).into_iter().collect();
         let rare = self
             .rarity
             .as_mut()
             .and_then(|rarity| rarity.count(now, node, event, self.episodes));
 
-        let mut is_struck = false;
+        let mut has_fired = false;
         for index in 0..self.triggers.len() {
             if self.triggers[index].yields_to(&self.earlier, now) {
                 continue;
@@ -255,19 +257,23 @@ impl ArmedTriggers {
 
             // A trigger on `calm` begins an episode, preferably at the leader. The others fire only
             // until that episode ends.
-            let is_in_time = armed.episode_end.is_none_or(|end| now <= end);
-            let weight = match &trigger.on {
+            let is_in_episode = armed.episode_end.is_none_or(|end| now <= end);
+            let weight_percent = match &trigger.on {
                 EventPattern::Calm(needed) if calm < *needed || !self.calm.has(trigger.awaits) => 0,
                 EventPattern::Calm(_) if self.leader == Some(node) => 100,
                 EventPattern::Calm(_) => FOLLOWER_WEIGHT,
-                EventPattern::Rare(_) if is_in_time => rare.as_ref().map_or(0, |rare| rare.weight),
-                pattern if is_in_time && is_met(pattern, event) => 100,
+                EventPattern::Rare(_) if is_in_episode => {
+                    rare.as_ref().map_or(0, |rare| rare.weight)
+                }
+                pattern if is_in_episode && is_met(pattern, event) => 100,
                 _ => 0,
             };
 
             // Both factors are percentages, so their product is in ten-thousandths.
-            if weight > 0 && self.chance.below(10_000) < u64::from(weight * trigger.percent) {
-                is_struck = true;
+            if weight_percent > 0
+                && self.chance.below(10_000) < u64::from(weight_percent * trigger.percent)
+            {
+                has_fired = true;
                 decisions.extend(self.fire(index, now, node, event));
             }
         }
@@ -275,7 +281,7 @@ impl ArmedTriggers {
         if let Some(rarity) = &mut self.rarity
             && let Some(rare) = rare
         {
-            rarity.note(rare.signature, is_struck);
+            rarity.note(rare.signature, has_fired);
         }
         decisions
     }
@@ -362,7 +368,7 @@ impl ArmedTriggers {
 
     /// Takes the deferred fault that waits for this event of `node`, unless it has expired or has
     /// more events to skip.
-    fn due(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Option<Decision> {
+    fn take_deferred(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Option<Decision> {
         let is_alike = |other: &NodeEvent| discriminant(other) == discriminant(event);
         let is_output = matches!(
             event,
@@ -376,8 +382,8 @@ impl ArmedTriggers {
         let deferred = slot.as_mut();
         let deferred =
             deferred.filter(|deferred| deferred.awaited.as_ref().is_none_or(is_alike))?;
-        if deferred.to_pass > 0 {
-            deferred.to_pass -= 1;
+        if deferred.events_to_skip > 0 {
+            deferred.events_to_skip -= 1;
             return None;
         }
         slot.take().map(|deferred| deferred.decision)
@@ -418,6 +424,14 @@ impl ArmedTriggers {
             return Some(decision);
         }
 
+        let until = now + trigger.duration.min;
+        self.defer(decision, node, receiver, until);
+        None
+    }
+
+    /// Makes a fault wait for a later event of a randomly chosen kind. The fault expires at
+    /// `until`.
+    fn defer(&mut self, decision: Decision, node: usize, receiver: Option<usize>, until: Nanos) {
         // After a send, the fault may also wait for the receiver's next event, which shows that the
         // message has arrived. An index past the end of `awaitable` stands for that choice.
         let choices = self.awaitable.len() + usize::from(receiver.is_some());
@@ -429,10 +443,9 @@ impl ArmedTriggers {
         self.deferred[watched] = Some(Deferred {
             decision,
             awaited,
-            to_pass: self.chance.log_uniform(1, PASSED_MAX + 1) - 1,
-            until: now + trigger.duration.min,
+            events_to_skip: self.chance.log_uniform(1, PASSED_MAX + 1) - 1,
+            until,
         });
-        None
     }
 
     /// Begins an episode of faults for one group of triggers: resets their counters, and draws how
@@ -463,16 +476,16 @@ impl ArmedTriggers {
             Some(receiver) if hits_receiver => receiver,
             _ => node,
         };
-        let count = self.nodes.len();
+        let node_count = self.nodes.len();
         // A fault that lasts until its node has missed updates spares the leader: it needs updates,
         // and some systems never replace their leader.
         let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
         if spares_leader {
-            victim = (victim + 1) % count;
+            victim = (victim + 1) % node_count;
         }
 
         // A strike at a single link needs the node at its other end.
-        let any_other = (victim + 1 + chance.index(count - 1)) % count;
+        let any_other = (victim + 1 + chance.index(node_count - 1)) % node_count;
         let peer = match receiver {
             Some(receiver) if !spares_leader && !hits_receiver && chance.percent(50) => receiver,
             _ => any_other,
@@ -484,40 +497,17 @@ impl ArmedTriggers {
         // exactly.
         let hits_group = trigger.group > 0
             && chance.percent(trigger.group)
-            && strike.can_hit(group.len(), count);
+            && strike.can_hit(group.len(), node_count);
         let victims = if hits_group { group } else { vec![victim] };
 
         let duration = span(chance, trigger.duration);
-        let node_for = |aim| match (aim, self.leader) {
-            (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
-            // Without a known leader this selector resolves to no node, and the fault is dropped.
-            (_, None) => Selector::Leader,
-            (Aim::Leader, Some(leader)) => Selector::Node(self.nodes[leader].clone()),
-            (Aim::Follower, Some(leader)) => {
-                let follower = if leader == victim { any_other } else { victim };
-                Selector::Node(self.nodes[follower].clone())
-            }
-        };
-        // The strike alone gives no fault if that depends on the leader or on the scenario.
         let fault = match strike.fault(&self.nodes, &victims, peer, duration, chance) {
             Some(fault) => fault,
-            None if strike == Strike::Transfer => Fault::Transfer {
-                to: node_for(Aim::Follower),
-            },
-            None if strike == Strike::CutService => {
-                let service = Selector::any_service(self.declared.services(), chance);
-                let groups = vec![vec![node_for(Aim::Any)], vec![service]];
-                Fault::Partition { groups }
-            }
-            None => {
-                let commands = self.declared.commands(&trigger.faults);
-                let (name, aim) = commands
-                    .get(chance.index(commands.len()))
-                    .cloned()
-                    .unwrap_or_default();
-                self.declared.planned(name, node_for(aim))
-            }
+            None => self.draw_dependent_fault(index, strike, victim, any_other),
         };
+
+        let trigger = &self.triggers[index].trigger;
+        let chance = &mut self.chance;
 
         let duration = if fault.is_instant() {
             Duration::ZERO
@@ -542,6 +532,48 @@ impl ArmedTriggers {
             max_removed: trigger.max_removed,
             holds: trigger.holds > 0 && chance.percent(trigger.holds),
             spacing: trigger.spacing(),
+        }
+    }
+
+    /// Draws the fault for a strike that depends on the leader or on the scenario: a transfer of
+    /// leadership, a cut from a service, or a command of the user. A fault for a follower hits
+    /// `any_other` if `victim` leads.
+    fn draw_dependent_fault(
+        &mut self,
+        index: usize,
+        strike: Strike,
+        victim: usize,
+        any_other: usize,
+    ) -> Fault {
+        let chance = &mut self.chance;
+        let node_for = |aim| match (aim, self.leader) {
+            (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
+            // Without a known leader this selector resolves to no node, and the fault is dropped.
+            (_, None) => Selector::Leader,
+            (Aim::Leader, Some(leader)) => Selector::Node(self.nodes[leader].clone()),
+            (Aim::Follower, Some(leader)) => {
+                let follower = if leader == victim { any_other } else { victim };
+                Selector::Node(self.nodes[follower].clone())
+            }
+        };
+
+        match strike {
+            Strike::Transfer => Fault::Transfer {
+                to: node_for(Aim::Follower),
+            },
+            Strike::CutService => {
+                let service = Selector::any_service(self.declared.services(), chance);
+                let groups = vec![vec![node_for(Aim::Any)], vec![service]];
+                Fault::Partition { groups }
+            }
+            _ => {
+                let commands = self.declared.commands(&self.triggers[index].trigger.faults);
+                let (name, aim) = commands
+                    .get(chance.index(commands.len()))
+                    .cloned()
+                    .unwrap_or_default();
+                self.declared.planned(name, node_for(aim))
+            }
         }
     }
 }

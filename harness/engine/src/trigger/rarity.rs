@@ -199,13 +199,14 @@ impl Rarity {
                 unreachable!("only their own triggers see held calls and requests")
             }
             NodeEvent::Answer => (Output::Answer, None),
-            NodeEvent::Sync { bytes } => {
-                (Output::Sync(class(*bytes, &mut self.smallest_sync)), None)
-            }
+            NodeEvent::Sync { bytes } => (
+                Output::Sync(size_class(*bytes, &mut self.smallest_sync)),
+                None,
+            ),
             NodeEvent::Send { to, bytes, .. } => {
                 let output = match form {
                     Some(form) => Output::Message(form),
-                    None => Output::Send(class(*bytes, &mut self.smallest_send)),
+                    None => Output::Send(size_class(*bytes, &mut self.smallest_send)),
                 };
                 (output, Some(*to))
             }
@@ -258,7 +259,7 @@ impl Rarity {
     }
 }
 
-fn class(bytes: usize, smallest: &mut usize) -> SizeClass {
+fn size_class(bytes: usize, smallest: &mut usize) -> SizeClass {
     *smallest = bytes.min(*smallest);
     if bytes <= smallest.saturating_mul(2) {
         SizeClass::Small

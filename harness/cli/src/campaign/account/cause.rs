@@ -170,7 +170,7 @@ impl Cause {
     }
 
     /// Whether these runs still count if another attempt at the shard passes the same seeds.
-    pub(super) fn stands(&self) -> bool {
+    pub(super) fn survives_retry(&self) -> bool {
         self.outcome > RunOutcome::Broken || self.open
     }
 

@@ -42,7 +42,7 @@ pub(crate) struct Attempts(pub(crate) BTreeMap<u32, Attempt>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Need {
     Nothing,
-    Time,
+    Wait,
     /// Submit another attempt, with this number.
     Retry(u32),
 }
@@ -100,9 +100,9 @@ impl Attempts {
         match state {
             // Wait even if an attempt looks final: the log of an earlier attempt may still be
             // unread.
-            ShardState::Running => Need::Time,
+            ShardState::Running => Need::Wait,
             _ if self.0.values().any(Attempt::is_final) => Need::Nothing,
-            ShardState::Waiting(_) => Need::Time,
+            ShardState::Waiting(_) => Need::Wait,
             ShardState::Cancelled => Need::Nothing,
             // The pod was deleted along with its log. It had passed, so a retry can hide no
             // finding.
@@ -177,7 +177,7 @@ mod tests {
         assert_eq!(need(&[(RunOutcome::Pass, false, Some(2))]), Need::Nothing);
         assert_eq!(need(&[]), Need::Nothing);
         assert_eq!(attempts(&[]).need(&ShardState::Passed), Need::Retry(2));
-        assert_eq!(attempts(&[killed]).need(&ShardState::Running), Need::Time);
+        assert_eq!(attempts(&[killed]).need(&ShardState::Running), Need::Wait);
         assert_eq!(
             attempts(&[killed]).need(&ShardState::Cancelled),
             Need::Nothing

@@ -105,7 +105,7 @@ impl<'a> Watch<'a> {
             .any(|state| *state == ShardState::Running);
         for shard in 1..=self.job.shards {
             let need = self.need(shard);
-            let is_attempt_over = need != Need::Time;
+            let is_attempt_over = need != Need::Wait;
             for trouble in self.shards[&shard].troubles(is_attempt_over) {
                 self.tell_once(format!("shard {shard}/{}, {trouble}", self.job.shards));
             }
@@ -253,7 +253,7 @@ impl<'a> Watch<'a> {
                     why: format!("{name} {why}"),
                 });
             }
-            let is_attempt_over = self.need(shard) != Need::Time;
+            let is_attempt_over = self.need(shard) != Need::Wait;
             let troubles = attempts.troubles(is_attempt_over);
             notes.extend(troubles.iter().map(|trouble| format!("{name}, {trouble}")));
         }

@@ -38,7 +38,7 @@ struct Progress {
     candidates: Candidates,
     runs: u64,
     /// After how many runs the next sample is taken.
-    sample_due: u64,
+    next_sample_at: u64,
 }
 
 impl RaceSearch {
@@ -49,8 +49,11 @@ impl RaceSearch {
         }
     }
 
-    /// Makes the run with this number. If its plan has breakpoints, it gets others, and a sample
-    /// may be taken first. A sample that does not pass takes the place of the run.
+    /// Makes repeat `number` of a plan. If the plan provokes a race with breakpoints, they are
+    /// chosen anew, because a rebuild moves every instruction.
+    ///
+    /// The candidates come from sampling runs, which single-step the program and are made at
+    /// growing intervals. A sampling run that does not pass is returned in place of the repeat.
     pub(super) fn perform(
         &self,
         plan: RunSpec,
@@ -61,12 +64,12 @@ impl RaceSearch {
             return perform(plan);
         }
 
-        let old = plan.virtual_lab().breakpoints().to_vec();
+        let old_breakpoints = plan.virtual_lab().breakpoints().to_vec();
         let plan = races::searching(plan)?;
 
-        // The other jobs wait for the sample, since they have nothing to deal without it.
+        // The other jobs wait for the sample, since they have no breakpoints without it.
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
-        if progress.runs >= progress.sample_due {
+        if progress.runs >= progress.next_sample_at {
             console::progress("preparing the search for races");
             let run = perform(races::sampling(&plan, SAMPLE_STEPS, None))?;
             let Some(sample) = &run.sample else {
@@ -80,27 +83,28 @@ impl RaceSearch {
             }
 
             progress.candidates.add(sample);
-            let is_first = progress.sample_due == 0;
-            progress.sample_due = FIRST_SAMPLE_SERVES.max(2 * progress.runs);
+            let is_first_sample = progress.next_sample_at == 0;
+            progress.next_sample_at = FIRST_SAMPLE_SERVES.max(2 * progress.runs);
             if run.outcome != RunOutcome::Pass {
                 return Ok(run);
             }
             discard(&run)?;
 
             // Where one finding settles the matter, first look near the old address.
-            if is_first
+            if is_first_sample
                 && self.looks_nearby
-                && let [old] = &old[..]
-                && let Some(red) = look_nearby(&plan, old, &progress.candidates, perform)?
+                && let [old_address] = &old_breakpoints[..]
+                && let Some(failed_run) =
+                    look_nearby(&plan, old_address, &progress.candidates, perform)?
             {
-                return Ok(red);
+                return Ok(failed_run);
             }
         }
 
         progress.runs += 1;
-        let dealt = progress.candidates.deal(&plan, number);
+        let with_breakpoints = progress.candidates.deal(&plan, number);
         drop(progress);
-        perform(dealt)
+        perform(with_breakpoints)
     }
 }
 

@@ -153,6 +153,7 @@ impl Results {
         Some(cause)
     }
 
+    /// Builds the record of a run that did not pass, with the command that repeats it.
     fn found(&self, run: &RunResult) -> Found {
         let unnamed = || (run.outcome.name().to_owned(), String::new());
         let (mut finding, mut what) = run.cause.clone().unwrap_or_else(unnamed);
@@ -184,7 +185,7 @@ impl Results {
             is_partly_shrunk: false,
             continued: None,
         };
-        found.command = self.subject.again(&found);
+        found.command = self.subject.repeat_command(&found);
         found
     }
 }

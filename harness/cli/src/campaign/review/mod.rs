@@ -131,23 +131,27 @@ impl<'a> Review<'a> {
             None => RunsOf::All,
         };
         for finding in self.findings.iter_mut().chain(&mut self.known) {
-            let part = match &finding.cause.known {
+            let counted_runs = match &finding.cause.known {
                 Some(known) => RunsOf::Entry(&known.entry),
                 None => outside_known_bugs,
             };
-            finding.trend =
-                TrackedFinding::new(&finding.cause.signature, part, &hunts).through(&hunts);
+            finding.trend = TrackedFinding::new(&finding.cause.signature, counted_runs, &hunts)
+                .trend_over(&hunts);
         }
 
         // This hunt also lacks an earlier finding if `hunt.known` now covers all runs that have it.
         let sightings: BTreeMap<_, _> = earlier.iter().flat_map(|hunt| &hunt.findings).collect();
         for (signature, sighting) in sightings {
-            let part = match this_hunt.findings.get(signature) {
+            let counted_runs = match this_hunt.findings.get(signature) {
                 None => RunsOf::All,
-                Some(now) if now.runs == total(now.known.values().copied()) => outside_known_bugs,
+                Some(current) if current.runs == total(current.known.values().copied()) => {
+                    outside_known_bugs
+                }
                 Some(_) => continue,
             };
-            if let Some(trend) = TrackedFinding::new(signature, part, &hunts).through(&hunts) {
+            if let Some(trend) =
+                TrackedFinding::new(signature, counted_runs, &hunts).trend_over(&hunts)
+            {
                 self.earlier_findings.push(EarlierFinding {
                     kind: sighting.kind.clone(),
                     signature: signature.clone(),

@@ -103,10 +103,10 @@ struct Episode<'a> {
     /// The later hunts that could have shown the finding, and did not.
     absent: Vec<&'a HuntRecord>,
     /// For how many hunts the finding has been gone.
-    gone_for: u64,
+    hunts_gone: u64,
     /// How many hunts in a row could not count against the finding, because their scenario or
     /// options differed.
-    untested_for: u64,
+    hunts_untested: u64,
     has_returned: bool,
 }
 
@@ -123,22 +123,28 @@ impl<'f> TrackedFinding<'f> {
         }
     }
 
-    /// The finding's trend at the last of these hunts. `None` if none had it, or if it is long
-    /// gone.
-    pub(super) fn through(self, hunts: &[&HuntRecord]) -> Option<Trend> {
+    /// Classifies the finding as new, ongoing, unseen or gone at the last of `hunts`, and adds the
+    /// counts behind that. Returns `None` if no hunt had it, or if it has been gone or untested for
+    /// too long to be listed.
+    pub(super) fn trend_over(self, hunts: &[&HuntRecord]) -> Option<Trend> {
         let episode = self.last_episode(hunts);
         let latest = *hunts.last()?;
         let first = *episode.present.first()?;
         let (last_with_finding, earlier_hunts) = episode.present.split_last()?;
 
-        // `gone_for` counts hunts. It is 0 until enough runs have passed to call the finding gone.
-        let mark = match episode.gone_for {
-            0 if episode.untested_for > GONE_LISTED => return None,
-            0 if !self.shows_in(latest) => Mark::Unseen,
-            0 if earlier_hunts.is_empty() => Mark::New,
-            0 => Mark::Ongoing,
-            1..=GONE_LISTED => Mark::Gone,
-            _ => return None,
+        // The finding is gone once enough runs have passed without it.
+        let is_gone = episode.hunts_gone > 0;
+        if episode.hunts_gone > GONE_LISTED || (!is_gone && episode.hunts_untested > GONE_LISTED) {
+            return None;
+        }
+        let mark = if is_gone {
+            Mark::Gone
+        } else if !self.shows_in(latest) {
+            Mark::Unseen
+        } else if earlier_hunts.is_empty() {
+            Mark::New
+        } else {
+            Mark::Ongoing
         };
 
         let rates = self.rates_by_kind(&episode);
@@ -183,23 +189,23 @@ impl<'f> TrackedFinding<'f> {
         for &hunt in hunts {
             if self.shows_in(hunt) {
                 // A finding that shows after it was gone is new again.
-                if episode.gone_for > 0 {
+                if episode.hunts_gone > 0 {
                     episode = Episode::default();
                     episode.has_returned = true;
                 }
                 // The bug was there in the hunts that missed it, so they count for its rate.
                 episode.present.append(&mut episode.absent);
                 episode.present.push(hunt);
-                episode.untested_for = 0;
-            } else if episode.gone_for > 0 {
-                episode.gone_for += 1;
+                episode.hunts_untested = 0;
+            } else if episode.hunts_gone > 0 {
+                episode.hunts_gone += 1;
             } else if let Some(last) = episode.present.last() {
                 // A hunt with another scenario or other options cannot count against the finding.
                 if !hunt.differences_from(last).is_empty() {
-                    episode.untested_for += 1;
+                    episode.hunts_untested += 1;
                     continue;
                 }
-                episode.untested_for = 0;
+                episode.hunts_untested = 0;
                 episode.absent.push(hunt);
 
                 // The finding is gone once too many runs have passed for its earlier rate.
@@ -207,7 +213,7 @@ impl<'f> TrackedFinding<'f> {
                 let since = RunsSince::of(&episode.absent, &rates);
                 let rate = self.rate_to_beat(&episode, &rates);
                 if rate.has_fallen_after(since.passed, since.open) {
-                    episode.gone_for = 1;
+                    episode.hunts_gone = 1;
                 }
             }
         }
@@ -477,7 +483,7 @@ mod tests {
         let nights = (1..).zip(nights.split(" | "));
         let hunts = Vec::from_iter(nights.map(|(night, words)| hunt_with_kinds(night, words)));
         let hunts = Vec::from_iter(&hunts);
-        let Some(trend) = TrackedFinding::new("crash", part, &hunts).through(&hunts) else {
+        let Some(trend) = TrackedFinding::new("crash", part, &hunts).trend_over(&hunts) else {
             return "not listed".to_owned();
         };
         let Rate { hits, runs } = trend.rate;

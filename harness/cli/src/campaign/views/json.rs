@@ -118,7 +118,7 @@ struct HuntJson<'a> {
     started: &'a str,
     /// The commit that was checked out. If shards differ in that, all are named.
     commit: Option<String>,
-    /// The outcome of each run that came before the seeds.
+    /// The outcome of each preliminary run.
     first_runs: BTreeMap<FirstRun, RunOutcome>,
     /// The seeds that `--for` cut short before they had a symptom.
     unfinished: BTreeSet<u64>,
@@ -129,6 +129,9 @@ struct HuntJson<'a> {
     no_failover: Option<&'a NoFailover>,
     /// How many elections were won.
     failovers: u64,
+    /// The processor time of the runs, if the hunt has started their servers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    processor_seconds: Option<f64>,
     /// How many faults of each kind took effect.
     faults: &'a Counts,
     /// How many faults were aimed at events.
@@ -370,6 +373,7 @@ impl<'a> HuntJson<'a> {
             failover: &facts.failover,
             no_failover: facts.no_failover.as_ref(),
             failovers: activity.failovers,
+            processor_seconds: facts.processor_seconds,
             faults: &activity.faults,
             strikes: activity.strikes,
             rare_events: &activity.rare_events,

@@ -75,9 +75,9 @@ impl Results {
         };
 
         let mut runs = counted(self.runs(), unit);
-        let first_runs = self.first_runs_that(false);
-        if first_runs > 0 {
-            runs += &format!(" and {}", counted(first_runs, "first run"));
+        let failed_first_runs = self.first_runs_that(false);
+        if failed_first_runs > 0 {
+            runs += &format!(" and {}", counted(failed_first_runs, "first run"));
         }
 
         format!(

@@ -188,6 +188,8 @@ fn values_in_words(values: &Counts) -> String {
     parts.join(", ")
 }
 
+/// Builds the HTML page's entry for a group of runs with the same cause. `listed` has the recorded
+/// findings by seed, and links are relative to `out`.
 fn cause_entry(
     group: &Group,
     results: &Results,

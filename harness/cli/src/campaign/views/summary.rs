@@ -179,6 +179,7 @@ impl Review<'_> {
         Some(words)
     }
 
+    /// Builds the summary's rows for findings, known bugs, findings of earlier hunts, and panics.
     fn finding_rows(&self) -> Vec<SummaryRow> {
         let mut rows = Vec::new();
         if let Some(words) = self.marks_in_words() {
@@ -215,6 +216,7 @@ impl Review<'_> {
         rows
     }
 
+    /// Builds the summary's rows that say which runs were made, and which the time did not allow.
     pub(super) fn run_rows(&self) -> Vec<SummaryRow> {
         let results = self.results;
         let mut rows = Vec::new();
@@ -384,6 +386,7 @@ fn no_failover_row(reach: &Reach) -> Option<SummaryRow> {
     Some(row("failover", text))
 }
 
+/// Builds the summary's rows about what a hunt exercised, such as faults and elections.
 fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     let Reach {
         facts, activity, ..
@@ -526,6 +529,8 @@ pub(super) fn trouble_label(trouble: &Group) -> &'static str {
     }
 }
 
+/// Describes a group of runs with the same cause: a line for the finding and its seeds, and then
+/// its history and what the runs have in common.
 fn in_words(group: &Group) -> String {
     let cause = &group.cause;
     let run = &cause.smallest;

@@ -183,6 +183,9 @@ impl Relay<'_> {
     /// Copies the command's new output to the log. Also sends the results and the failed runs if
     /// there is a new finding or an update is due.
     fn relay(&mut self, is_last: bool) -> Result<(), Failure> {
+        const INTERVAL_MIN_SECONDS: f64 = 2.0;
+        const AGE_PER_INTERVAL: f64 = 20.0;
+
         self.relay_text()?;
 
         let runs = self.scratch.join("runs");
@@ -214,7 +217,7 @@ impl Relay<'_> {
                 }
             }
             // Updates become rarer as the shard gets older, since the log's size is limited.
-            self.due = now + (now / 20.0).max(2.0);
+            self.due = now + (now / AGE_PER_INTERVAL).max(INTERVAL_MIN_SECONDS);
             self.send(&Frame::Results(results.to_json().into_bytes()).to_line())?;
             self.relay_runs(&results, &runs)?;
         }

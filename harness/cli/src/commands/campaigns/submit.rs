@@ -76,6 +76,8 @@ fn engine_of(job: &Job) -> Box<dyn Engine + '_> {
     }
 }
 
+/// Follows a submitted campaign to its end, and prints its results. If following ends early, it
+/// prints how to attach again.
 fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutcome, Failure> {
     let _lock = folder.lock()?;
     let path = folder.path.clone();
@@ -87,10 +89,10 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
         say_how_to_go_on(&path);
 
         // A campaign that is not over cannot pass, but a finding of it stands.
-        let is_red = watch
+        let has_violation = watch
             .results()
             .is_ok_and(|results| results.outcome() == RunOutcome::Violation);
-        let outcome = if is_red {
+        let outcome = if has_violation {
             RunOutcome::Violation
         } else {
             RunOutcome::Broken

@@ -119,6 +119,7 @@ fn unexamined(failure: Failure) -> Failure {
     failure
 }
 
+/// Prints which trials the client program passed. A `lie` is an outcome that it misreported.
 fn show(
     findings: &[Finding],
     arguments: &ClientArguments,

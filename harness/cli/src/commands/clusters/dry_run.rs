@@ -68,6 +68,8 @@ pub(super) fn describe(
     Ok(terminal::conclude(format, &text, &answer))
 }
 
+/// Formats the output of `--dry-run`: the commands, requests and faults that the plan would use,
+/// with secrets redacted.
 fn to_text(plan: &RunSpec) -> Result<String, Failure> {
     let mut cluster = sample_cluster(plan);
     let service_places = cluster.nodes.split_off(plan.node_names().len());

@@ -23,12 +23,13 @@ use crate::shell::failure::Failure;
 use crate::shell::{chance, console, program};
 use lab::LabChoice;
 
-/// Hunts, here or in a process of the lab's own, and returns the exit code. `inside` says that this
-/// process is in namespaces of its own already.
-pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure> {
+/// Runs `testimony hunt`, and returns the exit code. The command starts again in another process if
+/// its lab needs namespaces that this process is not in, or if the system answers no call and
+/// another lab can be tried.
+pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u8, Failure> {
     let mut output = Output::new("hunt", arguments);
-    let choice = LabChoice::read(arguments, inside)?;
-    let mut setup = choice.first()?;
+    let lab_choice = LabChoice::read(arguments, is_in_namespaces)?;
+    let mut setup = lab_choice.first()?;
     if arguments.dry_run {
         setup.announce();
         let draft = setup
@@ -40,7 +41,7 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         return dry_run::describe(setup.plan(draft)?, arguments.format(), None)
             .map(RunOutcome::exit_code);
     }
-    if setup.lab.row().has_addresses && !inside {
+    if setup.lab.row().has_addresses && !is_in_namespaces {
         return match arguments.lab {
             Some(_) => namespaces::enter(&namespaces::folders_of_hunt(arguments)),
             None => start_again_in(&setup),
@@ -48,30 +49,33 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     }
 
     setup.longer_hunt = next_test::longer_hunt(arguments, &setup.usual);
-    let usual = setup.usual.clone();
+    let base_plan = setup.usual.clone();
     let finished = hunt::run(
         &mut setup,
-        &|| choice.in_real_time(&usual),
-        &mut |review, first| {
-            write_for_ci(&mut output, review, Some(first));
+        &|| lab_choice.in_real_time(&base_plan),
+        &mut |review, finding| {
+            write_for_ci(&mut output, review, Some(finding));
             if arguments.json {
-                console::tell(&format!("the finding is recorded in {}", first.run.folder));
+                console::tell(&format!(
+                    "the finding is recorded in {}",
+                    finding.run.folder
+                ));
             } else {
-                terminal::verdict(&format!("{}\n", first.run.text));
+                terminal::verdict(&format!("{}\n", finding.run.text));
             }
         },
     )?;
 
     if let Some(trouble) = &finished.why_nothing_ran
-        && let Some(next) = choice.after(&setup, trouble)
+        && let Some(fallback) = lab_choice.after(&setup, trouble)
     {
         console::tell(&format!(
             "no call was answered in the {} lab; in case that lab is the cause, the hunt moves to \
              the {} lab",
-            setup.lab, next.lab
+            setup.lab, fallback.lab
         ));
         console::detail(&trouble.why);
-        return start_again_in(&next);
+        return start_again_in(&fallback);
     }
 
     let review = Review::new(&finished.results);

@@ -29,7 +29,7 @@ struct ReplayJson<'a> {
     run: Option<AnswerJson<'a>>,
 }
 
-/// Repeats a run until a violation, or as often as asked, and says how many were red.
+/// Repeats a recorded run until a violation, or as often as asked, and reports the worst outcome.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.run)?;
     let mut plan = earlier.artifacts()?.plan;

@@ -73,7 +73,8 @@ pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
     plan(arguments, &draft, scenario.as_deref(), RunId::default())
 }
 
-/// Makes the runs of a draft, for the seeds that the arguments name.
+/// Runs `draft` for each seed that the arguments name, after the stored regressions, and prints the
+/// results. `after_pass` chooses the command to suggest if all runs pass.
 pub(crate) fn sweep(
     arguments: &RunArguments,
     draft: &Draft,
@@ -87,23 +88,19 @@ pub(crate) fn sweep(
 
     let seeds = seeds(arguments, draft);
     let out = &arguments.storage.out;
-    let first = RunId {
+    let first_id = RunId {
         seed: seeds.first,
         ..RunId::default()
     };
-    let usual = plan(arguments, draft, scenario, first)?;
-    warn_of_unused_keys(&usual, draft);
-    let jobs = workers::jobs(arguments.jobs, usual.lab_kind(), seeds.shard.is_some())?;
-    let jobs = if jobs == 1 || seeds.planned() == Some(1) {
-        Jobs::new(1, Place::Here)
-    } else {
-        Jobs::new(jobs, Place::Workers)
-    };
+    let first_plan = plan(arguments, draft, scenario, first_id)?;
+    warn_of_unused_keys(&first_plan, draft);
+
+    let jobs = choose_jobs(arguments, &first_plan, &seeds)?;
     let stop = StopRule {
         duration: None,
         outcome: (!arguments.keep_going).then_some(RunOutcome::Broken),
     };
-    let subject = Subject::here(Variety::Seeds, &usual, scenario);
+    let subject = Subject::here(Variety::Seeds, &first_plan, scenario);
     let files = ResultFiles::of_shard(out, arguments.shard);
     let mut sweep = Sweep::new(subject, seeds, jobs, stop, files);
     let runner = Runner {
@@ -111,38 +108,49 @@ pub(crate) fn sweep(
         require_recovery: arguments.require_recovery,
         ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     };
-    let earlier = scenario.and_then(|path| RunFolder::open(path.parent()?).ok());
-    if let Some(red) = regression(arguments, &usual, scenario)? {
-        sweep.count(&red);
-        if let Some(rendered) = red.rendered {
-            output.show(red.id.seed, None, rendered);
+    let recorded_run = scenario.and_then(|path| RunFolder::open(path.parent()?).ok());
+
+    if let Some(failed_regression) = regression(arguments, &first_plan, scenario)? {
+        sweep.count(&failed_regression);
+        if let Some(rendered) = failed_regression.rendered {
+            output.show(failed_regression.id.seed, None, rendered);
         }
         if !arguments.keep_going {
             return conclude(arguments, &sweep, None, None, output);
         }
     }
-    let workers = Workers::new(runner, earlier, jobs.count);
+
+    let workers = Workers::new(runner, recorded_run, jobs.count);
     // Reuse the first plan, so that a single run does not print the warnings of planning twice.
-    let make = |id| {
-        if id == first {
-            workers.perform(id, usual.clone())
+    let make_run = |id| {
+        if id == first_id {
+            workers.perform(id, first_plan.clone())
         } else {
             workers.perform(id, plan(arguments, draft, scenario, id)?)
         }
     };
-    let failure = show_each(&mut sweep, &make, output);
+    let failure = show_each(&mut sweep, &make_run, output);
 
     let results = sweep.results();
     let mut next = None;
     if failure.is_none() && results.outcome() == RunOutcome::Pass && arguments.shard.is_none() {
         if results.runs() > 1 {
-            tell_untried(draft, &usual, &results.activity().faults);
+            tell_untried(draft, &first_plan, &results.activity().faults);
         } else if arguments.seeds.is_none() && arguments.interleavings.is_none() {
             tell_limits_of_one_pass(&results.activity().faults);
         }
-        next = after_pass(arguments, &usual);
+        next = after_pass(arguments, &first_plan);
     }
     conclude(arguments, &sweep, failure, next, output)
+}
+
+/// Chooses how many runs go on at once. A single job or run needs no worker process.
+fn choose_jobs(arguments: &RunArguments, plan: &RunSpec, seeds: &Seeds) -> Result<Jobs, Failure> {
+    let count = workers::jobs(arguments.jobs, plan.lab_kind(), seeds.shard.is_some())?;
+    if count == 1 || seeds.planned() == Some(1) {
+        return Ok(Jobs::new(1, Place::Here));
+    }
+    Ok(Jobs::new(count, Place::Workers))
 }
 
 /// Makes the runs and shows them. Returns the failure that ended them, if one did.
@@ -227,6 +235,8 @@ fn regression(
     }
 }
 
+/// Prints the closing summary of `testimony run`, and returns its outcome. A `failure` is returned
+/// as the error unless a run had a violation.
 fn conclude(
     arguments: &RunArguments,
     sweep: &Sweep,
@@ -236,14 +246,14 @@ fn conclude(
 ) -> Result<RunOutcome, Failure> {
     let results = sweep.results();
     let planned = sweep.seeds().planned().unwrap_or(0);
-    let left = planned.saturating_sub(results.runs());
-    if results.is_interrupted() && left > 0 {
-        let what = if arguments.interleavings.is_some() {
+    let skipped = planned.saturating_sub(results.runs());
+    if results.is_interrupted() && skipped > 0 {
+        let unit = if arguments.interleavings.is_some() {
             "run"
         } else {
             "seed"
         };
-        output.leave_out(&format!("{} left out", counted(left, what)));
+        output.leave_out(&format!("{} left out", counted(skipped, unit)));
     }
     if let Some(next) = &after_pass {
         output.lead_to(next);

@@ -26,12 +26,13 @@ use crate::running::{planning, scenario_file};
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts, limits};
 
-/// Runs the seeds.
+/// Runs `testimony simulate`: simulates each seed in memory, writes folders for the runs that are
+/// kept, and prints the results.
 pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> {
     arguments.choice().remark();
     let draft = draft(arguments)?;
-    let is_named = scenario_file::names_a_system(&draft);
-    if !is_named {
+    let names_a_system = scenario_file::names_a_system(&draft);
+    if !names_a_system {
         console::warn(scenario_file::BUNDLED);
     }
 
@@ -54,7 +55,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let files = ResultFiles::of_shard(out, arguments.shard);
     let mut sweep = Sweep::new(subject(arguments, &draft), seeds, jobs, stop, files);
 
-    let make = |id: RunId| {
+    let make_run = |id: RunId| {
         Ok(match plan(id.seed) {
             Ok(plan) => {
                 RunResult::simulated(Simulator::BUNDLED, id, plan, &arguments.limits, false)
@@ -62,8 +63,8 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
             Err(failure) => RunResult::lost(id, failure.to_string()),
         })
     };
-    let mut others = Vec::new();
-    sweep.run(&make, &mut |results, run| {
+    let mut other_seeds_to_record = Vec::new();
+    sweep.run(&make_run, &mut |results, run| {
         match results.cause_of(&run) {
             // Print each finding at once, since a long campaign may be killed before its summary.
             Some(cause) if run.outcome == RunOutcome::Violation => {
@@ -73,7 +74,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
             }
             _ => {
                 if arguments.out.is_some() {
-                    others.push(run.id.seed);
+                    other_seeds_to_record.push(run.id.seed);
                 }
             }
         }
@@ -81,7 +82,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     })?;
 
     // The runs were made in memory, so those that are to have a folder are simulated again.
-    let kept = sweep.amend(|results| keep(arguments, out, &plan, &others, results));
+    let kept = sweep.amend(|results| keep(arguments, out, &plan, &other_seeds_to_record, results));
     console::warn_on_error(kept);
 
     let results = sweep.results();
@@ -94,7 +95,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
             console::tell(&gap);
         }
     }
-    if !is_named {
+    if !names_a_system {
         console::tell(scenario_file::BUNDLED);
     }
     Ok(results.outcome())

@@ -133,8 +133,8 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
 
     let rate = repeated.rate;
     let mut remarks = repeated.remarks();
-    let run = red.word();
-    let as_measured = red.words_for(&plan);
+    let run_path = red.quoted_path();
+    let path_and_options = red.arguments_for(&plan);
     if let Some(first) = &repeated.other_finding {
         let runs = counted(repeated.others, "run");
         remarks += &format!("  {runs} had another finding, such as {first}\n");
@@ -151,7 +151,7 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
             .red
             .as_ref()
             .and_then(|other| NextStep::after_red_run(&plan, other.folder()))
-            .unwrap_or_else(|| NextStep::new(format!("confirm {as_measured} --for 1h")));
+            .unwrap_or_else(|| NextStep::new(format!("confirm {path_and_options} --for 1h")));
         let text = format!(
             "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}"
         );
@@ -165,27 +165,29 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     if repeated.made == 0 {
         remarks += "  these are the stored counts, and no run was made\n";
     }
-    if as_measured != run {
+    if path_and_options != run_path {
         remarks +=
             "  this rate holds only with these options; `keep` writes the plan without them\n";
     }
 
     // Suggest `keep`, unless it would drop `--set` or `--program`. `bisect` is never the next
     // step, since only the user knows its commits.
-    let next = if as_measured == run {
-        NextStep::new(format!("keep {run}"))
+    let next = if path_and_options == run_path {
+        NextStep::new(format!("keep {run_path}"))
     } else {
         red.test_of_fix(&plan).after("fix the bug")
     };
     let text = format!(
         "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
          row; after your change, add --fixed to this command\n  to find its commit: testimony \
-         bisect {as_measured} GOOD..BAD --build CMD\n{remarks}"
+         bisect {path_and_options} GOOD..BAD --build CMD\n{remarks}"
     );
     let fields = ConfirmJson::new(Confirmation::Confirmed, &red, rate, &repeated);
     Ok(fields.conclude(arguments, &text, &red.what, Some(next)))
 }
 
+/// Runs `confirm --fixed`: repeats the failed run's plan with the current scenario, until a
+/// violation shows or enough runs have passed to rule out the finding's old rate.
 fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     // A regression is named after the recorded plan, so look for it first.
     let once_fixed = after_the_fix(&red);
@@ -199,17 +201,23 @@ fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome,
     }
 
     let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
-    let was = red.rate_to_beat(&plan)?;
-    let passes = was.passes_needed().unwrap_or_default();
+    let old_rate = red.rate_to_beat(&plan)?;
+    let passes = old_rate.passes_needed().unwrap_or_default();
     console::progress(&format!(
-        "the finding's rate was {was}, so a fix needs {passes} passes in a row"
+        "the finding's rate was {old_rate}, so a fix needs {passes} passes in a row"
     ));
     let repetition = Repetition {
         duration: arguments.duration,
         ..red.repetition(&plan, &arguments.repeating)
     };
-    let repeated = repetition.until(Goal::Fix(was))?;
-    let verdict = judge_fix(&red, was, &repeated, red.test_of_fix(&plan), once_fixed);
+    let repeated = repetition.until(Goal::Fix(old_rate))?;
+    let verdict = judge_fix(
+        &red,
+        old_rate,
+        &repeated,
+        red.test_of_fix(&plan),
+        once_fixed,
+    );
     let mut remarks = repeated.remarks();
     for remark in &today.remarks {
         remarks += &format!("  {remark}\n");
@@ -217,8 +225,8 @@ fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome,
     let text = format!("{}\n{remarks}", verdict.text);
     let mut fields = ConfirmJson {
         now: Some(repeated.rate),
-        passes_needed: repeated.passes_needed(was),
-        ..ConfirmJson::new(verdict.result, &red, was, &repeated)
+        passes_needed: repeated.passes_needed(old_rate),
+        ..ConfirmJson::new(verdict.result, &red, old_rate, &repeated)
     };
     fields.remarks.extend(today.remarks);
     let what = match repeated.red.as_ref().and_then(|run| run.report().cause()) {
@@ -228,14 +236,15 @@ fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome,
     Ok(fields.conclude(arguments, &text, &what, verdict.next))
 }
 
+/// Decides from the repeats whether the finding of `red` is fixed, and chooses the next command.
 fn judge_fix(
     red: &RedRun,
-    was: Rate,
+    old_rate: Rate,
     repeated: &Repeated,
-    again: NextStep,
+    retry: NextStep,
     once_fixed: Option<NextStep>,
 ) -> FixVerdict {
-    let before = format!("{} of {}", was.hits, counted(was.runs, "run"));
+    let before = format!("{} of {}", old_rate.hits, counted(old_rate.runs, "run"));
     let now = format!("{} of {}", repeated.rate.hits, repeated.rate.runs);
     let counts = format!("{before} failed before; {now} failed now");
 
@@ -243,7 +252,7 @@ fn judge_fix(
         Some(found) if found.report().signature().as_ref() == Some(&red.signature) => FixVerdict {
             result: Confirmation::NotFixed,
             text: format!("{}\nNOT FIXED  {counts}", found.text()),
-            next: Some(again.after("change the code")),
+            next: Some(retry.after("change the code")),
         },
         Some(other) => FixVerdict {
             result: Confirmation::AnotherFinding,
@@ -255,22 +264,22 @@ fn judge_fix(
             ),
             next: Some(NextStep::on("confirm", other.folder())),
         },
-        None if repeated.has_fallen_from(was) => FixVerdict {
+        None if repeated.has_fallen_from(old_rate) => FixVerdict {
             result: Confirmation::Fixed,
             text: format!(
                 "FIXED  {counts}\n  with 99 % confidence the rate has fallen below {:.2} %, the \
                  lower end of its interval",
-                100.0 * was.interval()[0],
+                100.0 * old_rate.interval()[0],
             ),
             next: once_fixed,
         },
-        None if let Some(passes) = repeated.passes_needed(was) => FixVerdict {
+        None if let Some(passes) = repeated.passes_needed(old_rate) => FixVerdict {
             result: Confirmation::Undecided,
             text: format!(
                 "UNDECIDED  {counts}, but a fix needs {passes} passes, and the next try counts \
                  from 0"
             ),
-            next: Some(again),
+            next: Some(retry),
         },
         None => FixVerdict {
             result: Confirmation::Undecided,
@@ -278,7 +287,7 @@ fn judge_fix(
                 "UNDECIDED  {counts}, but the runs that tested nothing could hide the bug at its \
                  old rate"
             ),
-            next: Some(again.after("remove what broke those runs")),
+            next: Some(retry.after("remove what broke those runs")),
         },
     }
 }

@@ -36,25 +36,27 @@ struct KeepJson {
     rate: Rate,
 }
 
+/// Runs `testimony keep`: stores a failed run's plan as a regression, with the number of runs that
+/// should reproduce its finding.
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     let red = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
     let plan = &red.plan;
 
-    let most = if plan.lab_kind().row().repeatable {
+    let max_runs = if plan.lab_kind().row().repeatable {
         RUNS_MAX
     } else {
         FEW_RUNS
     };
     let rate = red.measured(&red.plan).rate;
     // Each run searches anew for the race of a plan with breakpoints, and few find it.
-    let without_rate = if plan.virtual_lab().breakpoints().is_empty() {
+    let default_runs = if plan.virtual_lab().breakpoints().is_empty() {
         FEW_RUNS
     } else {
         RACE_RUNS
     };
     let runs = match rate.runs_to_reproduce() {
-        Some(runs) => runs.min(most),
-        None => without_rate,
+        Some(runs) => runs.min(max_runs),
+        None => default_runs,
     };
 
     let (path, text) = regressions::file_of(plan, &red.what, runs);
@@ -75,9 +77,9 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
          {rate_in_words}\n",
         counted(runs, "run"),
     );
-    let object =
+    let answer =
         Answer::new(RunOutcome::Pass, KeepJson { path, runs, rate }, Some(next)).about(red.what);
-    Ok(terminal::conclude(arguments.format, &text, &object))
+    Ok(terminal::conclude(arguments.format, &text, &answer))
 }
 
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,

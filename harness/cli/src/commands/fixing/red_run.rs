@@ -58,7 +58,7 @@ impl RedRun {
     }
 
     /// The path of the run's folder, quoted for a shell.
-    pub(super) fn word(&self) -> String {
+    pub(super) fn quoted_path(&self) -> String {
         testimony_engine::quoted(&self.folder.path().display().to_string())
     }
 
@@ -74,7 +74,7 @@ impl RedRun {
         rates.into_iter().find(|rate| rate.hits > 0).ok_or_else(|| {
             let mut why =
                 "the finding's rate is unknown, so no number of passes can show a fix".to_owned();
-            let run = self.word();
+            let run = self.quoted_path();
             let mut hint = format!("run `testimony confirm {run}` on code that has the bug");
             if let Some(other) = self.rates.other_settings_with_hits() {
                 why += &format!("; it was measured only with{}", other.options());
@@ -86,13 +86,13 @@ impl RedRun {
 
     /// The command-line arguments that select `plan`: the run's folder, and any `--set` and
     /// `--program`.
-    pub(super) fn words_for(&self, plan: &RunSpec) -> String {
-        self.word() + &self.settings(plan).options()
+    pub(super) fn arguments_for(&self, plan: &RunSpec) -> String {
+        self.quoted_path() + &self.settings(plan).options()
     }
 
     /// The command that tests a fix with runs of `plan`.
     pub(super) fn test_of_fix(&self, plan: &RunSpec) -> NextStep {
-        NextStep::new(format!("confirm {} --fixed", self.words_for(plan)))
+        NextStep::new(format!("confirm {} --fixed", self.arguments_for(plan)))
     }
 
     fn settings(&self, plan: &RunSpec) -> Settings {

@@ -37,12 +37,12 @@ impl TodaysPlan {
         if let Some(path) = own
             && is_scenario_of(stored, path)?
         {
-            return TodaysPlan::by(stored, path);
+            return TodaysPlan::from_scenario(stored, path);
         }
 
         // Of several scenarios, the wrong one may be a variant that never had the bug.
         let why = match (&scenarios_of(stored, in_use)[..], own) {
-            ([only], _) => match TodaysPlan::by(stored, only) {
+            ([only], _) => match TodaysPlan::from_scenario(stored, only) {
                 Ok(today) => return Ok(today),
                 Err(Failure::Usage { error, .. } | Failure::Broken(error)) => format!("{error:#}"),
             },
@@ -67,7 +67,9 @@ impl TodaysPlan {
         }
     }
 
-    fn by(stored: &RunSpec, scenario: &Path) -> Result<Self, Failure> {
+    /// Updates a stored plan with the changes made to `scenario` since, and notes which changed
+    /// keys were applied and which were not.
+    fn from_scenario(stored: &RunSpec, scenario: &Path) -> Result<Self, Failure> {
         let name = scenario.display();
         let written = WrittenKeys::parse(&fs::read_to_string(scenario)?);
         let updated = match ScenarioChanges::since(stored, &written).apply() {

@@ -20,6 +20,8 @@ const FEATURES: &str = "adx aes avx avx2 avx512_vnni avx512bw avx512cd avx512dq 
 /// The most names that one line of differences lists.
 const NAMED_MAX: usize = 6;
 
+/// Records a run's digest and what the run depended on (versions, processor features and files), so
+/// that a replay can say why it differs.
 pub(super) fn fingerprint(
     account: &Account,
     surroundings: &Surroundings,

@@ -73,23 +73,25 @@ impl Surroundings {
             return Ok(Surroundings::find_for_target(plan));
         }
 
-        let here = env::current_dir()?;
+        let working_dir = env::current_dir()?;
         let mut virtual_lab = plan.virtual_lab().clone();
-        let mut bare = plan.with_virtual_lab(|settings| *settings = Virtual::default());
-        bare.change_keys(|keys| keys.origin = None);
-        let text = bare.to_toml();
 
-        let is_first = virtual_lab.folder.is_none();
-        let start = virtual_lab
+        // The text is searched for paths, and those that Testimony has added must not count.
+        let mut user_plan = plan.with_virtual_lab(|settings| *settings = Virtual::default());
+        user_plan.change_keys(|keys| keys.origin = None);
+        let plan_text = user_plan.to_toml();
+
+        let is_first_run = virtual_lab.folder.is_none();
+        let path_in_project = virtual_lab
             .folder
-            .get_or_insert_with(|| start_of(&here, &text));
-        let mut project = project_at(&here, Path::new(start))?;
+            .get_or_insert_with(|| path_from_project_top(&working_dir, &plan_text));
+        let mut project = project_at(&working_dir, Path::new(path_in_project))?;
 
         // The first run records its environment in the plan, and later runs follow the plan.
-        if is_first {
+        if is_first_run {
             let searches_output = plan.searches_node_output() || plan.searches_workload_output();
             virtual_lab.switch_on_for_first_run(searches_output);
-            let written = std::mem::replace(
+            let scenario_environment = std::mem::replace(
                 &mut virtual_lab.environment,
                 inherited(plan.virtual_lab(), &project),
             );
@@ -98,7 +100,7 @@ impl Surroundings {
             virtual_lab
                 .environment
                 .insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
-            virtual_lab.environment.extend(written);
+            virtual_lab.environment.extend(scenario_environment);
         } else if fingerprint.is_some_and(lacks_programs) {
             console::tell(
                 "some programs of the recorded run are missing, so this run takes your search paths",
@@ -112,9 +114,9 @@ impl Surroundings {
             .environment
             .retain(|name, _| !secrets.contains(name));
 
-        let carried = earlier.and_then(|folder| stand_in(folder.path(), &project));
-        let is_carried = carried.is_some();
-        if let Some(source) = carried {
+        let recorded_copy = earlier.and_then(|folder| stand_in(folder.path(), &project));
+        let is_carried = recorded_copy.is_some();
+        if let Some(source) = recorded_copy {
             console::tell(&format!(
                 "the project's files are not here, so this run uses {}",
                 source.display()
@@ -124,14 +126,14 @@ impl Surroundings {
         }
 
         let values = virtual_lab.environment.values().map(String::as_str);
-        let shown = named_temporary_entries(values.chain([text.as_str()]));
+        let shown = named_temporary_entries(values.chain([plan_text.as_str()]));
         let surroundings = Surroundings {
             project: Some(project),
             shown,
             is_carried,
         };
-        let settled = plan.with_virtual_lab(|settings| *settings = virtual_lab);
-        Ok((surroundings, settled))
+        let updated_plan = plan.with_virtual_lab(|settings| *settings = virtual_lab);
+        Ok((surroundings, updated_plan))
     }
 
     /// The environment for a built-in target: the variables that the plan inherits. A third party's
@@ -216,7 +218,7 @@ impl Surroundings {
 
 /// The path of `here` relative to the project's top. The top is that of its Git repository, or
 /// higher if a `../` in the plan reaches further.
-fn start_of(here: &Path, plan: &str) -> String {
+fn path_from_project_top(here: &Path, plan: &str) -> String {
     let repository = here
         .ancestors()
         .position(|folder| folder.join(".git").exists());
@@ -300,9 +302,12 @@ mod tests {
         let top = tempfile::tempdir().unwrap();
         let here = top.path().join("a/b/c");
         fs::create_dir_all(&here).unwrap();
-        assert_eq!(start_of(&here, "./node"), "");
-        assert_eq!(start_of(&here, "python3 ../../x/client.py"), "b/c");
+        assert_eq!(path_from_project_top(&here, "./node"), "");
+        assert_eq!(
+            path_from_project_top(&here, "python3 ../../x/client.py"),
+            "b/c"
+        );
         fs::create_dir(top.path().join(".git")).unwrap();
-        assert_eq!(start_of(&here, "../node"), "a/b/c");
+        assert_eq!(path_from_project_top(&here, "../node"), "a/b/c");
     }
 }

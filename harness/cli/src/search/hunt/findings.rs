@@ -46,11 +46,15 @@ impl Hunter {
     ) -> Result<Option<FirstFinding>, Failure> {
         let review = Review::new(self.sweep.results());
         let has_finding = !review.findings.is_empty();
-        let open = review
+        let unexplained = review
             .troubles
             .into_iter()
             .filter(|trouble| trouble.cause.open);
-        let groups = review.findings.into_iter().chain(open).chain(review.known);
+        let groups = review
+            .findings
+            .into_iter()
+            .chain(unexplained)
+            .chain(review.known);
         let smallest: Vec<Found> = groups
             .take(CAUSES_KEPT)
             .map(|group| group.cause.smallest)
@@ -62,7 +66,10 @@ impl Hunter {
         for found in smallest.into_iter().rev() {
             first = self.record(&found, &mut runner).map(|run| (found, run));
         }
-        let (true, Some((found, run))) = (has_finding, first) else {
+        if !has_finding {
+            return Ok(None);
+        }
+        let Some((found, run)) = first else {
             return Ok(None);
         };
 

@@ -32,35 +32,39 @@ const BEFORE_SEEDS_PARTS: u32 = 5;
 const WITH_FAILOVER_FACTOR: f64 = 3.0;
 
 impl Hunter {
-    /// Makes the first runs. A hunt with a time limit makes its first seeds among them, because
-    /// their plain faults find more than any measurement.
+    /// Makes the preliminary runs that calibrate a hunt: they measure the system's pace and
+    /// failover time, sample its code for the race search, and try a real-time lab. What an earlier
+    /// hunt has measured is reused.
+    ///
+    /// A hunt with a time limit runs a few seeds before the slow measurements, because their plain
+    /// faults find more bugs.
     pub(super) fn make_first_runs(
         &mut self,
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
         let without_faults = self.measure_pace(setup, runs)?;
-        let mut memory = Remembered::read(setup, without_faults.as_ref());
+        let mut cache = Remembered::read(setup, without_faults.as_ref());
         if let Some(run) = without_faults {
             runs.control.get_or_init(|| run.proofs.clone());
             self.count(setup, run);
         }
 
-        let is_failover_postponed = memory.failover().is_none() && self.is_slow_to_start(setup);
+        let is_failover_postponed = cache.failover().is_none() && self.is_slow_to_start(setup);
         if !is_failover_postponed {
-            self.measure_failover(setup, runs, &mut memory)?;
+            self.measure_failover(setup, runs, &mut cache)?;
         }
-        let needs_sample = setup.sample_steps() > 0 && !self.recall_sample(setup, runs, &memory);
+        let needs_sample = setup.sample_steps() > 0 && !self.recall_sample(setup, runs, &cache);
 
-        if self.hurries_to_seeds(setup) && (is_failover_postponed || needs_sample) {
+        if self.runs_seeds_early(setup) && (is_failover_postponed || needs_sample) {
             self.run_seeds(setup, runs, SeedShare::OneForEachJob)?;
         }
 
         if is_failover_postponed {
-            self.measure_failover(setup, runs, &mut memory)?;
+            self.measure_failover(setup, runs, &mut cache)?;
         }
         if needs_sample {
-            self.take_sample(setup, runs, &mut memory)?;
+            self.take_sample(setup, runs, &mut cache)?;
         }
         if setup.covers_real_time {
             self.try_real_time(setup, runs)?;
@@ -70,7 +74,7 @@ impl Hunter {
 
     /// Whether seeds come before the costly measurements. Without faults they would only repeat
     /// the first run, and a hunt of certain seeds has to draw each as it did before.
-    fn hurries_to_seeds(&self, setup: &HuntSetup<'_>) -> bool {
+    fn runs_seeds_early(&self, setup: &HuntSetup<'_>) -> bool {
         let has_faults = !setup.hunt.fault_kinds().is_empty();
         has_faults && self.sweep.seeds().count.is_none() && !setup.lab.is_simulated()
     }
@@ -82,7 +86,7 @@ impl Hunter {
         };
         let allowed = (duration / BEFORE_SEEDS_PARTS).max(FIRST_RUNS_MIN);
         let expected = self.sweep.watch.seconds() * WITH_FAILOVER_FACTOR;
-        self.hurries_to_seeds(setup) && expected > allowed.as_secs_f64()
+        self.runs_seeds_early(setup) && expected > allowed.as_secs_f64()
     }
 
     /// Makes the run without faults. If the system is too slow for it to test enough, a second run
@@ -129,17 +133,17 @@ impl Hunter {
         self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults)
     }
 
-    /// Tells the hunt how long the cluster takes to replace its leader, as an earlier hunt or the
-    /// first run that shows it has measured.
+    /// Sets the time that the cluster takes to replace its leader. It comes from an earlier hunt,
+    /// or else from the first measuring run in which another node takes over.
     fn measure_failover(
         &mut self,
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
-        memory: &mut Remembered,
+        cache: &mut Remembered,
     ) -> Result<(), Failure> {
         let drafts = setup.hunt.first_runs(FIRST_RUNS_SEED);
         if !drafts.is_empty()
-            && let Some(failover) = memory.failover()
+            && let Some(failover) = cache.failover()
         {
             console::progress(
                 "taking the failover from an earlier hunt; `hunt.failover` sets another",
@@ -150,7 +154,7 @@ impl Hunter {
 
         let mut no_failover = None;
         for (draft, name) in drafts.into_iter().zip(FirstRun::MEASURING) {
-            let waited = draft
+            let longest_fault = draft
                 .injections
                 .iter()
                 .flatten()
@@ -161,16 +165,16 @@ impl Hunter {
             };
 
             let failover = run.failover;
-            let has_waited = run.summary.all_injections().healed > 0 && !run.is_unfinished;
-            no_failover = has_waited.then(|| NoFailover {
-                within: span::format(waited.unwrap_or(Duration::ZERO)),
+            let has_fault_ended = run.summary.all_injections().healed > 0 && !run.is_unfinished;
+            no_failover = has_fault_ended.then(|| NoFailover {
+                within: span::format(longest_fault.unwrap_or(Duration::ZERO)),
                 folder: run.folder().map(str::to_owned),
             });
             self.count(setup, run);
 
             if let Some(failover) = failover {
                 setup.hunt.set_failover(failover);
-                memory.keep_failover(failover);
+                cache.keep_failover(failover);
                 return Ok(());
             }
         }
@@ -302,7 +306,7 @@ impl Hunter {
             return Ok(None);
         }
 
-        let what = match name {
+        let activity = match name {
             FirstRun::WithoutFaults if setup.hunt.pace().is_some() => {
                 "trying that rate without faults".to_owned()
             }
@@ -313,19 +317,19 @@ impl Hunter {
                 "measuring how long the cluster takes to replace its leader".to_owned()
             }
         };
-        console::progress(&what);
+        console::progress(&activity);
         let id = RunId::of_first(name, FIRST_RUNS_SEED);
-        let made = OnceLock::new();
-        let mut silence = Stopwatch::start();
-        let work = || drop(made.set(runs.perform(setup, id, draft)));
+        let result = OnceLock::new();
+        let mut since_progress = Stopwatch::start();
+        let work = || drop(result.set(runs.perform(setup, id, draft)));
         pool::run_on_threads(1, &work, &mut || {
-            if silence.seconds() >= PROGRESS_SECONDS {
-                silence = Stopwatch::start();
+            if since_progress.seconds() >= PROGRESS_SECONDS {
+                since_progress = Stopwatch::start();
                 let seconds = self.sweep.watch.seconds();
-                console::progress(&format!("{seconds:.0} s: still {what}"));
+                console::progress(&format!("{seconds:.0} s: still {activity}"));
             }
         });
-        made.into_inner().expect("the job has set it").map(Some)
+        result.into_inner().expect("the job has set it").map(Some)
     }
 
     pub(super) fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {

@@ -26,7 +26,7 @@ const MORE_EVENTS: u64 = 4;
 impl HuntRuns<'_, '_> {
     /// Repeats a run that had an unexplained symptom, to see whether that recurs. Returns a repeat
     /// that is a violation, or else `first` marked with what the repeats showed.
-    pub(super) fn settled(
+    pub(super) fn repeat_until_settled(
         &self,
         setup: &HuntSetup<'_>,
         draft: &Draft,

@@ -62,7 +62,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             control: OnceLock::new(),
             candidates: OnceLock::new(),
             has_answered: AtomicBool::new(false),
-            workers: Workers::apart(options.runner(), None, sweep.jobs.count),
+            workers: Workers::in_processes(options.runner(), None, sweep.jobs.count),
             watch: sweep.watch,
             time_limit: sweep.stop.duration.map(|limit| limit.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
@@ -160,7 +160,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             self.note_end_of_time(&mut run);
         }
         if self.needs_repeat(setup, &run) {
-            run = self.settled(setup, draft, run)?;
+            run = self.repeat_until_settled(setup, draft, run)?;
         }
         if setup.options.variety == Variety::Drawn {
             run.drawn = evidence::describe(setup, &run);

@@ -43,13 +43,15 @@ const EXPECTED_HITS: u64 = 2;
 const PATIENCE_MIN: u64 = 10;
 const PATIENCE_MAX: u64 = 100;
 
+/// Shrinks a failed run of real programs by running smaller plans, and returns the smallest run
+/// that has the same finding. It continues from an earlier shrinking if there is one.
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let allowance = options.allowance(WITHIN);
-    let decided = DecidedRun::load(earlier.clone(), &options.limits)?;
-    let symptom = Symptom::of(&decided)?;
-    let before = size_of(&decided);
-    let is_virtual = decided.plan().lab_kind().row().repeatable;
-    let start = resumed(earlier, &symptom, options).unwrap_or(decided);
+    let original = DecidedRun::load(earlier.clone(), &options.limits)?;
+    let symptom = Symptom::of(&original)?;
+    let size_before = size_of(&original);
+    let is_virtual = original.plan().lab_kind().row().repeatable;
+    let start = load_earlier_best(earlier, &symptom, options).unwrap_or(original);
     let mut tries = Tries::new(options, earlier, symptom, start, allowance)?;
 
     let mut remark = String::new();
@@ -57,14 +59,15 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         remark = shrink_in_virtual_time(&mut tries)?;
     } else {
         console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
-        try_story(&mut tries)?;
-        cut(&mut tries, &REAL_ROUNDS)?;
+        try_named_faults(&mut tries)?;
+        shrink_coarsely(&mut tries, &REAL_ROUNDS)?;
     }
 
-    let after = size_of(&tries.best);
+    let size_after = size_of(&tries.best);
     let finding = &tries.symptom.signature;
     let caller = Caller::of(tries.best.plan());
-    let mut summary = ShrinkSummary::new(finding, &before, &after, &tries.allowance, caller);
+    let mut summary =
+        ShrinkSummary::new(finding, &size_before, &size_after, &tries.allowance, caller);
     summary.text += &remark;
     if !tries.has_shrunk {
         return Ok(with_story(summary, &tries.best));
@@ -82,7 +85,11 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
 }
 
 /// The smallest run of an earlier `shrink`, from which this one can go on.
-fn resumed(earlier: &RunFolder, symptom: &Symptom, options: &ShrinkOptions) -> Option<DecidedRun> {
+fn load_earlier_best(
+    earlier: &RunFolder,
+    symptom: &Symptom,
+    options: &ShrinkOptions,
+) -> Option<DecidedRun> {
     let path = earlier.shrunk()?;
     let run = DecidedRun::load(RunFolder::open(&path).ok()?, &options.limits).ok()?;
     symptom.is_shown_by(&run).then(|| {
@@ -100,19 +107,19 @@ pub(super) fn size_of(run: &DecidedRun) -> Size {
 /// Goes through the stages of the virtual lab. Returns a line about the finding's rate, if that is
 /// worth one.
 fn shrink_in_virtual_time(tries: &mut Tries<'_>) -> Result<String, Failure> {
-    try_story(tries)?;
+    try_named_faults(tries)?;
     // A finding that needs no breakpoint would recur with any, which would then get the blame.
     if let Some(without) = breakpoints::without_any(&tries.best) {
-        tries.first_of(&[without], TRIES_WITHOUT_BREAKPOINTS)?;
+        tries.try_candidates(&[without], TRIES_WITHOUT_BREAKPOINTS)?;
     }
 
     // If every interleaving shows the finding, a second try of a plan would only repeat the first.
     let (first_round, further_rounds) = VIRTUAL_ROUNDS.split_at(1);
-    cut(tries, first_round)?;
+    shrink_coarsely(tries, first_round)?;
     let has_breakpoints = !tries.best.plan().virtual_lab().breakpoints().is_empty();
     let always_shows = !has_breakpoints && tries.rate(HITS, HITS)?.hits == HITS;
     if !always_shows {
-        cut(tries, further_rounds)?;
+        shrink_coarsely(tries, further_rounds)?;
     }
 
     // A plan cannot list the calls that a workload program makes.
@@ -130,7 +137,7 @@ fn shrink_in_virtual_time(tries: &mut Tries<'_>) -> Result<String, Failure> {
 }
 
 /// Tries the plan with only the faults that its report names.
-fn try_story(tries: &mut Tries<'_>) -> Result<(), Failure> {
+fn try_named_faults(tries: &mut Tries<'_>) -> Result<(), Failure> {
     let named = tries.best.named_injections();
     let log = tries.best.strike_log.as_ref();
 
@@ -143,7 +150,7 @@ fn try_story(tries: &mut Tries<'_>) -> Result<(), Failure> {
 
     let listed = with_strikes(&RunSpec::try_from(until_finding(tries))?, log);
     plans.extend(with_only_injections(&listed, &named).map(|plan| ("injections", plan)));
-    tries.first_of(&plans, 1)?;
+    tries.try_candidates(&plans, 1)?;
     Ok(())
 }
 
@@ -166,7 +173,7 @@ fn patience(best: &DecidedRun, times: u64) -> u64 {
 
 /// Shrinks the best plan in coarse steps, such as fewer faults or less time. Whenever no candidate
 /// fails, each is tried as often as the next entry of `rounds` says, until those run out.
-fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
+fn shrink_coarsely(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
     // The kinds of cuts that have lost the finding go last, or each gain would cost them again.
     let mut fruitless = BTreeSet::new();
@@ -177,7 +184,7 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
         cuts.sort_by_key(|(what, _)| fruitless.contains(what));
 
         tries.allowance.begin_stage(patience(&tries.best, times));
-        let Some(index) = tries.first_of(&cuts, times)? else {
+        let Some(index) = tries.try_candidates(&cuts, times)? else {
             round += 1;
             continue;
         };
@@ -215,7 +222,7 @@ fn single_out_hold(tries: &mut Tries<'_>) -> Result<(), Failure> {
     // Only one of the plans may have the right hold, so the misses of the others say nothing.
     tries.allowance.begin_stage(u64::MAX);
     for times in VIRTUAL_ROUNDS {
-        if plans.is_empty() || tries.is_over() || tries.first_of(&plans, times)?.is_some() {
+        if plans.is_empty() || tries.is_over() || tries.try_candidates(&plans, times)?.is_some() {
             break;
         }
     }
@@ -266,13 +273,13 @@ fn shrink_operations(tries: &mut Tries<'_>, times: u64) -> Result<(), Failure> {
     let report = tries.best.report();
     let events = report.recording.events.as_slice();
     let guesses = guesses(report.counterexample(), events);
-    let listed = tries.symptom.listing(tries.best.plan(), events);
-    tries.first_of(&[("list of operations", listed)], times)?;
+    let with_listed_calls = tries.symptom.listing(tries.best.plan(), events);
+    tries.try_candidates(&[("list of operations", with_listed_calls)], times)?;
 
     let start = Plan::clone(tries.best.plan());
     let mut failure = None;
     smallest(start, &guesses, |plan, what| {
-        let shown = match tries.first_of(&[(what, plan.clone())], times) {
+        let has_finding = match tries.try_candidates(&[(what, plan.clone())], times) {
             Ok(index) => index.is_some(),
             Err(error) => {
                 failure = Some(error);
@@ -281,7 +288,7 @@ fn shrink_operations(tries: &mut Tries<'_>, times: u64) -> Result<(), Failure> {
         };
         tries.allowance.patience = patience(&tries.best, times);
         TryResult {
-            reproducing: shown.then(|| Plan::clone(tries.best.plan())),
+            reproducing: has_finding.then(|| Plan::clone(tries.best.plan())),
             is_last: tries.is_over(),
         }
     });

@@ -46,55 +46,58 @@ const MISSES_MAX: u32 = 1_500;
 const PATIENCE: u64 = 18_000;
 const WITHIN: Duration = Duration::from_secs(120);
 
+/// Shrinks a failed simulation. It lists the faults and operations in the plan, finds a small
+/// starting point that has the same finding, and then removes parts while the finding stays.
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let mut decided = DecidedRun::load(earlier.clone(), &options.limits)?;
     decided.recall_all()?;
     let plan = decided.plan();
     let report = decided.report();
     let events = report.recording.events.as_slice();
-    let pinned = with_strikes(plan, earlier.strikes().as_ref());
-    let before = Size::of(&pinned.scripted(events));
+    let with_listed_faults = with_strikes(plan, earlier.strikes().as_ref());
+    let size_before = Size::of(&with_listed_faults.scripted(events));
 
     let mut trials = SimulatedTrials {
         limits: &options.limits,
         simulator: options.simulator,
         symptom: Symptom::of(&decided)?,
         calls: 0,
-        size: before.to_string(),
+        size: size_before.to_string(),
         allowance: options.allowance(WITHIN),
         silence: Stopwatch::start(),
     };
     trials.allowance.begin_stage(PATIENCE);
 
-    // Begin with the faults of the story, with a short excerpt, or else with the whole run.
+    // Begin with the faults that the report names, a short excerpt, or else the whole run.
     let end = trials.symptom.end_in(&decided).unwrap_or(plan.time);
-    let listed = trials.symptom.listing(&pinned, events);
+    let with_listed_calls = trials.symptom.listing(&with_listed_faults, events);
     let mut guesses = guesses(report.counterexample(), events);
-    let start = if let Some(story) = with_only_injections(&listed, &decided.named_injections())
-        && let Some(shown) = trials.shows(&story, "injections")
+    let start = if let Some(with_named_faults) =
+        with_only_injections(&with_listed_calls, &decided.named_injections())
+        && let Some(reproducing) = trials.reproduce(&with_named_faults, "injections")
     {
-        shown
-    } else if let Some(brief) = trials.briefest(plan, pinned.until(end)) {
+        reproducing
+    } else if let Some(short_excerpt) = trials.find_excerpt(plan, with_listed_faults.until(end)) {
         // An excerpt has other operations than those that the guesses name.
         guesses.clear();
-        brief
+        short_excerpt
     } else {
-        let shown = trials.shows(&listed, "list of operations");
-        shown.unwrap_or_else(|| Plan::clone(plan))
+        let reproducing = trials.reproduce(&with_listed_calls, "list of operations");
+        reproducing.unwrap_or_else(|| Plan::clone(plan))
     };
 
     let shrunk = smallest(start, &guesses, |plan, what| TryResult {
-        reproducing: trials.shows(plan, what),
+        reproducing: trials.reproduce(plan, what),
         is_last: trials.allowance.is_stage_over(),
     });
     let shrunk = RunSpec::try_from(shrunk)?;
 
-    let after = Size::of(&trials.pinned(&shrunk));
+    let size_after = Size::of(&trials.pinned(&shrunk));
     let finding = &trials.symptom.signature;
     let summary = ShrinkSummary::new(
         finding,
-        &before,
-        &after,
+        &size_before,
+        &size_after,
         &trials.allowance,
         Caller::of(plan),
     );
@@ -116,7 +119,7 @@ struct SimulatedTrials<'a> {
 impl SimulatedTrials<'_> {
     /// Searches random excerpts of `plan` for one that shows the finding with fewer faults than
     /// `best`, and returns it with its operations listed. It uses at most a third of the time.
-    fn briefest(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
+    fn find_excerpt(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
         let mut chance = Chance::new(plan.seed, "excerpts");
         let mut missed = 0;
         let mut has_shrunk = false;
@@ -148,7 +151,7 @@ impl SimulatedTrials<'_> {
     /// The plan with the operations in `events` as a fixed script, if it still shows the finding.
     fn listed(&mut self, plan: &Plan, events: &[Event]) -> Option<Plan> {
         let listed = self.symptom.listing(plan, events);
-        self.shows(&listed, "list of operations")
+        self.reproduce(&listed, "list of operations")
     }
 
     /// Simulates the plan, and replaces its triggers by the faults that they injected.
@@ -158,7 +161,7 @@ impl SimulatedTrials<'_> {
     }
 
     /// Tries the plan under a few seeds, and returns the first variant that shows the finding.
-    fn shows(&mut self, plan: &Plan, what: &'static str) -> Option<Plan> {
+    fn reproduce(&mut self, plan: &Plan, what: &'static str) -> Option<Plan> {
         let calls = plan
             .script
             .as_ref()

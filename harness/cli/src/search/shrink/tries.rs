@@ -94,7 +94,7 @@ impl<'a> Tries<'a> {
             options,
             original,
             symptom,
-            workers: Workers::apart(runner, Some(RunFolder::open(best.folder())?), jobs),
+            workers: Workers::in_processes(runner, Some(RunFolder::open(best.folder())?), jobs),
             best,
             has_shrunk: false,
             allowance,
@@ -117,26 +117,26 @@ impl<'a> Tries<'a> {
 
     /// Runs each plan up to `times` times, and makes the first run that shows the finding the new
     /// best. Returns the index of its plan, if there was one.
-    pub(super) fn first_of(
+    pub(super) fn try_candidates(
         &mut self,
         plans: &[(&str, Plan)],
         times: u64,
     ) -> Result<Option<usize>, Failure> {
-        let mut indexes = Vec::new();
-        let mut fitted = Vec::new();
+        let mut plan_indexes = Vec::new();
+        let mut candidates = Vec::new();
         for (index, (_, plan)) in plans.iter().enumerate() {
             if let Some(plan) = self.symptom.original.fit(plan) {
-                indexes.push(index);
-                fitted.push(plan);
+                plan_indexes.push(index);
+                candidates.push(plan);
             }
         }
 
         // Try the plan's own interleaving first, which repeats the run up to the first change.
-        let first = self.more_interleavings(times);
-        let attempts = fitted.iter().flat_map(|plan| {
-            (0..times).map(move |time| match time {
+        let first_unused = self.reserve_interleavings(times);
+        let attempts = candidates.iter().flat_map(|plan| {
+            (0..times).map(move |attempt| match attempt {
                 0 => plan.clone(),
-                _ => interleaved(plan, first + time),
+                _ => interleaved(plan, first_unused + attempt),
             })
         });
         let mut hits = self.run(attempts, 1)?.into_iter();
@@ -147,6 +147,19 @@ impl<'a> Tries<'a> {
             disk::remove(other.folder.path())?;
         }
 
+        // Each plan had `times` attempts in a row.
+        let index = plan_indexes[hit.place / usize::try_from(times).unwrap_or(1)];
+        self.replace_best(&hit)?;
+
+        self.allowance.note_gain();
+        let (what, _) = plans[index];
+        console::progress(&format!("shrunk to {} (step: {what})", size_of(&self.best)));
+        self.silence = Stopwatch::start();
+        Ok(Some(index))
+    }
+
+    /// Makes the run of `hit` the best one, and removes the folder of the previous best.
+    fn replace_best(&mut self, hit: &Hit) -> Result<(), Failure> {
         let kept = hit.folder.move_into(&self.options.out)?;
         self.original.note_shrunk(kept.path());
         let better = DecidedRun::load(kept, &self.options.limits)?;
@@ -160,20 +173,14 @@ impl<'a> Tries<'a> {
         if self.best.plan().lab_kind().row().repeatable {
             self.reserve = hit.seconds;
         }
-
-        self.allowance.note_gain();
-        let index = indexes[hit.place / usize::try_from(times).unwrap_or(1)];
-        let (what, _) = plans[index];
-        console::progress(&format!("shrunk to {} (step: {what})", size_of(&self.best)));
-        self.silence = Stopwatch::start();
-        Ok(Some(index))
+        Ok(())
     }
 
     /// Measures how often other interleavings of the best plan show the finding. Stops after
     /// `enough` hits or `most` runs.
     pub(super) fn rate(&mut self, enough: u64, most: u64) -> Result<Rate, Failure> {
         self.allowance.begin_stage(most);
-        let first = self.more_interleavings(most);
+        let first = self.reserve_interleavings(most);
         let made = self.allowance.made;
         let best = self.best.plan().clone();
         let plans = (1..=most).map(|more| interleaved(&best, first + more));
@@ -187,7 +194,7 @@ impl<'a> Tries<'a> {
     }
 
     /// Reserves `count` unused interleaving numbers, and returns the offset at which they begin.
-    fn more_interleavings(&mut self, count: u64) -> u64 {
+    fn reserve_interleavings(&mut self, count: u64) -> u64 {
         self.interleavings += count;
         self.interleavings - count
     }

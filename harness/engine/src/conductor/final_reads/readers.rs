@@ -111,7 +111,7 @@ impl Conductor {
             return reads;
         }
         let mut readers = BTreeSet::from_iter(self.remaining());
-        for silent in self.silent() {
+        for silent in self.unserved_nodes() {
             readers.remove(&silent);
         }
         reads.insisting_on(readers, &past.failed)

@@ -106,7 +106,7 @@ impl Injections {
             if let State::Active(until) = injection.state {
                 let planned_end = *watch.planned_end.get_or_insert(until);
                 if until <= now {
-                    let end = self.end_of(injection, &watch, planned_end, &mut pacing, now);
+                    let end = self.prolonged_end(injection, &watch, planned_end, &mut pacing, now);
                     self.allow_lag(end.since(until));
                     self.list[index].state = State::Active(end);
                 }
@@ -152,7 +152,7 @@ impl Injections {
 
     /// When an injection ends, as far as that is known now. It lasts beyond `planned_end` if
     /// failovers are slow, or while it waits for a restarted node, an update or a new leader.
-    fn end_of(
+    fn prolonged_end(
         &self,
         injection: &Injection,
         watch: &FailoverWatch,
@@ -173,19 +173,8 @@ impl Injections {
         };
 
         // While a fault waits for something, its end stays one `STEP` ahead of the present.
-        if end_condition == Some(Until::NodeBack) {
-            for other in &self.list {
-                let takes_down = other
-                    .action
-                    .as_ref()
-                    .is_some_and(|action| !action.lives().is_empty());
-                let waits_too = conditions.get(&other.planned.kind) == Some(&Until::NodeBack);
-                // Wait only for a node's first attempt to restart, because the restart may need
-                // this very fault to end.
-                if takes_down && other.is_under_way() && other.heals <= 1 && !waits_too {
-                    return end.max(now + STEP);
-                }
-            }
+        if end_condition == Some(Until::NodeBack) && self.is_restart_pending(pacing) {
+            return end.max(now + STEP);
         }
 
         if end_condition == Some(Until::Progress)
@@ -211,6 +200,19 @@ impl Injections {
             }
             (None, None) => end,
         }
+    }
+
+    /// Whether a node is down and worth waiting for. Only its first attempt to restart counts,
+    /// because the restart may need the waiting fault to end.
+    fn is_restart_pending(&self, pacing: &Pacing) -> bool {
+        self.list.iter().any(|other| {
+            let takes_down = other
+                .action
+                .as_ref()
+                .is_some_and(|action| !action.lives().is_empty());
+            let waits_too = pacing.tempo.until.get(&other.planned.kind) == Some(&Until::NodeBack);
+            takes_down && other.is_under_way() && other.heals <= 1 && !waits_too
+        })
     }
 }
 

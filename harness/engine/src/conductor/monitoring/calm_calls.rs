@@ -40,13 +40,13 @@ impl Conductor {
         });
 
         // Until a node has served again, its failures may still come from the last fault.
-        let settled_at = self
+        let serving_since = self
             .settled_at
             .get(&open.node)
             .filter(|time| **time >= calm_since);
-        if settled_at.is_some_and(|time| *time <= open.invoked_at) {
+        if serving_since.is_some_and(|time| *time <= open.invoked_at) {
             self.count_calm_call(&open.call.f, ending);
-        } else if settled_at.is_none() && has_completed && is_update {
+        } else if serving_since.is_none() && has_completed && is_update {
             self.settled_at.insert(open.node.clone(), self.now);
         }
     }

@@ -223,7 +223,7 @@ impl Staging<'_> {
 
     /// Draws the second fault during a partition. `spare` is the number of nodes that the majority
     /// side can lose.
-    fn second(&self, spare: usize, is_quiet: bool, chance: &mut Chance) -> SecondFault {
+    fn draw_second_fault(&self, spare: usize, is_quiet: bool, chance: &mut Chance) -> SecondFault {
         let mut possible = Vec::from(SECOND_FAULTS);
         possible.retain(|(second, _)| match second {
             SecondFault::BareMajority => spare > 0,
@@ -245,27 +245,27 @@ impl Staging<'_> {
         stages: &mut Stages,
         start: u64,
         cut: Cut,
-        is_quiet: bool,
+        stops_updates: bool,
         chance: &mut Chance,
     ) -> u64 {
-        // The leader is first in `order`. The majority side survives the loss of `may_lose` nodes.
-        let order = self.order(chance);
-        let minority = (order.len() - 1) / 2;
-        let may_lose = match cut {
+        // The leader comes first. The majority side survives the loss of `spare_nodes`.
+        let ranked_nodes = self.order(chance);
+        let minority = (ranked_nodes.len() - 1) / 2;
+        let spare_nodes = match cut {
             Cut::LeaderInMinority | Cut::FollowersBehind => 0,
             _ => minority - 1,
         };
-        let second_fault = self.second(may_lose, is_quiet, chance);
+        let second_fault = self.draw_second_fault(spare_nodes, stops_updates, chance);
 
         // The followers that are to fall behind may be killed instead of being cut off.
-        let kills_laggards = is_quiet && cut == Cut::FollowersBehind && self.kills_laggards();
+        let kills_laggards = stops_updates && cut == Cut::FollowersBehind && self.kills_laggards();
         let killed = if kills_laggards { minority } else { 0 };
-        let (living, dead) = order.split_at(order.len() - killed);
+        let (living, dead) = ranked_nodes.split_at(ranked_nodes.len() - killed);
 
-        // In a quiet stage, the clients stop updating some time before the second fault.
+        // The clients stop updating some time before the second fault.
         let cut_start = start + STEP_GAP;
         let mut second_at = cut_start + chance.log_uniform_in(SECOND_AFTER);
-        if is_quiet {
+        if stops_updates {
             stages.updates_until = Some(self.run.span(second_at));
             second_at += QUIET_TIME;
         }
@@ -279,18 +279,21 @@ impl Staging<'_> {
         let cut_end = second_at + cut_after_second;
 
         let second_step = match second_fault {
-            SecondFault::BareMajority => {
-                self.down(&order[order.len() - may_lose..], start, cut_end, chance)
-            }
-            SecondFault::LoseLeaderAndHeal => self.down(
-                &order[..minority],
+            SecondFault::BareMajority => self.pause_or_kill(
+                &ranked_nodes[ranked_nodes.len() - spare_nodes..],
+                start,
+                cut_end,
+                chance,
+            ),
+            SecondFault::LoseLeaderAndHeal => self.pause_or_kill(
+                &ranked_nodes[..minority],
                 second_at,
                 second_at + LEADER_DOWNTIME,
                 chance,
             ),
             SecondFault::Restart => self.restart(living, second_at, chance),
             SecondFault::Request => self.request(
-                &order,
+                &ranked_nodes,
                 start + 2 * STEP_GAP,
                 second_at + REQUEST_AFTER_SECOND,
                 chance,
@@ -301,7 +304,7 @@ impl Staging<'_> {
             let nodes = dead.to_vec();
             StageFault::new(Strike::Kill, Fault::Kill { nodes }, cut_start, cut_end)
         } else {
-            StageFault::new(cut.strike(), cut.fault(&order), cut_start, cut_end)
+            StageFault::new(cut.strike(), cut.fault(&ranked_nodes), cut_start, cut_end)
         };
 
         let mut end = 0;
@@ -330,7 +333,7 @@ impl Staging<'_> {
     }
 
     /// Pauses or kills as many of the nodes as the system claims to survive.
-    fn down(
+    fn pause_or_kill(
         &self,
         nodes: &[Selector],
         from: u64,

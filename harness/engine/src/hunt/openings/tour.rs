@@ -87,8 +87,9 @@ fn waits_for_failovers(run: &Run<'_>, share: Share) -> bool {
     share == Share::Plain && hunt.keys.failover.is_none() && hunt.usual.keys().tempo.is_some()
 }
 
-/// Plans one fault of each kind in the share. On real servers the kinds then come again, for as
-/// long as the run has time left.
+/// Plans a tour: one fault after another, one for each kind that `share` selects (all kinds, a part
+/// of them, or the few plain ones that find most bugs). On real servers further laps follow while
+/// the run has time left.
 fn injections(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
     let kinds = kinds_in_order(run, share);
     let time_max = run.hunt.scenario.draft.time.unwrap_or(TIME_MAX);
@@ -147,7 +148,9 @@ fn kinds_in_order(run: &Run<'_>, share: Share) -> Vec<FaultKind> {
     kinds
 }
 
-/// The beginning of a schedule that has only this kind. Each lap gets another one.
+/// Draws one fault of `kind`, by resolving a scenario with only that kind and taking its first
+/// injection. A series, such as a rolling restart, keeps all its injections. The result is empty if
+/// the kind is impossible.
 fn one_fault(run: &Run<'_>, share: Share, kind: FaultKind, lap: u64) -> Vec<PlannedInjection> {
     let (duration, gap) = match share {
         Share::Plain => (PLAIN_DURATION, PLAIN_GAP),

@@ -65,6 +65,8 @@ impl Limit {
         }
     }
 
+    /// Checks a value of the plan against this limit. Returns the value and advice if it is out of
+    /// range, and `None` if it is valid or not set.
     fn excess_in(&self, spec: &RunSpec) -> Option<Excess> {
         match self {
             Limit::None => None,

@@ -13,8 +13,8 @@ use crate::plan::{Plan, RunSpec};
 /// that is longer.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// Smaller plans, the likeliest first, each with what it has less of. The plan should end soon
-/// after its finding.
+/// Lists smaller plans for shrinking to try, those most likely to keep the finding first. Each has
+/// a label for what was reduced. `plan` should end soon after its finding.
 pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     let spec = &RunSpec::of(plan);
     let count = plan.injections.len();

@@ -166,6 +166,7 @@ impl RunSpec {
         problem.map(PlanError::Own).map_or(Ok(()), Err)
     }
 
+    /// Validates the fault `[system.faults.NAME]`, and returns its first mistake as a message.
     fn fault_problem(
         &self,
         name: &str,
@@ -238,6 +239,8 @@ impl RunSpec {
             }
     }
 
+    /// Checks that `[system.workload]` fits the lab and the rest of the scenario, and returns the
+    /// first mistake as a message.
     fn workload_problem(&self, workload: &OwnWorkload) -> Option<&'static str> {
         let keys = &self.keys;
         let nodes = self.lab_kind().row().nodes;

@@ -25,7 +25,8 @@ pub(super) struct Pod {
     unnoticed_exit: Option<u64>,
 }
 
-/// The states of the shards, and the pods, from what `kubectl get jobs,pods` has listed.
+/// Parses the `items` of `kubectl get jobs,pods` into the state of each shard and the list of pods.
+/// The jobs give the states first, and the pods correct those that are out of date.
 pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Vec<Pod>) {
     // A shard that has no job any more was cancelled.
     let mut states: BTreeMap<u64, ShardState> = (1..=shards)
@@ -61,7 +62,10 @@ pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>,
         .collect();
     for pod in &pods {
         let first_attempt = first_attempts.get(&pod.shard).copied().flatten();
-        let is_of_latest_job = first_attempt <= Some(pod.attempt.into());
+        let is_of_latest_job = match first_attempt {
+            Some(first_attempt) => u64::from(pod.attempt) >= first_attempt,
+            None => true,
+        };
         if is_of_latest_job
             && let Some(code) = pod.unnoticed_exit
             && let Some(state) = states.get_mut(&pod.shard)

@@ -158,14 +158,13 @@ impl<'a> ScenarioChanges<'a> {
         let mut hashes = self.hashes.clone();
         for key in taken {
             written.0.remove(key);
-            written.0.extend(
-                self.today
-                    .0
-                    .get(key)
-                    .map(|value| (key.clone(), value.clone())),
-            );
+            if let Some(value) = self.today.0.get(key) {
+                written.0.insert(key.clone(), value.clone());
+            }
             hashes.remove(key);
-            hashes.extend(self.today.hash(key).map(|hash| (key.clone(), hash)));
+            if let Some(hash) = self.today.hash(key) {
+                hashes.insert(key.clone(), hash);
+            }
         }
 
         let mut draft = Draft::from_toml(&written.into_toml())?;

@@ -40,6 +40,8 @@ pub(super) fn folder(
     })
 }
 
+/// Tries to reproduce the finding of the run folder `found_in` in the virtual lab, under several
+/// thread interleavings and within `time`. Returns the folder of the first run with `signature`.
 fn look_for(
     runner: Runner<'_>,
     found_in: &str,
@@ -54,7 +56,7 @@ fn look_for(
     }
 
     let plan = for_the_virtual_lab(&earlier)?;
-    let workers = Workers::apart(runner, Some(earlier), 1);
+    let workers = Workers::in_processes(runner, Some(earlier), 1);
     let watch = Stopwatch::start();
     let stop_request = || StopRequest::at(watch, Some(time), plan.lab_kind());
 
