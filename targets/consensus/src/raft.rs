@@ -94,50 +94,33 @@ struct RaftProposal {
 }
 
 impl<M: StateMachine> Raft<M> {
-    /// Starts a node from the state on its disk.
+    /// Starts a Raft node from `durable`, the state that it saved to disk before it last stopped.
     ///
     /// # Errors
     /// If the settings cannot work, or no correct node can have saved this state.
     pub fn new(config: Config, durable: Durable<M::Command>) -> Result<Self, RaftStartError> {
         config.check()?;
-        durable.check_order()?;
-        // A planted bug can leave a log whose terms are out of order.
-        if config.bug.is_none() {
-            durable.check_terms()?;
-        }
+        Self::validate_saved_log(&config, &durable)?;
 
         let snapshot_end = durable.base();
-        let Durable {
-            term,
-            vote,
-            snapshot,
-            entries,
-        } = durable;
-        let (state, voters) = match &snapshot {
-            Some(Snapshot { index, data, .. }) => {
-                RaftState::decode(data, *index).map_err(|source| RaftStartError::Snapshot {
-                    index: *index,
-                    source,
-                })?
-            }
-            None => (RaftState::default(), config.voters.clone()),
-        };
+        let (state, members) = Self::restore_state_and_members(&config, &durable)?;
 
-        // A change of the members counts as soon as it is in the log, committed or not.
-        let mut members = Members::new(snapshot_end.index, voters);
-        members.record_changes(&entries);
-
-        // The commit index is not saved, so only the snapshot is known to be committed.
         let mut raft = Raft {
             election_timeout: ElectionTimeout::new(config.seed, config.id, &config.election_ticks),
             config,
-            term,
-            vote,
-            log: Log::new(snapshot_end, entries),
+
+            // These fields are recovered from the disk. It does not say how much of the log was
+            // committed, so count only the snapshot.
+            term: durable.term,
+            term_at_start: durable.term,
+            vote: durable.vote,
+            log: Log::new(snapshot_end, durable.entries),
             members,
-            snapshot,
+            snapshot: durable.snapshot,
             commit: snapshot_end.index,
             state,
+
+            // Nothing else survives a restart, so begin as a follower that knows no leader.
             role: RoleState::Follower,
             leader: None,
             now: 0,
@@ -148,11 +131,43 @@ impl<M: StateMachine> Raft<M> {
             handover: None,
             elections: 0,
             outputs: Vec::new(),
-            term_at_start: term,
         };
+
+        // Before the restart, this node may have promised a leader not to vote for a while.
         raft.honour_earlier_lease();
         raft.reset_election_timer();
         Ok(raft)
+    }
+
+    /// Checks that the indexes and the terms of the saved log are in order.
+    fn validate_saved_log(
+        config: &Config,
+        durable: &Durable<M::Command>,
+    ) -> Result<(), RaftStartError> {
+        durable.check_order()?;
+        // A planted bug can leave a log whose terms are out of order.
+        if config.bug.is_none() {
+            durable.check_terms()?;
+        }
+        Ok(())
+    }
+
+    /// Restores the state as of the saved snapshot, and the members as of the end of the log.
+    fn restore_state_and_members(
+        config: &Config,
+        durable: &Durable<M::Command>,
+    ) -> Result<(RaftState<M>, Members), RaftStartError> {
+        let index = durable.base().index;
+        let (state, voters) = match &durable.snapshot {
+            Some(snapshot) => RaftState::decode(&snapshot.data, index)
+                .map_err(|source| RaftStartError::Snapshot { index, source })?,
+            None => (RaftState::default(), config.voters.clone()),
+        };
+
+        // A change of the members counts as soon as it is in the log, committed or not.
+        let mut members = Members::new(index, voters);
+        members.record_changes(&durable.entries);
+        Ok((state, members))
     }
 
     /// Handles an input and returns the outputs, which must be carried out as [`RaftOutput`] says.

@@ -33,7 +33,7 @@ impl ElectionTimeout {
         T: Copy + Into<u64>,
     {
         ElectionTimeout {
-            chance: ChaCha8Rng::seed_from_u64(seed ^ id.0.rotate_left(32)),
+            chance: ChaCha8Rng::seed_from_u64(id.derive_seed(seed)),
             ticks: ticks.start.into()..ticks.end.into(),
             drawn: None,
         }

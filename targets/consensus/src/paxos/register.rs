@@ -30,6 +30,7 @@ use std::sync::Arc;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
+use super::Ballot;
 use super::synod::{Instance, SynodContext, SynodEffect};
 use crate::machine::store::{Command, Query, Response, Store};
 use crate::replica::node_id::NodeId;
@@ -218,8 +219,7 @@ impl PaxosRegister {
             .for_each(|effect| self.carry_out(key, effect));
     }
 
-    /// Carries out an effect that the single-decree Paxos instance (the synod) of `key` has
-    /// requested.
+    /// Performs a side effect, such as a disk write, for the Paxos instance that decides `key`.
     fn carry_out(&mut self, key: &str, effect: SynodEffect<Proposal>) {
         match effect {
             SynodEffect::Save(kept) => {
@@ -237,27 +237,32 @@ impl PaxosRegister {
                     self.send(to, key.to_owned(), RegisterBody::Synod(message.clone()));
                 }
             }
-            SynodEffect::Begins(ballot) => {
-                self.rounds += 1;
-
-                let campaigns = Note::Campaigns(ballot.number());
-                self.outputs.push(Output::Note(campaigns));
-                let text = format!("begins round {ballot} for `{key}`");
-                self.outputs.push(Output::Note(Note::Says(text)));
-            }
+            SynodEffect::Begins(ballot) => self.record_new_round(key, ballot),
             SynodEffect::Chosen(proposal) => {
-                self.learn(key, &proposal);
-
                 // Only the proposer has counted the majority, so it tells the other nodes.
-                let own_id = self.id;
-                for &to in Arc::clone(&self.acceptors)
-                    .iter()
-                    .filter(|to| **to != own_id)
-                {
-                    self.send(to, key.to_owned(), RegisterBody::Chosen(proposal.clone()));
-                }
+                self.learn(key, &proposal);
+                self.announce_chosen(key, &proposal);
             }
             SynodEffect::Unclaimed { round } => self.answer_reads_as_absent(key, round),
+        }
+    }
+
+    /// Counts and logs a round that this node has begun for `key`.
+    fn record_new_round(&mut self, key: &str, ballot: Ballot) {
+        self.rounds += 1;
+
+        let campaigns = Note::Campaigns(ballot.number());
+        self.outputs.push(Output::Note(campaigns));
+        let text = format!("begins round {ballot} for `{key}`");
+        self.outputs.push(Output::Note(Note::Says(text)));
+    }
+
+    /// Tells all other acceptors which proposal was chosen for `key`.
+    fn announce_chosen(&mut self, key: &str, proposal: &Proposal) {
+        for &to in Arc::clone(&self.acceptors).iter() {
+            if to != self.id {
+                self.send(to, key.to_owned(), RegisterBody::Chosen(proposal.clone()));
+            }
         }
     }
 

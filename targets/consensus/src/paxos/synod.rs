@@ -286,56 +286,49 @@ impl<V: Clone> Instance<V> {
         context.effects.push(SynodEffect::SendTo(from, refusal));
     }
 
-    /// Counts an acceptor's promise in phase 1 of Paxos. `accepted` is the proposal that the
-    /// acceptor last accepted, if any. Once a majority has promised, the node starts phase 2, or
-    /// goes idle if there is no value to propose.
+    /// Counts an acceptor's promise (phase 1 of Paxos), and proposes a value (phase 2) once a
+    /// majority has promised.
     fn on_promise(
         &mut self,
-        from: NodeId,
-        promised_ballot: Ballot,
-        accepted: Option<(Ballot, V)>,
+        acceptor: NodeId,
+        ballot: Ballot,
+        previously_accepted: Option<(Ballot, V)>,
         own_value: impl FnOnce() -> Option<V>,
         context: &mut SynodContext<'_, V>,
     ) {
-        // A promise counts only for the ballot that is being prepared.
+        // Ignore a late promise: phase 1 may be over, or have restarted with another ballot.
         let Attempt::Prepares {
-            ballot,
-            promised,
+            ballot: current_ballot,
+            promised: supporters,
             highest_accepted,
             ..
         } = &mut self.attempt
         else {
             return;
         };
-        if *ballot != promised_ballot {
+        if ballot != *current_ballot {
             return;
         }
 
-        promised.insert(from);
-        if let Some((accepted_in, value)) = accepted {
-            let is_highest = match highest_accepted {
-                Some((highest_ballot, _)) => accepted_in > *highest_ballot,
-                None => true,
-            };
-            if is_highest {
-                *highest_accepted = Some((accepted_in, value));
-            }
-        }
-        if promised.len() < context.majority {
+        supporters.insert(acceptor);
+        keep_higher_ballot(highest_accepted, previously_accepted);
+        if supporters.len() < context.majority {
             return;
         }
 
-        // The value of the highest ballot may already be chosen, so the node is free to propose its
-        // own only if no promise has reported one.
-        let reported = highest_accepted.take().map(|(_, value)| value);
-        match reported.or_else(own_value) {
-            Some(value) => self.propose(promised_ballot, value, context),
-            None => {
-                self.attempt = Attempt::Idle;
-                let round = promised_ballot.round;
-                context.effects.push(SynodEffect::Unclaimed { round });
-            }
+        // A value that was accepted earlier may already be chosen, so it takes priority over this
+        // node's own value.
+        let earlier_value = highest_accepted.take().map(|(_ballot, value)| value);
+        match earlier_value.or_else(own_value) {
+            Some(value) => self.propose(ballot, value, context),
+            None => self.end_round_without_proposal(ballot.round, context),
         }
+    }
+
+    /// Goes idle, and reports that no value had been chosen when `round` began.
+    fn end_round_without_proposal(&mut self, round: u64, context: &mut SynodContext<'_, V>) {
+        self.attempt = Attempt::Idle;
+        context.effects.push(SynodEffect::Unclaimed { round });
     }
 
     fn propose(&mut self, ballot: Ballot, value: V, context: &mut SynodContext<'_, V>) {
@@ -396,5 +389,14 @@ impl<V: Clone> Instance<V> {
     /// no round would ever finish on slow links.
     fn deadline(&self, now: u64) -> u64 {
         now + (TIMEOUT_TICKS << self.failures.min(DOUBLINGS))
+    }
+}
+
+/// Stores the `reported` proposal in `highest`, if it is the first or has a higher ballot.
+fn keep_higher_ballot<V>(highest: &mut Option<(Ballot, V)>, reported: Option<(Ballot, V)>) {
+    if let Some((ballot, value)) = reported
+        && highest.as_ref().is_none_or(|(known, _)| ballot > *known)
+    {
+        *highest = Some((ballot, value));
     }
 }

@@ -13,6 +13,9 @@ use super::{Index, Term};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output, Replica, Role};
 
+/// The property that no two nodes commit different entries at the same index.
+const STATE_MACHINE_SAFETY: &str = "State Machine Safety";
+
 /// The audit's view into a node that runs Raft.
 pub trait Insight: Replica {
     /// An entry of the log.
@@ -100,42 +103,23 @@ impl<R: Insight> Audit<R> for RaftAudit<R::Entry> {
         Ok(())
     }
 
-    /// Checks Raft's safety properties after a step of node `id`, by comparing the node with its
-    /// state after its previous step.
+    /// Checks that node `id` has kept Raft's safety properties in the step that produced `outputs`.
     fn stepped(&mut self, id: NodeId, node: &R, outputs: &[Output<R>]) -> Result<(), Breach> {
         let before = self.observed.get(&id).copied().unwrap_or_default();
-
-        // The entries that this step saves are not on the disk yet, so a crash may take them back.
-        let mut first_unsaved: Option<Index> = None;
-        for output in outputs {
-            if let Output::Save(record) = output {
-                self.check_appended(id, node, before, record)?;
-                for (index, _) in R::entries(record).iter().map(R::place) {
-                    first_unsaved = Some(first_unsaved.unwrap_or(index).min(index));
-                }
-            }
-        }
-
         let view = node.view();
+        let is_leader = view.role == Role::Leader;
+
+        // Take the new entries first, because the same step may also commit them.
+        let first_unsaved = self.check_disk_writes(id, node, before, outputs)?;
         if view.commit != before.commit {
             self.check_committed(id, node, before.commit, first_unsaved)?;
         }
-
-        let is_leader = view.role == Role::Leader;
         if is_leader {
             self.check_election_safety(id, view.term)?;
-
-            // A new leader's log is checked against all committed entries, and later only against
-            // those that were committed since.
-            let is_new_leader = before.led_term != Some(view.term);
-            let already_checked = if is_new_leader {
-                0
-            } else {
-                before.commits_checked
-            };
-            self.check_leader_completeness(id, node, already_checked)?;
+            self.check_leader_completeness(id, node, before.commits_checked_in(view.term))?;
         }
 
+        // Remember the node's state, to see what its next step changes.
         let after = ObservedNode {
             commit: view.commit,
             last_index: node.last(),
@@ -147,45 +131,88 @@ impl<R: Insight> Audit<R> for RaftAudit<R::Entry> {
     }
 }
 
+impl ObservedNode {
+    /// How many committed entries were checked against this node's log while it led `term`.
+    fn commits_checked_in(self, term: Term) -> usize {
+        if self.led_term == Some(term) {
+            self.commits_checked
+        } else {
+            0
+        }
+    }
+}
+
 impl<E: Clone + PartialEq> RaftAudit<E> {
-    /// Records the entries that a node saves, and checks two of Raft's properties. Leader
-    /// Append-Only: a leader never overwrites its log. Log Matching: two logs that share an entry
-    /// are equal up to it. `before` is the node's state before this step.
+    /// Checks the entries that a step asks to save, and returns the lowest of their indexes. They
+    /// are not on the disk yet, so a crash may take them back.
+    fn check_disk_writes<R: Insight<Entry = E>>(
+        &mut self,
+        id: NodeId,
+        node: &R,
+        before: ObservedNode,
+        outputs: &[Output<R>],
+    ) -> Result<Option<Index>, Breach> {
+        let mut first_unsaved: Option<Index> = None;
+        for output in outputs {
+            if let Output::Save(record) = output {
+                let entries = R::entries(record);
+                self.check_appended(id, node, before, entries)?;
+                let indexes = entries.iter().map(R::place).map(|(index, _term)| index);
+                first_unsaved = indexes.chain(first_unsaved).min();
+            }
+        }
+        Ok(first_unsaved)
+    }
+
+    /// Checks consecutive entries that a node writes to its log. A leader must not overwrite its
+    /// log, and every entry must match the copies on other nodes.
     fn check_appended<R: Insight<Entry = E>>(
         &mut self,
         id: NodeId,
         node: &R,
         before: ObservedNode,
-        record: &R::Record,
+        entries: &[E],
     ) -> Result<(), Breach> {
-        let mut term_of_last_checked = None;
-        for entry in R::entries(record) {
+        // The entries are in order, so the first shows whether they overwrite any.
+        let Some((first_index, first_term)) = entries.first().map(R::place) else {
+            return Ok(());
+        };
+        if before.led_term == Some(first_term) && first_index <= before.last_index {
+            let what = format!("{id} leads term {first_term} and overwrites entry {first_index}");
+            return Err(breach("Leader Append-Only", what));
+        }
+
+        let mut previous_term = self.term_before(node, first_index);
+        for entry in entries {
             let (index, term) = R::place(entry);
+            self.check_log_matching(index, term, entry, previous_term)?;
+            previous_term = term;
+        }
+        Ok(())
+    }
 
-            // A record's entries are in order, so the first shows whether it overwrites any.
-            let is_first = term_of_last_checked.is_none();
-            if is_first && before.led_term == Some(term) && index <= before.last_index {
-                let what = format!("{id} leads term {term} and overwrites entry {index}");
-                return Err(breach("Leader Append-Only", what));
-            }
+    /// Records a saved entry, and checks Log Matching: logs that share an entry are equal up to it.
+    fn check_log_matching(
+        &mut self,
+        index: Index,
+        term: Term,
+        entry: &E,
+        previous_term: Term,
+    ) -> Result<(), Breach> {
+        let Some(known) = self.saved_entries.get(&(index, term)) else {
+            let saved = Saved {
+                entry: entry.clone(),
+                previous_term,
+            };
+            self.saved_entries.insert((index, term), saved);
+            return Ok(());
+        };
 
-            // If an index and a term always name the same entry after the same term, then two logs
-            // with that entry are equal up to it, by induction.
-            let previous_term =
-                term_of_last_checked.unwrap_or_else(|| self.term_before(node, index));
-            if let Some(known) = self.saved_entries.get(&(index, term)) {
-                if known.entry != *entry || known.previous_term != previous_term {
-                    let what = format!("two logs differ up to entry {index} of term {term}");
-                    return Err(breach("Log Matching", what));
-                }
-            } else {
-                let saved = Saved {
-                    entry: entry.clone(),
-                    previous_term,
-                };
-                self.saved_entries.insert((index, term), saved);
-            }
-            term_of_last_checked = Some(term);
+        // If an index and a term always name the same entry after the same term, then two logs
+        // with that entry are equal up to it, by induction.
+        if known.entry != *entry || known.previous_term != previous_term {
+            let what = format!("two logs differ up to entry {index} of term {term}");
+            return Err(breach("Log Matching", what));
         }
         Ok(())
     }
@@ -210,9 +237,9 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         Err(breach("Election Safety", what))
     }
 
-    /// Checks State Machine Safety: each entry that the node has committed after `old_commit` must
-    /// equal what any other node committed at that index. Entries that no node has committed before
-    /// are added to `committed_log`. Those from `first_unsaved` on are not on the disk yet.
+    /// Checks that no two Raft nodes commit different entries at the same log index.
+    ///
+    /// Called when the commit index of `node` has moved away from `old_commit`.
     fn check_committed(
         &mut self,
         id: NodeId,
@@ -220,55 +247,47 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         old_commit: Index,
         first_unsaved: Option<Index>,
     ) -> Result<(), Breach> {
-        const INVARIANT: &str = "State Machine Safety";
+        let status = node.view();
+        check_commit_never_decreases(id, old_commit, status.commit)?;
 
-        let view = node.view();
-        let commit = view.commit;
-        if commit < old_commit {
-            let what = format!("{id} takes back entries {} to {old_commit}", commit + 1);
-            return Err(breach(INVARIANT, what));
-        }
-        let Some(mut term) = node.term_at(commit) else {
-            let what = format!("{id} commits entry {commit}, which it lacks");
-            return Err(breach(INVARIANT, what));
-        };
-
-        // The node may have compacted these entries, so look them up in `saved_entries`. The walk
-        // goes backwards, because each saved entry gives the term of the one before it.
-        let mut newly_committed = Vec::new();
-        for index in (old_commit + 1..=commit).rev() {
-            let Some(Saved {
-                entry,
-                previous_term,
-            }) = self.saved_entries.get(&(index, term))
-            else {
-                let what = format!("{id} commits entry {index}, which no node saved");
-                return Err(breach(INVARIANT, what));
-            };
-
-            let is_unsaved = first_unsaved.is_some_and(|first| index >= first);
-            match self.committed_at(index) {
-                Some(known) if known.term != term || known.entry != *entry => {
-                    let what = format!(
-                        "{id} commits an entry {index} of term {term}; it was committed as one of \
-                         term {}",
-                        known.term
-                    );
-                    return Err(breach(INVARIANT, what));
-                }
-                Some(_) => {}
-                None => newly_committed.push(Committed {
+        // The node may have compacted its log, so use the audit's own copies of the entries. Go
+        // backwards, because each copy gives the term that is needed to look up the one before.
+        let mut term = term_of_committed_entry(id, node, status.commit)?;
+        let mut first_time_commits = Vec::new();
+        for index in (old_commit + 1..=status.commit).rev() {
+            let copy = self.copy_of_committed_entry(id, index, term)?;
+            if let Some(earlier_commit) = self.committed_at(index) {
+                check_same_entry(id, index, term, &copy.entry, earlier_commit)?;
+            } else {
+                // Mark an entry that is not on the disk yet, because a crash may still undo it.
+                let is_unsaved = first_unsaved.is_some_and(|first| index >= first);
+                first_time_commits.push(Committed {
                     term,
-                    entry: entry.clone(),
-                    commit_term: view.term,
+                    entry: copy.entry.clone(),
+                    commit_term: status.term,
                     unsaved_by: is_unsaved.then_some(id),
-                }),
+                });
             }
-            term = *previous_term;
+            term = copy.previous_term;
         }
 
-        self.committed_log.extend(newly_committed.into_iter().rev());
+        // Keep the new entries in log order, to compare the commits of other nodes with them.
+        self.committed_log
+            .extend(first_time_commits.into_iter().rev());
         Ok(())
+    }
+
+    /// Looks up an entry that node `id` commits. Some node must have saved it.
+    fn copy_of_committed_entry(
+        &self,
+        id: NodeId,
+        index: Index,
+        term: Term,
+    ) -> Result<&Saved<E>, Breach> {
+        self.saved_entries.get(&(index, term)).ok_or_else(|| {
+            let what = format!("{id} commits entry {index}, which no node saved");
+            breach(STATE_MACHINE_SAFETY, what)
+        })
     }
 
     /// The entry that any node has committed at `index`, which counts from 1.
@@ -301,6 +320,41 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         }
         Ok(())
     }
+}
+
+/// Checks that the commit index of node `id` has not moved backwards.
+fn check_commit_never_decreases(id: NodeId, old: Index, new: Index) -> Result<(), Breach> {
+    if new < old {
+        let what = format!("{id} takes back entries {} to {old}", new + 1);
+        return Err(breach(STATE_MACHINE_SAFETY, what));
+    }
+    Ok(())
+}
+
+/// The term of the entry that a node commits at `index`. The node must have that entry.
+fn term_of_committed_entry(id: NodeId, node: &impl Insight, index: Index) -> Result<Term, Breach> {
+    node.term_at(index).ok_or_else(|| {
+        let what = format!("{id} commits entry {index}, which it lacks");
+        breach(STATE_MACHINE_SAFETY, what)
+    })
+}
+
+/// Checks that node `id` commits the same entry at `index` as was committed there `earlier`.
+fn check_same_entry<E: PartialEq>(
+    id: NodeId,
+    index: Index,
+    term: Term,
+    entry: &E,
+    earlier: &Committed<E>,
+) -> Result<(), Breach> {
+    if earlier.term == term && earlier.entry == *entry {
+        return Ok(());
+    }
+    let what = format!(
+        "{id} commits an entry {index} of term {term}; it was committed as one of term {}",
+        earlier.term
+    );
+    Err(breach(STATE_MACHINE_SAFETY, what))
 }
 
 fn breach(invariant: &'static str, what: String) -> Breach {

@@ -59,19 +59,14 @@ impl<M: StateMachine> Default for RaftState<M> {
 }
 
 impl<M: StateMachine> RaftState<M> {
-    /// Applies the next entry.
+    /// Applies the next committed log entry to the replicated state.
     pub(super) fn apply(&mut self, entry: &RaftEntry<M::Command>, rules: Rules) -> Effect<M> {
         self.applied = entry.index;
 
-        let reply = match &entry.payload {
-            Payload::Members(_) => Reply::Done,
-            Payload::OpenSession => {
-                // The entry's index is the same on all nodes, and serves as the session's id.
-                self.sessions
-                    .open(entry.index, entry.index, rules.sessions_max);
-                Reply::Session(entry.index)
-            }
-            // A client may send a command again, so its session says whether it is new.
+        match &entry.payload {
+            // A membership change took effect when it was appended, so only the reply is left.
+            Payload::Members(_) => Effect::Reply(Reply::Done),
+            Payload::OpenSession => Effect::Reply(self.open_session(entry.index, rules)),
             Payload::Apply {
                 session,
                 sequence,
@@ -86,14 +81,31 @@ impl<M: StateMachine> RaftState<M> {
                 session,
                 sequence,
                 command,
-            } => match self.look_up(*session, *sequence, rules) {
-                Known::New => return self.execute(&entry.payload, *session, *sequence, command),
-                Known::Done(response) => Reply::Applied(response),
-                Known::Superseded => Reply::Uncertain,
-                Known::NoSession => Reply::SessionExpired,
-            },
-        };
-        Effect::Reply(reply)
+            } => self.execute_at_most_once(&entry.payload, *session, *sequence, command, rules),
+        }
+    }
+
+    /// Opens a client's session. The entry's index is the same on all nodes, so it is the id.
+    fn open_session(&mut self, index: Index, rules: Rules) -> Reply<M> {
+        self.sessions.open(index, index, rules.sessions_max);
+        Reply::Session(index)
+    }
+
+    /// Executes a command only if its session shows that it is new, because clients may retry.
+    fn execute_at_most_once(
+        &mut self,
+        payload: &Payload<M::Command>,
+        session: u64,
+        sequence: u64,
+        command: &M::Command,
+        rules: Rules,
+    ) -> Effect<M> {
+        match self.look_up(session, sequence, rules) {
+            Known::New => self.execute(payload, session, sequence, command),
+            Known::Done(response) => Effect::Reply(Reply::Applied(response)),
+            Known::Superseded => Effect::Reply(Reply::Uncertain),
+            Known::NoSession => Effect::Reply(Reply::SessionExpired),
+        }
     }
 
     fn look_up(&mut self, session: u64, sequence: u64, rules: Rules) -> Known<M::Response> {

@@ -14,6 +14,13 @@ pub struct NodeId(pub u64);
 #[error("`{0}` is not a node name: write n1, n2, ...")]
 pub struct MalformedNodeId(String);
 
+impl NodeId {
+    /// Derives this node's own random seed from the seed that all nodes share.
+    pub(crate) fn derive_seed(self, shared_seed: u64) -> u64 {
+        shared_seed ^ self.0.rotate_left(32)
+    }
+}
+
 impl fmt::Display for NodeId {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "n{}", self.0)

@@ -153,52 +153,61 @@ impl<R: Replica<Machine = Counter>> Net<R> {
 }
 
 impl<R: Replica<Machine = Counter>> RandomRun<R> {
-    /// Runs a cluster through a random schedule, in which a client sends commands to every leader,
-    /// and links are cut and healed. With `changes_members`, nodes are also added and removed.
+    /// Simulates a cluster under random client commands, network faults and crashes. With
+    /// `changes_members`, nodes are also added and removed.
     pub(crate) fn new(seed: u64, bug: Option<Bug>, changes_members: bool) -> Self {
+        const STEPS: u32 = 3_000;
+
         let node_count = if seed.is_multiple_of(2) { 3 } else { 5 };
         let mut net = Net::<R>::new(node_count, None, bug, seed);
         let session = net.session();
+        let mut run = RandomRun {
+            net,
+            session,
+            sequence: 0,
+        };
 
-        let mut sequence = 0;
-        for _ in 0..3_000 {
-            // Of 200 steps, about eight send a command, one changes the members, one cuts a link,
-            // and one heals all links.
-            match net.chance.random_range(0..200) {
-                0..8 => {
-                    sequence += 1;
-                    for id in net.leaders() {
-                        net.ask(id, add(session, sequence));
-                    }
-                }
-                8 if changes_members => {
-                    let id = NodeId(net.chance.random_range(1..=node_count));
-                    let request = match net.chance.random_range(0..3) {
-                        0 => Request::RemoveNode(id),
-                        _ => Request::AddNode(id),
-                    };
-                    for id in net.leaders() {
-                        net.ask(id, request.clone());
-                    }
-                }
-                9 => {
-                    let id = net.chance.random_range(1..=node_count);
-                    let other = NodeId(net.chance.random_range(1..=node_count));
-                    net.cut.insert((NodeId(id), other));
-                    net.cut.insert((other, NodeId(id)));
-                }
-                10 => net.cut.clear(),
+        for _ in 0..STEPS {
+            // Keep these events rare, so that the cluster can make progress between them.
+            match run.net.chance.random_range(0..200) {
+                0..8 => run.send_next_command(),
+                8 if changes_members => run.add_or_remove_random_node(node_count),
+                9 => run.cut_random_link(node_count),
+                10 => run.net.cut.clear(),
                 _ => {}
             }
             let may_crash = true;
-            net.random_step(may_crash);
+            run.net.random_step(may_crash);
         }
+        run
+    }
 
-        RandomRun {
-            net,
-            session,
-            sequence,
+    /// Sends the client's next command to every leader.
+    fn send_next_command(&mut self) {
+        self.sequence += 1;
+        for leader in self.net.leaders() {
+            self.net.ask(leader, add(self.session, self.sequence));
         }
+    }
+
+    /// Asks every leader to remove a random node or, twice as often, to add one.
+    fn add_or_remove_random_node(&mut self, node_count: u64) {
+        let id = NodeId(self.net.chance.random_range(1..=node_count));
+        let request = match self.net.chance.random_range(0..3) {
+            0 => Request::RemoveNode(id),
+            _ => Request::AddNode(id),
+        };
+        for leader in self.net.leaders() {
+            self.net.ask(leader, request.clone());
+        }
+    }
+
+    /// Cuts the link between two random nodes, in both directions.
+    fn cut_random_link(&mut self, node_count: u64) {
+        let one = NodeId(self.net.chance.random_range(1..=node_count));
+        let other = NodeId(self.net.chance.random_range(1..=node_count));
+        self.net.cut.insert((one, other));
+        self.net.cut.insert((other, one));
     }
 
     /// Heals all faults. Then asserts that a command is executed, that none was executed twice, and

@@ -34,43 +34,37 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
         Guarantees::default().survives(Cuts::All)
     }
 
-    /// Starts a node from its disk: restores the state machine from the snapshot, and hands the log
-    /// to a `RawNode` of the crate `raft`.
+    /// Starts a node that runs TikV's `raft` library, and recovers whatever it saved to disk before
+    /// it last stopped.
     fn start(setup: &Setup, disk: &TikvDisk) -> Result<Self, StartError> {
         let settings = Settings::new(setup)?;
-        let mode = Mode::new(setup)?;
+        let read_mode = Mode::new(setup)?;
 
-        // The state begins as that of the snapshot. Index 0 means that there is none.
-        let applied = disk.snapshot().get_metadata().index;
-        let ledger = match applied {
-            0 => Ledger::default(),
-            _ => Ledger::decode(&disk.snapshot().data)
-                .map_err(|error| setup.refuse(error.to_string()))?,
-        };
-
-        let config = config(setup, &settings, mode, applied);
-        let voter_ids = setup.nodes.iter().map(|id| id.0).collect::<Vec<_>>();
-        let log = TikvLog {
-            disk: disk.clone(),
-            initial_members: ConfState::from((voter_ids, Vec::new())),
-        };
+        let snapshot_index = disk.snapshot().get_metadata().index;
+        let state_machine = restore_state_machine(setup, disk)?;
+        let log = restore_log(setup, disk);
         let members = log.members().clone();
-        let mut node = RawNode::new(&config, log, &Logger::root(Discard, o!()))
-            .map_err(|error| setup.refuse(error.to_string()))?;
 
-        // Election timeouts are drawn from the node's seed, so that a run can be repeated.
-        let election_ticks = config.min_election_tick..config.max_election_tick;
-        let seed = setup.seed ^ setup.id.0.rotate_left(32);
+        let config = config(setup, &settings, read_mode, snapshot_index);
+        let mut node = start_raw_node(setup, &config, log)?;
+
+        // Draw the election timeouts from a seed, so that a test run can be repeated.
+        let timeout_range = config.min_election_tick..config.max_election_tick;
+        let seed = setup.id.derive_seed(setup.seed);
+        let timeout = Timeout::new(timeout_range, seed, &mut node.raft);
+
         Ok(TikvRaft {
             id: setup.id,
-            timeout: Timeout::new(election_ticks, seed, &mut node.raft),
+            timeout,
             last_term_and_role: (node.raft.term, node.raft.state),
             node,
-            ledger,
-            applied,
+            ledger: state_machine,
+            applied: snapshot_index,
             members,
             snapshot_every: settings.snapshot_every,
-            reads_anywhere: mode == Mode::FollowerReads,
+            reads_anywhere: read_mode == Mode::FollowerReads,
+
+            // Pending requests, timers and counters do not survive a restart.
             now: 0,
             clock: Duration::ZERO,
             proposals: BTreeMap::new(),
@@ -125,6 +119,39 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
     fn describe(message: &TikvMessage) -> Description {
         message.describe()
     }
+}
+
+/// Decodes the state machine and the sessions from the snapshot. Without one, they are empty.
+fn restore_state_machine<M: StateMachine>(
+    setup: &Setup,
+    disk: &TikvDisk,
+) -> Result<Ledger<M>, StartError> {
+    let has_snapshot = disk.snapshot().get_metadata().index > 0;
+    if has_snapshot {
+        Ledger::decode(&disk.snapshot().data).map_err(|error| setup.refuse(error.to_string()))
+    } else {
+        Ok(Ledger::default())
+    }
+}
+
+/// Wraps the disk as the library's log storage. All nodes of `setup` begin as voters.
+fn restore_log(setup: &Setup, disk: &TikvDisk) -> TikvLog {
+    let voters: Vec<u64> = setup.nodes.iter().map(|id| id.0).collect();
+    let learners = Vec::new();
+    TikvLog {
+        disk: disk.clone(),
+        initial_members: ConfState::from((voters, learners)),
+    }
+}
+
+/// Starts the library's node, with its logging turned off.
+fn start_raw_node(
+    setup: &Setup,
+    config: &Config,
+    log: TikvLog,
+) -> Result<RawNode<TikvLog>, StartError> {
+    let logger = Logger::root(Discard, o!());
+    RawNode::new(config, log, &logger).map_err(|error| setup.refuse(error.to_string()))
 }
 
 impl<M: StateMachine> Insight for TikvRaft<M> {

@@ -7,12 +7,16 @@ use std::time::Duration;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
+use super::message::Batch;
 use super::{ChosenBatches, LogDisk, LogMessage, LogRecord, Paxos};
 use crate::machine::StateMachine;
+use crate::paxos::Position;
 use crate::paxos::snapshots::Snapshots;
 use crate::paxos::synod::Instance;
 use crate::replica::{Description, Input, Output, Replica, Setup, StartError, View};
 
+/// How many log positions lie between two snapshots, unless the setup says otherwise.
+const DEFAULT_SNAPSHOT_INTERVAL: u64 = 1000;
 /// The mode in which a read asks a majority instead of the log.
 const QUORUM_READ: &str = "quorum-read";
 
@@ -25,39 +29,34 @@ impl<M: StateMachine> Replica for Paxos<M> {
 
     const SESSIONS: bool = true;
 
-    /// Starts a node from its disk: restores the snapshot and the Paxos instances of the undecided
-    /// log positions, and applies the entries that were chosen after the snapshot.
+    /// Starts a Paxos node, and recovers whatever it saved to disk before it last stopped.
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
-        let reads_by_quorum = match setup.mode.as_deref() {
-            None => false,
-            Some(QUORUM_READ) => true,
-            Some(mode) => return Err(setup.refuse(format!("there is no mode `{mode}`"))),
-        };
-
-        let snapshot_interval = setup.number("snapshot-every", 1000)?;
+        let reads_by_quorum = wants_quorum_reads(setup)?;
+        let snapshot_interval = setup.number("snapshot-every", DEFAULT_SNAPSHOT_INTERVAL)?;
         let snapshots = Snapshots::new(snapshot_interval, disk.snapshot.clone());
-        let undecided = disk
-            .open
-            .iter()
-            .map(|(position, kept)| (*position, Instance::new(kept.clone())));
 
-        // Each node has a seed of its own, so that proposers back off for different times.
-        let seed = setup.seed ^ setup.id.0.rotate_left(32);
+        // Give each node its own seed, so that competing proposers back off for different times.
+        let seed = setup.id.derive_seed(setup.seed);
+
         let mut node = Paxos {
             id: setup.id,
             acceptors: Arc::new(setup.nodes.clone()),
             reads_by_quorum,
             seed,
             chance: ChaCha8Rng::seed_from_u64(seed),
-            now: 0,
+
+            // These fields are recovered from the disk.
             state: snapshots.state(setup)?,
             applied: snapshots.position(),
             chosen: disk.chosen.clone(),
             snapshots,
-            open: undecided.collect(),
+            open: Self::restore_undecided_instances(disk),
+
+            // Pending requests, timers and counters do not survive a restart.
             queue: Vec::new(),
             queries: BTreeMap::new(),
             polls: BTreeMap::new(),
+            now: 0,
             ready_at: 0,
             rounds: 0,
             failures: 0,
@@ -65,6 +64,7 @@ impl<M: StateMachine> Replica for Paxos<M> {
             outputs: Vec::new(),
         };
 
+        // The snapshot may be older than the log, so replay the entries that were chosen since.
         node.apply_chosen();
         Ok(node)
     }
@@ -98,5 +98,26 @@ impl<M: StateMachine> Replica for Paxos<M> {
 
     fn describe(message: &Self::Message) -> Description {
         message.describe()
+    }
+}
+
+impl<M: StateMachine> Paxos<M> {
+    /// Recreates the Paxos instance of each log position whose value is not known yet.
+    fn restore_undecided_instances(
+        disk: &LogDisk<M::Command>,
+    ) -> BTreeMap<Position, Instance<Batch<M::Command>>> {
+        disk.open
+            .iter()
+            .map(|(position, saved)| (*position, Instance::new(saved.clone())))
+            .collect()
+    }
+}
+
+/// Whether `setup` selects the mode [`QUORUM_READ`]. Any other named mode is an error.
+fn wants_quorum_reads(setup: &Setup) -> Result<bool, StartError> {
+    match setup.mode.as_deref() {
+        None => Ok(false),
+        Some(QUORUM_READ) => Ok(true),
+        Some(mode) => Err(setup.refuse(format!("there is no mode `{mode}`"))),
     }
 }

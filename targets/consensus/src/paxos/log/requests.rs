@@ -20,38 +20,51 @@ pub struct Entry<C> {
 }
 
 impl<M: StateMachine> Paxos<M> {
-    /// Handles a client's request, whose reply will carry `ticket`. Most requests become log
-    /// entries, which wait in a queue until this node proposes them.
+    /// Handles a client's request. `ticket` is the request's id, which the reply will carry.
     pub(super) fn request(&mut self, ticket: u64, request: Request<M>) {
-        let action = match request {
-            Request::OpenSession => Action::OpenSession,
+        match request {
+            // All nodes must apply changes in the same order, so these go through the log.
+            Request::OpenSession => self.queue_proposal(ticket, Action::OpenSession),
             Request::Apply {
                 session,
                 sequence,
                 command,
-            } => Action::Apply {
-                session,
-                sequence,
-                command,
-            },
-            Request::Query(query) if self.reads_by_quorum => {
-                return self.start_quorum_read(ticket, query);
+            } => {
+                let action = Action::Apply {
+                    session,
+                    sequence,
+                    command,
+                };
+                self.queue_proposal(ticket, action);
             }
-            Request::Query(query) => {
-                // An empty entry gives the read its place in the log.
-                self.queries.insert(ticket, query);
-                Action::Nothing
-            }
-            Request::AddNode(_) | Request::RemoveNode(_) => {
-                return self.refuse(ticket, "the acceptors are fixed");
-            }
-            Request::Transfer(_) => return self.refuse(ticket, "nobody leads"),
+
+            Request::Query(query) => self.start_read(ticket, query),
             Request::Snapshot => {
                 self.take_snapshot();
-                return self.reply(ticket, Reply::Done);
+                self.reply(ticket, Reply::Done);
             }
-        };
 
+            // This variant of Paxos has neither membership changes nor a leader.
+            Request::AddNode(_) | Request::RemoveNode(_) => {
+                self.refuse(ticket, "the acceptors are fixed");
+            }
+            Request::Transfer(_) => self.refuse(ticket, "nobody leads"),
+        }
+    }
+
+    /// Starts a read, which either asks a majority or goes through the log.
+    fn start_read(&mut self, ticket: u64, query: M::Query) {
+        if self.reads_by_quorum {
+            self.start_quorum_read(ticket, query);
+        } else {
+            // An empty entry gives the read its place in the log.
+            self.queries.insert(ticket, query);
+            self.queue_proposal(ticket, Action::Nothing);
+        }
+    }
+
+    /// Queues a log entry until this node can propose it.
+    fn queue_proposal(&mut self, ticket: u64, action: Action<M::Command>) {
         self.queue.push(Entry {
             node: self.id,
             ticket,

@@ -8,55 +8,67 @@ use crate::replica::Note;
 use crate::replica::node_id::NodeId;
 
 impl<M: StateMachine> MultiPaxos<M> {
-    /// Handles a candidate's prepare request (phase 1 of Paxos). Promises to accept no ballot below
-    /// `ballot`, and reports what this node has accepted from position `first` on. A repeated
-    /// request is answered again, because the answer may have been lost.
+    /// Handles a candidate's request for a vote (phase 1 of Paxos). The vote is a promise to accept
+    /// no ballot below `ballot`.
     pub(super) fn on_prepare(
         &mut self,
-        from: NodeId,
+        candidate: NodeId,
         ballot: Ballot,
-        first: Position,
-        forced: bool,
+        first_undecided: Position,
+        is_handover: bool,
     ) {
-        // Ignoring a prepare is always safe, and keeps a live leader in office. A forced election
-        // is one that the leader itself has asked for.
-        if ballot >= self.promised && !forced && self.has_live_leader() {
+        // Do not help to depose a working leader, unless it is handing over its leadership.
+        // Ignoring a request is always safe.
+        let would_disrupt_leader = !is_handover && self.has_live_leader();
+        if ballot >= self.promised && would_disrupt_leader {
             return;
         }
 
+        // Remember the highest round, so that a later campaign of this node can outbid it.
         self.round = self.round.max(ballot.round);
         if ballot < self.promised {
-            return self.refuse(from, ballot);
+            return self.refuse(candidate, ballot);
         }
-
         if ballot > self.promised {
-            self.promised = ballot;
-            if self.is_leader() {
-                self.step_down(None);
-            }
-            if !self.bug(Bug::PaxosForgottenPromise) {
-                self.save(MultiRecord::Promise(ballot));
-            }
-            self.reset_election_timer();
+            self.yield_to_higher_ballot(ballot);
         }
 
+        // Answer a repeated request too, because the first answer may have been lost.
+        self.send_promise(candidate, ballot, first_undecided);
+        self.emit_note(Note::Votes(ballot.number()));
+    }
+
+    /// Promises a candidate's ballot, stops leading, and gives the candidate time to win.
+    fn yield_to_higher_ballot(&mut self, ballot: Ballot) {
+        self.promised = ballot;
+        if self.is_leader() {
+            self.step_down(None);
+        }
+        if !self.bug(Bug::PaxosForgottenPromise) {
+            self.save(MultiRecord::Promise(ballot));
+        }
+        self.reset_election_timer();
+    }
+
+    /// Sends a promise, with all that this node has accepted from position `first` on.
+    fn send_promise(&mut self, candidate: NodeId, ballot: Ballot, first: Position) {
         // The snapshot is sent in place of the positions that were compacted.
         let snapshot = self.snapshots.snapshot_if_compacted(first).cloned();
-        let first = match &snapshot {
+        let first_from_log = match &snapshot {
             Some(snapshot) => snapshot.position + 1,
             None => first,
         };
         let accepted = self
             .slots
-            .range(first..)
-            .map(|(position, slot)| (*position, slot.clone()));
+            .range(first_from_log..)
+            .map(|(position, slot)| (*position, slot.clone()))
+            .collect();
         let promise = MultiBody::Promise {
             ballot,
             snapshot,
-            accepted: accepted.collect(),
+            accepted,
         };
-        self.send(from, promise);
-        self.emit_note(Note::Votes(ballot.number()));
+        self.send(candidate, promise);
     }
 
     /// Whether a leader was heard so recently that this node supports no candidate. Ignoring a

@@ -153,49 +153,58 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Becomes the leader. Proposes again the values that the promises reported, and a no-op where
-    /// no acceptor has one. It stops at a change of the members, since the new members decide the
-    /// later positions.
+    /// Turns a candidate that has won its election into the leader.
     fn become_leader(&mut self) {
-        let MultiRole::Candidate(mut campaign) =
-            std::mem::replace(&mut self.role, MultiRole::Follower)
-        else {
+        let old_role = std::mem::replace(&mut self.role, MultiRole::Follower);
+        let MultiRole::Candidate(campaign) = old_role else {
             return;
         };
+        let ballot = campaign.ballot;
+        self.enter_leader_role(ballot);
+
+        // Values from earlier leaders may already be chosen, so propose them before any new ones.
+        let inherited = self.values_accepted_by_voters(campaign);
+        self.propose_again(&inherited);
+
+        self.leader = Some(self.id);
+        self.emit_note(Note::Leads(ballot.number()));
+    }
+
+    /// Takes the leader's role, with all other members as followers.
+    fn enter_leader_role(&mut self, ballot: Ballot) {
+        let members = self.state.members.iter().copied();
+        let followers = members.filter(|id| *id != self.id);
+        let leadership = MultiLeader::new(ballot, self.commit, followers, self.now);
+        self.role = MultiRole::Leader(Box::new(leadership));
+    }
+
+    /// For each position, the value with the highest ballot that any voter has accepted.
+    fn values_accepted_by_voters(
+        &self,
+        mut campaign: MultiCampaign<M::Command>,
+    ) -> BTreeMap<Position, Slot<M::Command>> {
+        if self.bug(Bug::PaxosOwnValue) {
+            return BTreeMap::new();
+        }
 
         // This node is part of the majority, so what it has accepted counts too.
         for (position, slot) in self.slots.range(self.commit + 1..) {
             campaign.record_accepted(*position, slot.clone());
         }
-        if self.bug(Bug::PaxosOwnValue) {
-            campaign.highest_accepted.clear();
-        }
-        let MultiCampaign {
-            ballot,
-            highest_accepted,
-            ..
-        } = campaign;
-        let last_accepted = highest_accepted
-            .last_key_value()
-            .map_or(0, |(position, _)| *position);
+        campaign.highest_accepted
+    }
 
-        let own_id = self.id;
-        let others = self
-            .state
-            .members
-            .iter()
-            .copied()
-            .filter(|id| *id != own_id);
-        let leadership = MultiLeader::new(ballot, self.commit, others, self.now);
-        self.role = MultiRole::Leader(Box::new(leadership));
-
-        for position in self.commit + 1..=last_accepted {
-            let action = highest_accepted
+    /// Proposes the uncommitted values of earlier leaders, and fills the gaps with no-ops.
+    fn propose_again(&mut self, inherited: &BTreeMap<Position, Slot<M::Command>>) {
+        let last = inherited.keys().next_back().copied().unwrap_or(self.commit);
+        for position in self.commit + 1..=last {
+            let action = inherited
                 .get(&position)
                 .map_or(Action::Nothing, |slot| slot.action.clone());
             let may_change_members = action.may_change_members();
             self.propose(action);
             if may_change_members {
+                // Stop here, because the new members decide the later positions.
                 break;
             }
         }
@@ -203,8 +212,6 @@ impl<M: StateMachine> MultiPaxos<M> {
         if let Some(leadership) = self.leadership_mut() {
             leadership.last_reproposed = leadership.last;
         }
-        self.leader = Some(self.id);
-        self.emit_note(Note::Leads(ballot.number()));
     }
 
     /// Handles an acceptor's refusal: steps down if it has promised a ballot above this node's.

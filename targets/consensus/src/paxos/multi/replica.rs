@@ -27,35 +27,34 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
         Guarantees::default().survives(Cuts::TwoWay)
     }
 
-    /// Starts a node as a follower, with the promise, the accepted slots and the snapshot on its
-    /// disk.
+    /// Starts a Multi-Paxos node, and recovers whatever it saved to disk before it last stopped.
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
+        // This protocol has no optional modes, so reject a setup that names one.
         setup.no_mode()?;
         let settings = Settings::new(setup)?;
 
-        let MultiDisk {
-            round,
-            promised,
-            slots,
-            snapshot,
-        } = disk.clone();
-        let snapshots = Snapshots::new(settings.snapshot_every, snapshot);
+        let snapshots = Snapshots::new(settings.snapshot_every, disk.snapshot.clone());
         let state = snapshots.state(setup)?;
+        let highest_known_round = disk.round.max(disk.promised.round);
 
-        // The disk does not say which slots were chosen, so only the snapshot counts as committed.
         let mut node = MultiPaxos {
             id: setup.id,
             election_timeout: ElectionTimeout::new(setup.seed, setup.id, &settings.election),
             settings,
-            now: 0,
-            round: round.max(promised.round),
-            promised,
-            slots,
+
+            // These fields are recovered from the disk. It does not say how much of the log was
+            // committed, so count only the snapshot.
+            round: highest_known_round,
+            promised: disk.promised,
+            slots: disk.slots.clone(),
             commit: snapshots.position(),
             snapshots,
             state,
+
+            // Nothing else survives a restart, so begin as a follower that knows no leader.
             role: MultiRole::Follower,
             leader: None,
+            now: 0,
             last_heard_at: None,
             deadline: 0,
             handover: None,

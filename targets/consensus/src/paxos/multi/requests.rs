@@ -18,22 +18,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Handles a request on the leader. It refuses all requests during a handover, since the
-    /// successor must catch up, and while a change of the members is pending.
+    /// Handles a request that only the leader can serve. `ticket` is the request's id.
     fn serve_as_leader(&mut self, ticket: u64, request: Request<M>) {
-        if let Some(handover) = &self.handover {
-            let why = format!(
-                "leadership is being handed over to {}: try again",
-                handover.to
-            );
-            return self.reply(ticket, Reply::Refused(why));
-        }
-        if self
-            .leadership()
-            .is_some_and(|leadership| leadership.is_changing_members)
-        {
-            let why = "the members are changing: try again".to_owned();
-            return self.reply(ticket, Reply::Refused(why));
+        if let Some(reason) = self.reason_to_refuse_requests() {
+            return self.reply(ticket, Reply::Refused(reason));
         }
 
         match request {
@@ -52,10 +40,25 @@ impl<M: StateMachine> MultiPaxos<M> {
             }
             Request::AddNode(id) => self.add_node(ticket, id),
             Request::RemoveNode(id) => self.remove_node(ticket, id),
-            Request::Transfer(to) => self.transfer(ticket, to),
-            // Any node takes these, so `request` has already handled them.
+            Request::Transfer(successor) => self.transfer(ticket, successor),
+            // Any node takes these, so the caller has already handled them.
             Request::Query(_) | Request::Snapshot => {}
         }
+    }
+
+    /// Why the leader cannot take requests at the moment, or `None` if it can.
+    fn reason_to_refuse_requests(&self) -> Option<String> {
+        // The log must stop growing during a handover, so that the successor can catch up.
+        if let Some(handover) = &self.handover {
+            let successor = handover.to;
+            return Some(format!(
+                "leadership is being handed over to {successor}: try again"
+            ));
+        }
+        if self.leadership()?.is_changing_members {
+            return Some("the members are changing: try again".to_owned());
+        }
+        None
     }
 
     /// Proposes an action. Its ticket is answered when it is chosen, or when leadership is lost.

@@ -40,7 +40,7 @@ impl Replica for PaxosRegister {
             id: setup.id,
             acceptors: Arc::new(setup.nodes.clone()),
             backs_off,
-            chance: ChaCha8Rng::seed_from_u64(setup.seed ^ setup.id.0.rotate_left(32)),
+            chance: ChaCha8Rng::seed_from_u64(setup.id.derive_seed(setup.seed)),
             now: 0,
             keys: keys.collect::<BTreeMap<_, _>>(),
             active: BTreeSet::new(),

@@ -10,9 +10,7 @@ use crate::raft::{Raft, Reply};
 use crate::replica::node_id::NodeId;
 
 impl<M: StateMachine> Raft<M> {
-    /// Handles a client's read with Raft's `ReadIndex` protocol. The leader queues the read until
-    /// it has applied all that is committed now, and a majority has confirmed in a round of
-    /// heartbeats that it still leads.
+    /// Handles a client's read. `ticket` is the request's id, which the reply will carry.
     pub(in crate::raft) fn on_query(&mut self, ticket: u64, mut query: M::Query) {
         self.state
             .machine
@@ -21,9 +19,15 @@ impl<M: StateMachine> Raft<M> {
         // A query that accepts a stale answer needs no confirmation.
         if self.bug_skips_confirmation(&query) || M::may_lag(&query) {
             let response = self.state.machine.query(&query);
-            return self.reply(ticket, Reply::Answer(response));
+            self.reply(ticket, Reply::Answer(response));
+        } else {
+            self.queue_linearizable_read(ticket, query);
         }
+    }
 
+    /// Queues a read until the leader has applied all that is committed now, and a majority has
+    /// confirmed in a round of heartbeats that it still leads (Raft's `ReadIndex` protocol).
+    fn queue_linearizable_read(&mut self, ticket: u64, query: M::Query) {
         let has_lease = self.is_leased();
         let commit = self.commit;
         let leader = self.leader;
@@ -31,8 +35,10 @@ impl<M: StateMachine> Raft<M> {
             return self.reply(ticket, Reply::NotLeader { leader });
         };
 
-        // All entries that earlier leaders committed are before the one that began the term.
+        // A new leader's commit index may lag, so wait at least for the first entry of its term.
+        // All entries that earlier leaders committed come before that one.
         let index = commit.max(leadership.term_start_index);
+
         // Without a lease, a round that begins after this read must confirm the leadership.
         let round = if has_lease {
             leadership.rounds.confirmed

@@ -29,37 +29,39 @@ impl<M: StateMachine> Raft<M> {
         self.leadership_mut()?.followers.get_mut(&id)
     }
 
+    /// Does a leader's periodic work: steps down if it has lost its majority, and sends heartbeats.
     pub(in crate::raft) fn tick_leader(&mut self) {
-        let now = self.now;
-        let election_timeout = u64::from(self.config.election_ticks.end);
         let Some(leadership) = self.leadership() else {
             return;
         };
-        let is_heard = |id: NodeId| {
-            let heard = leadership
-                .followers
-                .get(&id)
-                .map(|follower| follower.last_heard_at);
-            id == self.config.id || heard.is_some_and(|heard| now < heard + election_timeout)
-        };
-        if self.checks_quorum() && !self.is_quorum(is_heard) {
+
+        let is_reachable = |id: NodeId| self.has_heard_recently(leadership, id);
+        if self.checks_quorum() && !self.is_quorum(is_reachable) {
             if !self.bug(Bug::UnsafeMembership) {
                 return self.step_down(None);
             }
-            let heard = leadership
-                .followers
-                .keys()
-                .copied()
-                .filter(|id| is_heard(*id))
-                .collect();
-            self.remove_silent_members(heard);
+            // The planted bug regains a majority by shrinking the cluster instead.
+            let followers = leadership.followers.keys().copied();
+            let reachable = followers.filter(|id| is_reachable(*id)).collect();
+            self.remove_silent_members(reachable);
         }
-        let Some(leadership) = self.leadership() else {
-            return;
-        };
-        if now >= leadership.heartbeat_at {
+
+        if self.is_heartbeat_due() {
             self.begin_round();
         }
+    }
+
+    /// Whether node `id` has answered within the longest election timeout, or is the leader itself.
+    fn has_heard_recently(&self, leadership: &Leader<M>, id: NodeId) -> bool {
+        let timeout = u64::from(self.config.election_ticks.end);
+        let is_recent = |follower: &Follower| self.now < follower.last_heard_at + timeout;
+        id == self.config.id || leadership.followers.get(&id).is_some_and(is_recent)
+    }
+
+    /// Whether this node leads, and the time for its next heartbeat has come.
+    fn is_heartbeat_due(&self) -> bool {
+        self.leadership()
+            .is_some_and(|leadership| self.now >= leadership.heartbeat_at)
     }
 
     /// Whether a leader steps down when it does not hear a majority. The planted bugs that need a
@@ -100,10 +102,8 @@ impl<M: StateMachine> Raft<M> {
         idle.into_iter().for_each(|id| self.replicate_to(id));
     }
 
-    /// Sends a follower its next entries or the snapshot, or a heartbeat if those are in flight.
+    /// Sends a follower the next part of the leader's log, or else a heartbeat.
     fn replicate_to(&mut self, id: NodeId) {
-        let now = self.now;
-        let entries_max = self.config.entries_per_message;
         let Some(leadership) = self.leadership() else {
             return;
         };
@@ -112,46 +112,64 @@ impl<M: StateMachine> Raft<M> {
         };
         let round = leadership.rounds.newest;
 
-        // A follower has only one batch under way, until it answers or the batch is overdue.
-        let awaits_answer = follower
-            .in_flight
-            .is_some_and(|flight| now < flight.sent + self.resend_timeout(flight));
-        if awaits_answer {
-            let heartbeat = Body::Append {
-                previous: Position::default(),
-                entries: Vec::new(),
-                commit: 0,
-                round,
-            };
-            self.send(id, heartbeat);
-            return;
-        }
-
-        let (body, last_sent_index) = match self.log.position(follower.next - 1) {
-            Some(previous) => {
-                let entries = self.log.batch(follower.next, entries_max);
-                let last_sent_index = entries.last().map(|entry| entry.index);
-                let append = Body::Append {
-                    previous,
-                    entries,
-                    commit: self.commit,
-                    round,
-                };
-                (append, last_sent_index)
-            }
+        if self.awaits_answer(follower) {
+            // Only one batch may be in flight, so send no entries.
+            self.send_heartbeat(id, round);
+        } else if let Some(previous) = self.log.position(follower.next - 1) {
+            self.send_entries_after(id, previous, round);
+        } else {
             // The entries that the follower needs have been compacted.
-            None => {
-                let Some(snapshot) = self.snapshot.clone() else {
-                    return;
-                };
-                let last_sent_index = Some(snapshot.index);
-                (Body::InstallSnapshot { snapshot, round }, last_sent_index)
-            }
-        };
+            self.send_snapshot(id, round);
+        }
+    }
 
-        self.send(id, body);
+    /// Whether a follower has a batch in flight whose answer is not overdue yet.
+    fn awaits_answer(&self, follower: Follower) -> bool {
+        follower
+            .in_flight
+            .is_some_and(|flight| self.now < flight.sent + self.resend_timeout(flight))
+    }
+
+    /// Sends a follower an empty append, which only shows that the leader is alive.
+    fn send_heartbeat(&mut self, id: NodeId, round: u64) {
+        let heartbeat = Body::Append {
+            previous: Position::default(),
+            entries: Vec::new(),
+            commit: 0,
+            round,
+        };
+        self.send(id, heartbeat);
+    }
+
+    /// Sends a follower a batch of the entries after `previous`.
+    fn send_entries_after(&mut self, id: NodeId, previous: Position, round: u64) {
+        let entries_max = self.config.entries_per_message;
+        let entries = self.log.batch(previous.index + 1, entries_max);
+        let last_sent = entries.last().map(|entry| entry.index);
+        let append = Body::Append {
+            previous,
+            entries,
+            commit: self.commit,
+            round,
+        };
+        self.send(id, append);
+        self.record_in_flight(id, last_sent);
+    }
+
+    /// Sends a follower the newest snapshot, if there is one.
+    fn send_snapshot(&mut self, id: NodeId, round: u64) {
+        if let Some(snapshot) = self.snapshot.clone() {
+            let last_sent = snapshot.index;
+            self.send(id, Body::InstallSnapshot { snapshot, round });
+            self.record_in_flight(id, Some(last_sent));
+        }
+    }
+
+    /// Records the last entry of the batch just sent to a follower, or `None` if it was empty.
+    fn record_in_flight(&mut self, id: NodeId, last_sent: Option<Index>) {
+        let now = self.now;
         if let Some(follower) = self.follower_mut(id) {
-            follower.in_flight = last_sent_index.map(|last| Flight { last, sent: now });
+            follower.in_flight = last_sent.map(|last| Flight { last, sent: now });
         }
     }
 

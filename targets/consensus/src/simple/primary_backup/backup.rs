@@ -9,43 +9,47 @@ use crate::replica::node_id::NodeId;
 const RESENT_MAX: usize = 256;
 
 impl<M: StateMachine> PrimaryBackup<M> {
-    /// Handles a message from another node. Each epoch has one primary, so a message of an older
-    /// epoch is rejected, and one of a newer epoch moves this node to that epoch first.
+    /// Handles a message from another node in primary-backup replication.
     pub(super) fn receive(
         &mut self,
         from: NodeId,
         message: BackupMessage<M::Command>,
         outputs: &mut Vec<Output<Self>>,
     ) {
-        let epoch = message.epoch();
-        if epoch < self.epoch {
-            self.reject_stale_primary(from, &message, outputs);
-            return;
+        // Each new primary starts a higher epoch, so the node with the lower epoch is out of date.
+        let sender_epoch = message.epoch();
+        if sender_epoch < self.epoch {
+            return self.reject_stale_primary(from, &message, outputs);
         }
-        if epoch > self.epoch {
-            self.enter_epoch(epoch, outputs);
+        if sender_epoch > self.epoch {
+            self.enter_epoch(sender_epoch, outputs);
         }
 
         match message {
             BackupMessage::Copy { number, update, .. } => {
-                self.silent_ticks = 0;
                 self.on_copy(from, number, update, outputs);
             }
-            BackupMessage::Beat { last, .. } => {
-                self.silent_ticks = 0;
-
-                // A heartbeat names the primary's last update, which reveals lost copies.
-                let needs_state_of_epoch = !self.current;
-                let has_missed_updates = last > self.ledger.applied();
-                if needs_state_of_epoch || has_missed_updates {
-                    self.request_missing(from, outputs);
+            BackupMessage::Beat { last, .. } => self.on_heartbeat(from, last, outputs),
+            BackupMessage::State { bytes, .. } => self.install_state(&bytes, outputs),
+            BackupMessage::Missing { first, .. } => {
+                // A backup has missed updates, which only the primary may send again.
+                if self.leads() {
+                    self.resend(from, first, outputs);
                 }
             }
-            BackupMessage::State { bytes, .. } => self.install_state(&bytes, outputs),
-            BackupMessage::Missing { first, .. } if self.leads() => {
-                self.resend(from, first, outputs);
-            }
-            BackupMessage::Missing { .. } | BackupMessage::Passed { .. } => {}
+            // This message only announces a newer epoch, which was handled above.
+            BackupMessage::Passed { .. } => {}
+        }
+    }
+
+    /// Handles the primary's heartbeat. It names the last update, which reveals lost copies.
+    fn on_heartbeat(&mut self, primary: NodeId, last_update: u64, outputs: &mut Vec<Output<Self>>) {
+        self.silent_ticks = 0;
+
+        let needs_state_of_epoch = !self.current;
+        let has_missed_updates = last_update > self.ledger.applied();
+        if needs_state_of_epoch || has_missed_updates {
+            self.request_missing(primary, outputs);
         }
     }
 
@@ -70,6 +74,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         update: Update<M::Command>,
         outputs: &mut Vec<Output<Self>>,
     ) {
+        self.silent_ticks = 0;
         if self.current && number <= self.ledger.applied() {
             return;
         }

@@ -27,7 +27,7 @@ pub(super) struct Open<C> {
 }
 
 impl<M: StateMachine> TwoPhaseCommit<M> {
-    /// Begins a transaction with all waiting updates, unless one is being voted on.
+    /// Starts a two-phase commit of all waiting updates, unless one is already under way.
     pub(super) fn begin(&mut self, outputs: &mut Vec<Output<Self>>) {
         let TwoPhaseRole::Coordinator {
             last_number,
@@ -42,24 +42,17 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         }
 
         *last_number += 1;
-        let (tickets, updates): (Vec<_>, Vec<_>) = std::mem::take(waiting).into_iter().unzip();
-        let transaction = TwoPhaseTransaction {
-            number: *last_number,
-            updates: assign_session_ids(updates, self.ledger.applied() + 1),
-        };
+        let requests = std::mem::take(waiting);
+        let vote = Open::new(*last_number, requests, self.ledger.applied(), self.now);
 
         // Save the transaction first, so that its number is not reused after a crash: a late vote
         // would count for other updates.
-        outputs.push(Output::Save(TwoPhaseRecord::Prepared(transaction.clone())));
-        *open = Some(Open {
-            transaction,
-            tickets,
-            votes: BTreeSet::new(),
-            began_at: self.now,
-        });
+        let record = TwoPhaseRecord::Prepared(vote.transaction.clone());
+        outputs.push(Output::Save(record));
+        *open = Some(vote);
 
         self.request_missing_votes(outputs);
-        // A coordinator without participants waits for no vote.
+        // Without participants no vote will ever arrive, so try to commit at once.
         self.commit_if_all_voted(outputs);
     }
 
@@ -161,6 +154,21 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
             let commits = number == self.committed;
             let message = TwoPhaseMessage::Outcome { number, commits };
             outputs.push(Output::Send { to, message });
+        }
+    }
+}
+
+impl<C> Open<C> {
+    /// Bundles `requests`, each a ticket and an update, into a transaction without votes. They
+    /// follow the `applied` updates of earlier transactions.
+    fn new(number: u64, requests: Vec<(u64, Update<C>)>, applied: u64, now: u64) -> Self {
+        let (tickets, updates): (Vec<_>, Vec<_>) = requests.into_iter().unzip();
+        let updates = assign_session_ids(updates, applied + 1);
+        Open {
+            transaction: TwoPhaseTransaction { number, updates },
+            tickets,
+            votes: BTreeSet::new(),
+            began_at: now,
         }
     }
 }

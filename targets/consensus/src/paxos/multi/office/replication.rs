@@ -1,6 +1,6 @@
 //! Sends a leader's proposals to the acceptors, one batch at a time to each.
 
-use super::MultiFlight;
+use super::{MultiFlight, MultiFollower, MultiLeader};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::paxos::multi::message::{Accept, Accepted, MultiBody};
@@ -84,53 +84,75 @@ impl<M: StateMachine> MultiPaxos<M> {
         lacking.into_iter().for_each(|id| self.replicate_to(id));
     }
 
-    /// Sends a follower its next actions or the snapshot, or a heartbeat if those are in flight.
+    /// Sends a follower the next part of the leader's log, or else a heartbeat.
     fn replicate_to(&mut self, id: NodeId) {
-        let now = self.now;
         let Some(leadership) = self.leadership() else {
             return;
         };
         let Some(follower) = leadership.followers.get(&id).copied() else {
             return;
         };
-        let ballot = leadership.ballot;
-        let beat = leadership.beat;
 
-        // A follower has only one batch in flight, until it answers or the batch is overdue.
-        let awaits_answer = follower
-            .in_flight
-            .is_some_and(|flight| now < flight.sent_at + self.resend_timeout(flight.last));
-
-        if !awaits_answer
-            && let Some(snapshot) = self.snapshots.snapshot_if_compacted(follower.next).cloned()
-        {
-            self.record_in_flight(id, snapshot.position);
+        let message = if self.awaits_answer(follower) {
+            // Only one batch may be in flight, so send an empty message as a heartbeat.
+            self.accept_message(leadership, follower.next, Vec::new())
+        } else if let Some(snapshot) = self.snapshots.snapshot_if_compacted(follower.next) {
+            // The log no longer has what the follower needs, so send the snapshot instead.
             let install = MultiBody::Install {
-                ballot,
-                snapshot,
-                beat,
+                ballot: leadership.ballot,
+                snapshot: snapshot.clone(),
+                beat: leadership.beat,
             };
-            return self.send(id, install);
-        }
+            let snapshot_end = snapshot.position;
+            self.record_in_flight(id, snapshot_end);
+            install
+        } else {
+            return self.send_batch(id, follower.next);
+        };
+        self.send(id, message);
+    }
 
-        // An `Accept` without actions serves as a heartbeat.
-        let mut actions = Vec::new();
-        if !awaits_answer && follower.next > self.snapshots.base() {
-            let batch_end = leadership.last.min(follower.next + BATCH_MAX - 1);
-            actions = self.actions_between(follower.next, batch_end);
-            if !actions.is_empty() {
-                self.record_in_flight(id, batch_end);
-            }
-        }
+    /// Whether a follower has a batch in flight whose answer is not overdue yet.
+    fn awaits_answer(&self, follower: MultiFollower) -> bool {
+        follower
+            .in_flight
+            .is_some_and(|flight| self.now < flight.sent_at + self.resend_timeout(flight.last))
+    }
 
-        let accept = Accept {
-            ballot,
-            first: follower.next,
+    /// Sends a follower a batch of actions from `first` on. An empty batch is a heartbeat.
+    fn send_batch(&mut self, id: NodeId, first: Position) {
+        let Some(leadership) = self.leadership() else {
+            return;
+        };
+        let batch_end = leadership.last.min(first + BATCH_MAX - 1);
+        let actions = if first > self.snapshots.base() {
+            self.actions_between(first, batch_end)
+        } else {
+            Vec::new()
+        };
+
+        let has_actions = !actions.is_empty();
+        let message = self.accept_message(leadership, first, actions);
+        if has_actions {
+            self.record_in_flight(id, batch_end);
+        }
+        self.send(id, message);
+    }
+
+    /// Builds the request to accept `actions` at the positions from `first` on.
+    fn accept_message(
+        &self,
+        leadership: &MultiLeader<M>,
+        first: Position,
+        actions: Vec<Action<M::Command>>,
+    ) -> MultiBody<M::Command> {
+        MultiBody::Accept(Accept {
+            ballot: leadership.ballot,
+            first,
             actions,
             commit: self.commit,
-            beat,
-        };
-        self.send(id, MultiBody::Accept(accept));
+            beat: leadership.beat,
+        })
     }
 
     /// The actions at the positions from `first` to `last`, inclusive. There are none if `last` is
