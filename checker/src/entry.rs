@@ -11,7 +11,7 @@ pub(crate) mod typed;
 
 use testimony_core::{Answer, Call, History, Model as Kind, Outcome, RecordedHistory, Value};
 
-use crate::decide::solution::{Solution, Solved};
+use crate::decide::solution::Solved;
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::shrink;
@@ -209,46 +209,45 @@ fn decide_by<'a, B: Object>(
     }
 }
 
-/// Decides whether a history is linearizable. An order is verified at once, but an illegal history
-/// is shrunk to a counterexample only when the caller asks for one.
+/// Checks whether a history is linearizable, by searching for a valid order of its operations.
 fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
-    judge: Box<dyn Judge<I, O> + 'a>,
+    checker: Box<dyn Judge<I, O> + 'a>,
     history: &'a History<I, O>,
     budget: &Budget,
 ) -> Decision<'a, I, O> {
-    let Solution {
-        decision,
-        work,
-        algorithms,
-        partitions,
-    } = match judge.solve(history, budget) {
+    let operation_count = history.operations().len();
+    let solution = match checker.solve(history, budget) {
         Ok(solution) => solution,
-        Err(problem) => return undecided(history.operations().len(), Reason::NotCovered(problem)),
+        Err(unsupported) => return undecided(operation_count, Reason::NotCovered(unsupported)),
     };
 
-    let judgement = |verdict| Judgement {
+    let with_statistics = |verdict| Judgement {
         verdict,
-        operations: history.operations().len(),
-        partitions,
-        steps: work.steps,
-        stored: work.stored,
-        algorithms: algorithms.clone(),
+        operations: operation_count,
+        partitions: solution.partitions,
+        steps: solution.work.steps,
+        stored: solution.work.stored,
+        algorithms: solution.algorithms,
     };
-    match decision {
+
+    match solution.decision {
+        // Every key has a valid order. Replay them, so that a bug in the search cannot give a pass.
         Solved::Orders(orders) => {
-            let verdict = verified(&*judge, history, orders);
-            Decision::concluded(judgement(verdict))
+            let verdict = verified(&*checker, history, orders);
+            Decision::concluded(with_statistics(verdict))
         }
-        Solved::Undecided(why) => {
-            let why = with_file_indices(why, &*judge, history);
-            Decision::concluded(judgement(Verdict::Undecided(why)))
+        // The search gave up. Tell the user where in the input file it got stuck.
+        Solved::Undecided(reason) => {
+            let located_reason = with_file_indices(reason, &*checker, history);
+            Decision::concluded(with_statistics(Verdict::Undecided(located_reason)))
         }
-        Solved::Illegal(key, furthest) => {
-            // The verdict is a placeholder until the caller asks for the counterexample.
-            let verdict = Verdict::Undecided(not_concluded(&key, furthest));
+        // One key has no valid order. Shrinking it to a small counterexample is expensive, so put
+        // that off until the caller asks for one.
+        Solved::Illegal(key, stuck_at) => {
+            let placeholder = Verdict::Undecided(not_concluded(&key, stuck_at));
             let budget = budget.clone();
-            Decision::illegal(judgement(verdict), move |log| {
-                shrink::find(&*judge, history, None, &key, furthest, &budget, log)
+            Decision::illegal(with_statistics(placeholder), move |log| {
+                shrink::find(&*checker, history, None, &key, stuck_at, &budget, log)
             })
         }
     }

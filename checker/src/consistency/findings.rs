@@ -107,50 +107,54 @@ impl<'a> Findings<'a> {
         });
     }
 
-    /// Sums up the findings of all keys in a report, with the stale reads sorted worst first.
-    /// `judge` decides which guarantees hold, given the operations that show the worst stale
-    /// answer.
+    /// Builds the final report on how stale the reads of a history were, over all keys.
     pub(crate) fn conclude(
         mut self,
         unit: Unit,
         counted: Counted,
-        judge: &dyn Fn(&[Recorded]) -> Guarantees,
+        judge_guarantees: &dyn Fn(&[Recorded]) -> Guarantees,
     ) -> Examination {
         // Unless versions were counted, the bound Δ on staleness is reported only as a lower bound.
         if counted != Counted::Versions {
             self.delta.inexact = true;
         }
 
-        let mut reads = self.stale;
-        reads.order_by_key(|read| {
-            let worst_first = std::cmp::Reverse((read.lag, read.versions));
-            (worst_first, read.operation)
-        });
-
-        // The worst stale answer is shown after the operation that made it stale.
-        let mut worst = Vec::new();
-        if let Some(stale) = self.worst {
-            for op in [stale.by, stale.read] {
-                let mut operation = self.history.operations()[op as usize].clone();
-                operation.process = self.history.client(operation.process);
-                worst.push(operation);
-            }
-        }
-
+        self.sort_stale_reads_worst_first();
         let staleness = Staleness {
-            histogram: histogram(&reads),
-            worst,
-            reads,
+            histogram: histogram(&self.stale),
+            worst: self.evidence_of_worst_stale_read(),
+            reads: self.stale,
         };
         Examination {
             unit,
             counted,
             answers: self.answers,
-            guarantees: judge(&staleness.worst),
+            guarantees: judge_guarantees(&staleness.worst),
             staleness,
             missing: self.missing,
             delta: self.delta.conclude(),
         }
+    }
+
+    /// Sorts the stale reads by their lag, and then by how many versions they missed.
+    fn sort_stale_reads_worst_first(&mut self) {
+        self.stale.order_by_key(|read| {
+            let worst_first = std::cmp::Reverse((read.lag, read.versions));
+            (worst_first, read.operation)
+        });
+    }
+
+    /// The operation that made the worst read stale, and then that read. Empty if none is stale.
+    fn evidence_of_worst_stale_read(&self) -> Vec<Recorded> {
+        let mut evidence = Vec::new();
+        if let Some(stale) = self.worst {
+            for op in [stale.by, stale.read] {
+                let mut operation = self.history.operations()[op as usize].clone();
+                operation.process = self.history.client(operation.process);
+                evidence.push(operation);
+            }
+        }
+        evidence
     }
 }
 

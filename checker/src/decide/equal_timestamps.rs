@@ -63,12 +63,10 @@ pub(crate) fn search<M: Model>(
     )
 }
 
-/// Lets a search that knows only times decide operations with `after` links, which order a return
-/// and a call at the same timestamp. `None` if the search does not cover them.
+/// Looks for a valid order of `ops` with a `search` that understands only timestamps, although some
+/// operations with equal timestamps may be linked by a "comes after" constraint.
 ///
-/// It searches two approximations without links. The tighter one moves each linked call behind its
-/// predecessor's return, so an order of it is valid. The looser one forgets the links, so if it has
-/// no order, `ops` have none.
+/// Returns `None` if `search` does not support these operations.
 pub(super) fn search_by<I: Clone, O: Clone>(
     search: &mut impl FnMut(&[Op<I, O>], Limits<'_>) -> Option<(Found, Algorithm)>,
     ops: &[Op<I, O>],
@@ -78,36 +76,31 @@ pub(super) fn search_by<I: Clone, O: Clone>(
         return search(ops, limits);
     }
 
-    let mut work = Work::default();
+    // Search approximations without links instead: first a tighter one, whose orders are all valid,
+    // and then a looser one, which can prove that there is no order.
+    let mut total_work = Work::default();
     let mut inconclusive = None;
     for approximation in approximations(ops) {
-        // The tighter partition comes first, and leaves half of the steps to the looser one.
-        let steps = if approximation.is_tighter {
-            limits.steps / 2
-        } else {
-            limits.steps.saturating_sub(work.steps)
-        };
-        let limits = Limits { steps, ..limits };
-        let (found, algorithm) = search(&approximation.ops, limits)?;
-        work += found.work;
+        let share = approximation.share_of_limits(limits, total_work.steps);
+        let (mut found, algorithm) = search(&approximation.ops, share)?;
+        total_work += found.work;
+        found.work = total_work;
 
-        let mut found = approximation.with_original_numbers(Found { work, ..found });
-        let is_settled = match &found.answer {
-            SearchAnswer::Order(order) => approximation.is_conclusive(ops, Some(order)),
-            SearchAnswer::NoOrder => approximation.is_conclusive(ops, None),
-            SearchAnswer::GaveUp(_) => false,
-        };
-        if is_settled {
+        let found = approximation.with_original_numbers(found);
+        if approximation.answer_holds_for(ops, &found.answer) {
             return Some((found, algorithm));
         }
-
-        // An answer that holds only for the approximation must not pass as a verdict.
-        if !matches!(found.answer, SearchAnswer::GaveUp(_)) {
-            found.answer = SearchAnswer::GaveUp(Reason::Steps);
-        }
-        inconclusive = Some((found, algorithm));
+        inconclusive = Some((without_verdict(found), algorithm));
     }
     inconclusive
+}
+
+/// Makes a result undecided, so that an answer for a mere approximation cannot pass as a verdict.
+fn without_verdict(mut found: Found) -> Found {
+    if found.is_decided() {
+        found.answer = SearchAnswer::GaveUp(Reason::Steps);
+    }
+    found
 }
 
 /// Runs the object's plain search, if it has one, without the links. If there are links, only the
@@ -140,6 +133,26 @@ impl<I, O> Neighbour<I, O> {
             Some(order) => self.is_tighter || keeps_links(ops, order),
             None => !self.is_tighter,
         }
+    }
+
+    /// Whether a search's answer for this approximation decides the original partition `ops`.
+    fn answer_holds_for(&self, ops: &[Op<I, O>], answer: &SearchAnswer) -> bool {
+        match answer {
+            SearchAnswer::Order(order) => self.is_conclusive(ops, Some(order)),
+            SearchAnswer::NoOrder => self.is_conclusive(ops, None),
+            SearchAnswer::GaveUp(_) => false,
+        }
+    }
+
+    /// The limits for searching this approximation. The tighter one comes first, and leaves half of
+    /// the steps to the looser one.
+    fn share_of_limits<'a>(&self, limits: Limits<'a>, steps_spent: u64) -> Limits<'a> {
+        let steps = if self.is_tighter {
+            limits.steps / 2
+        } else {
+            limits.steps.saturating_sub(steps_spent)
+        };
+        Limits { steps, ..limits }
     }
 
     /// Renumbers the operations of a result as in the partition.

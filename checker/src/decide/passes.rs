@@ -117,11 +117,10 @@ impl<C: Course> Passes<C> {
         passes
     }
 
-    /// Searches level by level for a goal, and returns the moves that lead to it. Gives up after
-    /// `patience` steps without reaching a new level.
+    /// Searches a tree of moves for a goal, and returns the moves that lead to it. Gives up after
+    /// `patience` steps without getting any deeper.
     ///
-    /// A pass takes the most plausible untried move of each level in turn. If it does not get
-    /// beyond the furthest level, it has failed, and the next pass starts some levels back.
+    /// Each pass goes down the tree greedily. When it gets stuck, the next one starts higher up.
     pub(crate) fn run(
         &mut self,
         limits: Limits<'_>,
@@ -129,31 +128,49 @@ impl<C: Course> Passes<C> {
     ) -> Result<Vec<C::Move>, Reason> {
         let mut level = 0;
         let mut failed_passes = 0_u64;
-        let mut steps_at_progress = 0;
-        while self.queued_moves > 0 && self.steps() - steps_at_progress <= patience {
-            self.turns += 1;
-            if let Some(reason) = limits.exhausted(self.steps(), self.turns, || self.bytes()) {
-                return Err(reason);
-            }
+        let mut last_progress_step = 0;
+        while self.queued_moves > 0 && self.steps() - last_progress_step <= patience {
+            self.count_turn_and_check_limits(limits)?;
 
-            let levels_reached = self.levels.len();
-            if level == levels_reached {
+            // If no move has led to this level, an earlier guess was probably wrong, so back up.
+            let known_depth = self.levels.len();
+            if level == known_depth {
                 failed_passes += 1;
-                // Lower ranks go first, so the moves of a new pass gain on the older ones.
-                self.base_rank -= 1;
-                level = levels_reached.saturating_sub(levels_to_go_back(failed_passes));
+                level = self.backtrack(failed_passes);
             }
 
-            if let Some(goal) = self.expand_best_move(level, max_effort(failed_passes)) {
+            // The more passes have failed, the harder we look for further moves.
+            let effort = max_effort(failed_passes);
+            if let Some(goal) = self.expand_best_move(level, effort) {
                 return Ok(self.path_to(goal));
             }
-            if self.levels.len() > levels_reached {
+
+            let is_deeper_than_ever = self.levels.len() > known_depth;
+            if is_deeper_than_ever {
                 failed_passes = 0;
-                steps_at_progress = self.steps();
+                last_progress_step = self.steps();
             }
             level += 1;
         }
         Err(Reason::Steps)
+    }
+
+    /// Counts one iteration of the search, and fails if a limit is exhausted.
+    fn count_turn_and_check_limits(&mut self, limits: Limits<'_>) -> Result<(), Reason> {
+        self.turns += 1;
+        match limits.exhausted(self.steps(), self.turns, || self.bytes()) {
+            Some(reason) => Err(reason),
+            None => Ok(()),
+        }
+    }
+
+    /// Begins a new pass, and returns the level at which it starts.
+    fn backtrack(&mut self, failed_passes: u64) -> usize {
+        // Lower ranks go first, so the moves of a new pass gain on the older ones.
+        self.base_rank -= 1;
+        self.levels
+            .len()
+            .saturating_sub(levels_to_go_back(failed_passes))
     }
 
     /// Takes the most plausible move of a level, unless it needs more than `most_effort`. Returns

@@ -14,7 +14,7 @@
 //! 7. The [plain search](crate::search::plain), with as many steps as each of the others.
 
 use super::equal_timestamps;
-use super::hints::{Hints, Simplified};
+use super::hints::Hints;
 use super::refutation::Refuter;
 use crate::search::automaton::{Labelled, Problem};
 use crate::search::lazy::search_lazily;
@@ -47,6 +47,27 @@ pub(crate) struct Result {
     pub(crate) algorithm: Algorithm,
 }
 
+impl Result {
+    /// The result of a check that was told to stop before simplification.
+    fn cancelled(stalled_at: Option<u32>) -> Self {
+        Result {
+            found: Found::gave_up(stalled_at, Reason::Stopped),
+            algorithm: Algorithm::WindowedSearch,
+        }
+    }
+
+    /// The result when simplification shows that no order can explain `op`.
+    fn illegal_at(op: u32) -> Self {
+        Result {
+            found: Found {
+                furthest: Some(op),
+                ..Found::impossible()
+            },
+            algorithm: Algorithm::WindowedSearch,
+        }
+    }
+}
+
 /// A search that runs before simplification. It gives `None` if it does not cover the partition.
 type FirstSearch<P> = fn(&P, Limits<'_>) -> Option<Result>;
 
@@ -66,46 +87,68 @@ impl<M: Model> Portfolio<'_, M> {
         first.saturating_mul(times)
     }
 
-    /// Runs one round on the partition. `limits` applies to each search, and `total_steps` bounds
-    /// the steps of all together. Operations in the answer are numbered as in the history.
+    /// Tries to decide whether the partition is linearizable, with the cheapest algorithms first.
     ///
-    /// The cheap methods come first: the object's special algorithm, searches of the operations as
-    /// they are, searches after simplification, and the plain search. A search that stalls, by
-    /// running out of steps or memory, tells the later ones at which operation it did.
+    /// `limits` applies to each search, and `total_steps` bounds the steps of all together.
+    /// Operations in the answer are numbered as in the history.
     pub(crate) fn decide(&self, round: u32, total_steps: u64, limits: Limits<'_>) -> Result {
         if let Some(result) = self.decide_without_search() {
             return result;
         }
 
-        // A history in columns has had its rows searched already. If that search stalled, its steps
-        // count towards the first round.
-        let stall = if round == 0 { self.stall } else { None };
-        let mut work = Work::steps(stall.map_or(0, |stall| stall.steps.min(total_steps)));
-        let mut stalled_at = stall.map(|stall| self.ops[stall.op as usize].source);
+        // Most histories are easy, so search them as they are before paying for simplification.
+        let mut stalled = self.searches_stalled_before(round, total_steps);
+        if let Some(result) = self.decide_unsimplified(round, &mut stalled, total_steps, limits) {
+            return result;
+        }
 
+        let steps_left = total_steps - stalled.work.steps;
+        let mut result = self.decide_simplified(round, stalled.furthest, steps_left, limits);
+        result.found.work += stalled.work;
+        self.fall_back_to_plain_search(result, total_steps, limits)
+    }
+
+    /// What a round inherits. A history in columns has had its rows searched already, and if that
+    /// search stalled, its steps count towards the first round.
+    fn searches_stalled_before(&self, round: u32, total_steps: u64) -> StalledSearches {
+        match self.stall {
+            Some(stall) if round == 0 => StalledSearches {
+                work: Work::steps(stall.steps.min(total_steps)),
+                furthest: Some(self.ops[stall.op as usize].source),
+            },
+            _ => StalledSearches::default(),
+        }
+    }
+
+    /// Runs the searches that need no simplification, and adds their work to `stalled`. Returns
+    /// `None` if the round should go on with other searches.
+    fn decide_unsimplified(
+        &self,
+        round: u32,
+        stalled: &mut StalledSearches,
+        total_steps: u64,
+        limits: Limits<'_>,
+    ) -> Option<Result> {
         // The search with lazy writes runs only once: on the rows, or else in the first round.
-        let searches: &[FirstSearch<Self>] = if round == 0 && stall.is_none() {
+        let searches: &[FirstSearch<Self>] = if round == 0 && self.stall.is_none() {
             &[Self::search_unsimplified, Self::search_by_object]
         } else {
             &[Self::search_by_object]
         };
+
         for search in searches {
-            let steps = limits.steps.min(total_steps - work.steps);
+            let steps = limits.steps.min(total_steps - stalled.work.steps);
             let Some(mut result) = search(self, Limits { steps, ..limits }) else {
                 continue;
             };
-            work += result.found.work;
-            if !is_stalled(&result.found) || work.steps >= total_steps {
-                result.found.work = work;
-                return result;
+            stalled.work += result.found.work;
+            if !is_stalled(&result.found) || stalled.work.steps >= total_steps {
+                result.found.work = stalled.work;
+                return Some(result);
             }
-            stalled_at = result.found.furthest.max(stalled_at);
+            stalled.furthest = result.found.furthest.max(stalled.furthest);
         }
-
-        let mut result =
-            self.decide_simplified(round, stalled_at, total_steps - work.steps, limits);
-        result.found.work += work;
-        self.fall_back_to_plain_search(result, total_steps, limits)
+        None
     }
 
     /// Runs the object's special algorithm. `None` if it has none that covers the partition.
@@ -172,8 +215,8 @@ impl<M: Model> Portfolio<'_, M> {
         Some(self.in_history_numbers(self.ops, found, algorithm))
     }
 
-    /// Simplifies the partition, and runs this round's searches on the result within `total_steps`
-    /// steps. `stalled_at` is the operation at which an earlier search gave up.
+    /// Simplifies the operations to shrink the search space, and then looks for a valid order of
+    /// them. `stalled_at` is the operation at which an earlier search got stuck, if any.
     fn decide_simplified(
         &self,
         round: u32,
@@ -182,44 +225,28 @@ impl<M: Model> Portfolio<'_, M> {
         limits: Limits<'_>,
     ) -> Result {
         if limits.budget.stopped() {
-            return Result {
-                found: Found::gave_up(stalled_at, Reason::Stopped),
-                algorithm: Algorithm::WindowedSearch,
-            };
+            return Result::cancelled(stalled_at);
         }
 
-        let Simplified {
-            model,
-            ops,
-            impossible,
-        } = self.hints.simplify(self.model, self.ops, limits.budget);
-        if let Some(op) = impossible {
-            return Result {
-                found: Found {
-                    furthest: Some(op),
-                    ..Found::impossible()
-                },
-                algorithm: Algorithm::WindowedSearch,
-            };
+        // Simplification may notice an operation that no order can explain, which saves the search.
+        let simplified = self.hints.simplify(self.model, self.ops, limits.budget);
+        if let Some(op) = simplified.impossible {
+            return Result::illegal_at(op);
         }
 
-        let ops = without_unseen_reads(self.model, ops);
-        let model = model.as_ref().unwrap_or(self.model);
+        let remaining_ops = without_unseen_reads(self.model, simplified.ops);
         let searches = Searches {
-            model,
+            model: simplified.model.as_ref().unwrap_or(self.model),
             hints: self.hints,
-            ops: &ops,
+            ops: &remaining_ops,
             total_steps,
             limits,
         };
 
-        // The searches number the operations that simplification has left.
-        let stalled_at = stalled_at.and_then(|source| {
-            let index = ops.iter().position(|op| op.source == source)?;
-            Some(narrow(index))
-        });
-        let (found, algorithm) = searches.run(round, stalled_at);
-        self.in_history_numbers(&ops, found, algorithm)
+        // Removing operations has shifted their indices, so translate on the way in and out.
+        let stalled_index = stalled_at.and_then(|op| index_among(&remaining_ops, op));
+        let (found, algorithm) = searches.run(round, stalled_index);
+        self.in_history_numbers(&remaining_ops, found, algorithm)
     }
 
     /// Renumbers the operations of a result as in the history.
@@ -238,6 +265,14 @@ impl<M: Model> Portfolio<'_, M> {
     }
 }
 
+/// The searches of a round that have run out of steps or memory so far.
+#[derive(Default)]
+struct StalledSearches {
+    work: Work,
+    /// The latest operation at which any of them got stuck, by its number in the history.
+    furthest: Option<u32>,
+}
+
 /// The searches of a simplified partition in one round.
 struct Searches<'a, M: Model> {
     model: &'a M,
@@ -250,29 +285,23 @@ struct Searches<'a, M: Model> {
 }
 
 impl<M: Model> Searches<'_, M> {
-    /// Tries in turn, until one decides: refuting a window where an earlier search stalled, the
-    /// depth-first search, refuting a window where that stalled, counting unknown operations, and
-    /// the breadth-first search.
-    ///
-    /// To refute a window is to prove that the operations leading up to a stall have no order. The
-    /// count proves that the answers need more operations of unknown outcome than there are.
+    /// Looks for a valid order of the operations, or for a proof that there is none. `stalled_at`
+    /// is the operation at which an earlier search got stuck, if any.
     fn run(&self, round: u32, stalled_at: Option<u32>) -> (Found, Algorithm) {
         let mut work = Work::default();
 
-        // A contradiction in a small window is found in few steps, so it is sought first.
+        // Look for a contradiction just before that operation first, because that takes few steps.
         if let Some(op) = self.refute_window(stalled_at, FIRST_REFUTATION, &mut work) {
             let found = Found::gave_up(stalled_at, Reason::Steps);
             return (refuted_at(op, work, found), Algorithm::WindowedRefutation);
         }
 
-        let limits = self.remaining_limits(FULL_SHARE, work.steps);
-        let found = search(self.model, self.ops, Prunings::ALL, limits);
-        work += found.work;
+        let found = self.search_depth_first(&mut work);
         if !is_stalled(&found) {
             return (Found { work, ..found }, Algorithm::WindowedSearch);
         }
 
-        // The search may have stalled because no order gets past its furthest operation.
+        // The search may have stalled because no order gets any further, so try to prove that.
         if let Some(op) = self.refute_window(found.furthest, REFUTATION, &mut work) {
             return (refuted_at(op, work, found), Algorithm::WindowedRefutation);
         }
@@ -280,16 +309,34 @@ impl<M: Model> Searches<'_, M> {
             return (refuted_at(op, work, found), Algorithm::ThriftySearch);
         }
 
-        // The search in breadth keeps little, so it runs before its round if memory ran out.
-        let out_of_memory = found.answer == SearchAnswer::GaveUp(Reason::Bytes);
-        if !out_of_memory && (round < FIRST_BREADTH_ROUND || work.steps >= self.total_steps) {
-            return (Found { work, ..found }, Algorithm::WindowedSearch);
+        if self.should_search_breadth_first(round, &found, work) {
+            let combined = self.search_breadth_first(&mut work).after(&found);
+            return (Found { work, ..combined }, Algorithm::BreadthFirstSearch);
         }
+        (Found { work, ..found }, Algorithm::WindowedSearch)
+    }
+
+    /// Runs the depth-first search, and adds its cost to `work`.
+    fn search_depth_first(&self, work: &mut Work) -> Found {
         let limits = self.remaining_limits(FULL_SHARE, work.steps);
-        let in_breadth = search_breadth(self.model, self.ops, Prunings::ALL, limits);
-        work += in_breadth.work;
-        let both = in_breadth.after(&found);
-        (Found { work, ..both }, Algorithm::BreadthFirstSearch)
+        let found = search(self.model, self.ops, Prunings::ALL, limits);
+        *work += found.work;
+        found
+    }
+
+    /// Whether the breadth-first search gets a turn after the depth-first search has stalled.
+    fn should_search_breadth_first(&self, round: u32, depth_first: &Found, spent: Work) -> bool {
+        // The search in breadth keeps little, so it runs before its round if memory ran out.
+        let is_out_of_memory = depth_first.answer == SearchAnswer::GaveUp(Reason::Bytes);
+        is_out_of_memory || (round >= FIRST_BREADTH_ROUND && spent.steps < self.total_steps)
+    }
+
+    /// Runs the breadth-first search, and adds its cost to `work`.
+    fn search_breadth_first(&self, work: &mut Work) -> Found {
+        let limits = self.remaining_limits(FULL_SHARE, work.steps);
+        let found = search_breadth(self.model, self.ops, Prunings::ALL, limits);
+        *work += found.work;
+        found
     }
 
     /// Tries to prove that a window of operations ending at `stalled_at` has no linearization, with
@@ -328,6 +375,11 @@ impl<M: Model> Searches<'_, M> {
             ..self.limits
         }
     }
+}
+
+/// The index in `ops` of the operation that has the number `source` in the history.
+fn index_among<I, O>(ops: &[Op<I, O>], source: u32) -> Option<u32> {
+    ops.iter().position(|op| op.source == source).map(narrow)
 }
 
 /// Turns the result of a stalled search into the verdict that no order gets past `op`.

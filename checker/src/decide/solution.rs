@@ -10,7 +10,7 @@ use crate::search::found::{Found, Work};
 use crate::search::limits::{Limits, Prunings};
 use crate::spec::budget::Budget;
 use crate::spec::model::Model;
-use crate::spec::partition::Partition;
+use crate::spec::partition::{Op, Partition};
 use crate::spec::verdict::{Algorithm, ConfirmedBy, Exhausted, Reason};
 
 /// The verdict on all partitions before its evidence is checked, and its cost.
@@ -30,40 +30,40 @@ pub(crate) enum Solved {
     Undecided(Exhausted),
 }
 
-/// Decides all partitions within the budget, and names each result by its partition's key.
+/// Decides within the budget whether all partitions of a history are linearizable.
 pub(crate) fn solve<M: Model>(
     model: &M,
     hints: &dyn Hints<M>,
     partitions: &[Partition<M::Input, M::Output>],
     budget: &Budget,
 ) -> Solution {
-    let outcome = Rounds {
+    let rounds = Rounds {
         model,
         hints,
         partitions,
         budget,
-    }
-    .run();
-
-    let key = |part: usize| partitions[part].key.clone();
-    let decision = match outcome.finding {
-        RoundFinding::Orders(orders) => {
-            let by_key = orders
-                .into_iter()
-                .enumerate()
-                .map(|(part, order)| (key(part), order))
-                .collect();
-            Solved::Orders(by_key)
-        }
-        RoundFinding::Illegal(part, furthest) => Solved::Illegal(key(part), furthest),
-        RoundFinding::Undecided(why) => Solved::Undecided(why),
     };
+    let outcome = rounds.run();
 
     Solution {
-        decision,
+        decision: label_with_keys(outcome.finding, partitions),
         work: outcome.work,
         algorithms: outcome.algorithms,
         partitions: partitions.len(),
+    }
+}
+
+/// Names the partitions in a result by their keys instead of their indices.
+fn label_with_keys<I, O>(finding: RoundFinding, partitions: &[Partition<I, O>]) -> Solved {
+    match finding {
+        RoundFinding::Orders(orders) => {
+            let keys = partitions.iter().map(|partition| partition.key.clone());
+            Solved::Orders(keys.zip(orders).collect())
+        }
+        RoundFinding::Illegal(index, furthest) => {
+            Solved::Illegal(partitions[index].key.clone(), furthest)
+        }
+        RoundFinding::Undecided(why) => Solved::Undecided(why),
     }
 }
 
@@ -86,32 +86,46 @@ pub(crate) fn left_by<M: Model>(
     matters
 }
 
-/// Decides a counterexample again by the search that `by` names, to confirm it. Gives up if `by`
-/// names no search that suits the model. `None` unless there is exactly one partition.
+/// Double-checks a counterexample, by searching for a valid order with the given `method`.
+///
+/// Returns `None` unless there is exactly one partition.
 pub(crate) fn judge_again<M: Model>(
     model: &M,
     hints: &dyn Hints<M>,
     partitions: &[Partition<M::Input, M::Output>],
-    by: ConfirmedBy,
+    method: ConfirmedBy,
     limits: Limits<'_>,
 ) -> Option<Found> {
     let [Partition { ops, .. }] = partitions else {
         return None;
     };
 
-    // The object's own plain search comes before the general one.
-    if by == ConfirmedBy::Search
+    // Prefer a search that is specialised for this kind of object, if there is one.
+    if method == ConfirmedBy::Search
         && let Some(found) = equal_timestamps::search_plainly(hints, model, ops, limits)
         && found.is_decided()
     {
         return Some(found);
     }
+    Some(run_general_search(model, hints, ops, method, limits))
+}
 
+/// Runs the general search that `method` names. Gives up if it names none that suits the model.
+fn run_general_search<M: Model>(
+    model: &M,
+    hints: &dyn Hints<M>,
+    ops: &[Op<M::Input, M::Output>],
+    method: ConfirmedBy,
+    limits: Limits<'_>,
+) -> Found {
+    // Merge the states that `ops` cannot tell apart, to keep the search small.
     let abstracted = hints.abstracted(model, ops);
     let model = abstracted.as_ref().unwrap_or(model);
-    Some(match by {
+
+    match method {
         ConfirmedBy::Search => search::search_breadth(model, ops, Prunings::PLAIN, limits),
         ConfirmedBy::PrunedSearch => search::search_breadth(model, ops, Prunings::ALL, limits),
+        // This search repeats operations of unknown outcome, so it needs a bound on the states.
         ConfirmedBy::ThriftySearch if hints.saturates(model, ops) => {
             search::search_priced(model, vec![model.init()], ops, Prunings::NONE, limits)
         }
@@ -120,5 +134,5 @@ pub(crate) fn judge_again<M: Model>(
         | ConfirmedBy::Finder
         | ConfirmedBy::Balances
         | ConfirmedBy::SecondCheck => Found::gave_up(None, Reason::Steps),
-    })
+    }
 }

@@ -99,48 +99,60 @@ pub fn check_from_plausible(
 /// Whether a key with these operations is tried with a first value; `None` admits all.
 type Admits<'a> = Option<&'a dyn Fn(&Value, &[Recorded]) -> bool>;
 
-/// Judges each key from the initial values that `admits` allows, and combines the verdicts. Stops
-/// at the first illegal key.
+/// Checks whether a history is linearizable when the initial values of its keys are unknown.
+/// `value_filter` limits which initial values are tried.
 fn check_from(
     model: Model,
     history: &RecordedHistory,
     budget: &Budget,
-    admits: Admits<'_>,
+    value_filter: Admits<'_>,
 ) -> AnyBeginning {
-    let mut combined = AnyBeginning {
-        judgement: empty_judgement(),
-        beginnings: Vec::new(),
-    };
-    let mut witness = Witness::default();
-    let mut undecided: Option<Exhausted> = None;
+    let mut overall = empty_judgement();
+    let mut initial_values = Vec::new();
 
+    // Keys are independent, so check each on its own.
     for (key, key_history) in by_key(model, history) {
-        let (judgement, initial_value) = judge_key(model, &key_history, budget, admits);
+        let (judgement, initial_value) = judge_key(model, &key_history, budget, value_filter);
         if let Some(value) = initial_value {
-            combined.beginnings.push((key.clone(), value));
+            initial_values.push((key.clone(), value));
         }
 
-        let verdict = add_statistics(&mut combined.judgement, judgement);
-        match verdict {
-            Verdict::Linearizable(key_witness) => witness.partitions.extend(key_witness.partitions),
-            Verdict::Undecided(why) => {
-                // The first undecided key gives the reason, and the others are only counted.
-                let partitions = undecided.as_ref().map_or(0, |first| first.partitions) + 1;
-                let first = undecided.get_or_insert(Exhausted { key, ..why });
-                first.partitions = partitions;
-            }
-            illegal @ Verdict::Illegal(_) => {
-                combined.judgement.verdict = illegal;
-                return combined;
-            }
+        let key_verdict = add_statistics(&mut overall, judgement);
+        merge_verdict(&mut overall.verdict, key, key_verdict);
+        if matches!(overall.verdict, Verdict::Illegal(_)) {
+            break;
         }
     }
 
-    combined.judgement.verdict = match undecided {
-        Some(why) => Verdict::Undecided(why),
-        None => Verdict::Linearizable(witness),
-    };
-    combined
+    AnyBeginning {
+        judgement: overall,
+        beginnings: initial_values,
+    }
+}
+
+/// Merges the verdict on `key` into that on the earlier keys, of which none is illegal. The worse
+/// verdict wins.
+fn merge_verdict(overall: &mut Verdict, key: Option<Value>, key_verdict: Verdict) {
+    match key_verdict {
+        Verdict::Linearizable(key_witness) => {
+            if let Verdict::Linearizable(witness) = overall {
+                witness.partitions.extend(key_witness.partitions);
+            }
+        }
+        Verdict::Undecided(why) => {
+            // The first undecided key gives the reason, and the others are only counted.
+            if let Verdict::Undecided(first) = overall {
+                first.partitions += 1;
+            } else {
+                *overall = Verdict::Undecided(Exhausted {
+                    key,
+                    partitions: 1,
+                    ..why
+                });
+            }
+        }
+        illegal @ Verdict::Illegal(_) => *overall = illegal,
+    }
 }
 
 fn empty_judgement() -> Judgement {
@@ -179,64 +191,80 @@ fn by_key(
     parts.map(move |(key, numbers)| (key, history.select(&numbers)))
 }
 
-/// Judges one key whose initial value is unknown, by trying the default and then each candidate.
-/// Also returns the initial value that the judgement assumes, unless that is the default.
-///
-/// The key passes if a guessed or likely value explains it, and is illegal if every possible value
-/// fails. Otherwise it is undecided.
+/// Checks whether some initial value makes the history of one key linearizable. Also returns the
+/// initial value that the judgement assumes, unless that is the default.
 fn judge_key(
     model: Model,
     key_history: &RecordedHistory,
     budget: &Budget,
-    admits: Admits<'_>,
+    value_filter: Admits<'_>,
 ) -> (Judgement, Option<Value>) {
+    // There is no need to guess unless the default value leads to a violation.
     let from_default = decide_recorded(model, None, key_history, budget);
     if !from_default.is_illegal() {
         return (from_default.conclude(), None);
     }
 
-    let (guesses, other_candidates) = candidate_initial_values(model, key_history, admits);
+    let (guesses, other_candidates) = candidate_initial_values(model, key_history, value_filter);
+    let likely_values = guesses.values.iter().chain(&other_candidates.likely);
+    if let Some(result) = try_initial_values(model, key_history, likely_values, budget) {
+        return result;
+    }
 
+    // All likely values fail. To avoid a false alarm, rule out the unlikely ones too.
+    let all_fail = all_unlikely_values_fail(model, key_history, &other_candidates, budget);
+    let violation = from_default.conclude();
+    if all_fail {
+        illegal_from_any(model, key_history, violation, &guesses, budget)
+    } else {
+        (ask_for_initial_value(violation), None)
+    }
+}
+
+/// Judges a key from each initial value until one explains it, and returns that value with its
+/// judgement. Failing that, returns the first undecided judgement, or `None` if all are illegal.
+fn try_initial_values<'a>(
+    model: Model,
+    key_history: &RecordedHistory,
+    values: impl Iterator<Item = &'a Value>,
+    budget: &Budget,
+) -> Option<(Judgement, Option<Value>)> {
     // One value that explains the key is enough. A value that is undecided might be one.
-    let mut undecided = None;
-    for value in guesses.values.iter().chain(&other_candidates.likely) {
+    let mut first_undecided = None;
+    for value in values {
         let decision = decide_recorded(model, Some(value), key_history, budget);
         if decision.is_undecided() {
-            undecided.get_or_insert(decision);
+            first_undecided.get_or_insert(decision);
             if budget.stopped() {
                 break;
             }
         } else if !decision.is_illegal() {
-            return (decision.conclude(), Some(value.clone()));
+            return Some((decision.conclude(), Some(value.clone())));
         }
     }
-    if let Some(decision) = undecided {
-        return (decision.conclude(), None);
-    }
+    first_undecided.map(|decision| (decision.conclude(), None))
+}
 
-    // The key is illegal only if every possible value is known to fail, the unlikely ones too.
-    let all_fail = other_candidates.is_exhaustive
-        && other_candidates
-            .unlikely
-            .iter()
-            .all(|value| decide_recorded(model, Some(value), key_history, budget).is_illegal());
-    if !all_fail {
-        let mut judgement = from_default.conclude();
-        judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
-            "an initial value may explain the history: give it with `--initial JSON` \
-             (`[]` for an empty queue, set or log, `null` for a free lock)"
-                .to_owned(),
-        )));
-        return (judgement, None);
-    }
+/// Whether the candidates cover every initial value, and the key is illegal from each unlikely one.
+fn all_unlikely_values_fail(
+    model: Model,
+    key_history: &RecordedHistory,
+    candidates: &Starts,
+    budget: &Budget,
+) -> bool {
+    let fails =
+        |value: &Value| decide_recorded(model, Some(value), key_history, budget).is_illegal();
+    candidates.is_exhaustive && candidates.unlikely.iter().all(fails)
+}
 
-    illegal_from_any(
-        model,
-        key_history,
-        from_default.conclude(),
-        &guesses,
-        budget,
-    )
+/// Makes a judgement undecided, with a message that asks the user for the initial value.
+fn ask_for_initial_value(mut judgement: Judgement) -> Judgement {
+    judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
+        "an initial value may explain the history: give it with `--initial JSON` \
+         (`[]` for an empty queue, set or log, `null` for a free lock)"
+            .to_owned(),
+    )));
+    judgement
 }
 
 /// Lists the initial values to try: the guesses, and the further candidates that aim to cover every
