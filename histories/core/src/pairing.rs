@@ -137,19 +137,33 @@ impl<'a> Pairing<'a> {
         let input = self.locate_error(index, vocabulary::call(self.model, event))?;
 
         let operation = index32(self.operations.len());
-        let caller = self.processes.call(process, operation);
-        // A client that goes on after an unknown outcome gets a warning.
-        if caller.later {
-            let line = self.recording.line(index);
-            self.oddities.fresh_process(process, line);
-        }
+        self.record_caller(index, process, operation);
+
+        // Remember a call that empties a queue, because it is later split into single dequeues.
         if input.f.is_drain() && self.model.row().drains {
             self.drains.note(operation);
         }
 
-        // The outcome stays unknown unless a completion follows.
-        self.invocations.push(index);
+        self.push_open_operation(index, process, input);
+        Ok(RankStep::Call {
+            operation,
+            completed: state.completed,
+        })
+    }
+
+    /// Records that `process` calls `operation`, and warns if it goes on after an unknown outcome.
+    fn record_caller(&mut self, index: usize, process: u64, operation: u32) {
+        let caller = self.processes.call(process, operation);
+        if caller.later {
+            let line = self.recording.line(index);
+            self.oddities.fresh_process(process, line);
+        }
         self.callers.push(caller.code);
+    }
+
+    /// Appends an operation whose outcome stays unknown unless a completion follows.
+    fn push_open_operation(&mut self, index: usize, process: u64, input: Call) {
+        self.invocations.push(index);
         self.operations.push(Operation {
             process,
             input,
@@ -160,10 +174,6 @@ impl<'a> Pairing<'a> {
             call: self.origin(index),
             end: None,
         });
-        Ok(RankStep::Call {
-            operation,
-            completed: state.completed,
-        })
     }
 
     /// Ends the open operation of `process` with the outcome of the event at `index`. Returns the
@@ -367,7 +377,8 @@ pub fn return_without_call(process: u64) -> Complaint {
     Complaint::at(|columns| columns.process, problem)
 }
 
-/// A completion must name its invocation's function, and may repeat its key.
+/// Checks that the completion `event` belongs to `invocation`. It must name the same function, and
+/// if it reports success and names a key, then also the same key.
 #[doc(hidden)]
 pub fn same_call(
     model: Model,
@@ -375,8 +386,10 @@ pub fn same_call(
     process: u64,
     invocation: &Invocation<'_>,
 ) -> Result<(), Complaint> {
-    // The two events may use different synonyms of one function.
-    if event.f != *invocation.f && model.function(&event.f) != model.function(invocation.f) {
+    // The two events may use synonyms, such as `get` and `read`.
+    let is_same_function =
+        event.f == *invocation.f || model.function(&event.f) == model.function(invocation.f);
+    if !is_same_function {
         let problem = HistoryProblem::OtherCall {
             process,
             returned: excerpt(&event.f.to_string()),
@@ -386,20 +399,29 @@ pub fn same_call(
         return Err(Complaint::at(|columns| columns.f, problem));
     }
 
+    check_same_key(event, process, invocation)
+}
+
+/// Fails if `event` is a successful completion that names another key than its invocation.
+fn check_same_key(
+    event: &Event,
+    process: u64,
+    invocation: &Invocation<'_>,
+) -> Result<(), Complaint> {
+    let Some(returned_key) = vocabulary::key(event) else {
+        return Ok(());
+    };
     let called_key = invocation.call.key.as_ref();
-    if let Some(key) = vocabulary::key(event)
-        && event.kind == Kind::Ok
-        && Some(&key) != called_key
-    {
-        let called = called_key.map_or("no key".to_owned(), |key| format!("key {key}"));
-        let problem = HistoryProblem::OtherCall {
-            process,
-            returned: excerpt(&format!("key {key}")),
-            line: invocation.line,
-            called: excerpt(&called),
-        };
-        return Err(Complaint::at(|columns| columns.key, problem));
+    if event.kind != Kind::Ok || called_key == Some(&returned_key) {
+        return Ok(());
     }
 
-    Ok(())
+    let called = called_key.map_or("no key".to_owned(), |key| format!("key {key}"));
+    let problem = HistoryProblem::OtherCall {
+        process,
+        returned: excerpt(&format!("key {returned_key}")),
+        line: invocation.line,
+        called: excerpt(&called),
+    };
+    Err(Complaint::at(|columns| columns.key, problem))
 }

@@ -183,30 +183,18 @@ impl Transactions {
     /// steps on registers. It has no values or origins.
     #[must_use]
     pub fn part_seeing(&self, members: &[u32], seen: &[u32]) -> Self {
-        let mut part = Transactions {
-            has_predicates: self.has_predicates,
-            processes: self.processes.clone(),
-            clients: self.clients.clone(),
-            ..Transactions::default()
-        };
-
+        let mut part = self.empty_with_same_clients();
         let mut renumbering = Renumbering::default();
         for &member in members {
             let first_step = index32(part.steps.len());
             for step in self.steps_seeing(member, seen) {
                 let key = self.keys[step.key()];
-                if key.is_list {
-                    continue;
+                // Leave out a read from any other transaction, since the part cannot explain it.
+                if !key.is_list
+                    && let Some(writer) = self.writer_among(members, step)
+                {
+                    renumbering.push_step(&mut part, step, key, writer);
                 }
-                // A transaction's new number is its index in `members`. An initial version has no
-                // writer, and a read whose writer is no member is left out.
-                let writer = match members.binary_search(&self.writer(step.version)) {
-                    Ok(writer) => index32(writer),
-                    Err(_) if step.version == key.initial => NONE,
-                    Err(_) => continue,
-                };
-
-                renumbering.push_step(&mut part, step, key, writer);
             }
 
             part.fates.push(self.fate(member));
@@ -216,8 +204,27 @@ impl Transactions {
                 ..self.spans[member as usize]
             });
         }
-
         part
+    }
+
+    /// Creates a history without transactions, for the same clients and kind of workload.
+    fn empty_with_same_clients(&self) -> Self {
+        Transactions {
+            has_predicates: self.has_predicates,
+            processes: self.processes.clone(),
+            clients: self.clients.clone(),
+            ..Transactions::default()
+        }
+    }
+
+    /// Finds the index in `members` of the transaction that wrote the step's version. An initial
+    /// version needs no writer, and gives `Some(NONE)`.
+    fn writer_among(&self, members: &[u32], step: Step) -> Option<u32> {
+        match members.binary_search(&self.writer(step.version)) {
+            Ok(index) => Some(index32(index)),
+            Err(_) if step.version == self.keys[step.key()].initial => Some(NONE),
+            Err(_) => None,
+        }
     }
 
     /// Adds a version without a value.
@@ -240,45 +247,18 @@ impl Transactions {
         if pending.is_empty() {
             return;
         }
+        let mut resolver = AbsenceResolver {
+            pending,
+            writes_by_key: self.writes_by_key(),
+            classes: FxHashMap::default(),
+        };
 
-        let writes_by_key = self.writes_by_key();
-        let mut classes = FxHashMap::default();
-        let mut pending = pending.iter().peekable();
+        // Removing a read moves all later steps, so build the list of steps anew.
         let mut old_steps = std::mem::take(&mut self.steps).into_iter().enumerate();
         for transaction in self.numbers() {
             let first_step = self.steps.len();
             let step_count = self.spans[transaction as usize].steps as usize;
-            let mut own_writes = Vec::new();
-            for (step_index, mut step) in old_steps.by_ref().take(step_count) {
-                if !step.reads() {
-                    own_writes.push(step);
-                }
-
-                if let Some(&PendingAbsence { predicate, .. }) =
-                    pending.next_if(|read| read.step == step_index)
-                {
-                    let key = step.key();
-                    // Reads of one key with one predicate share a class, which lists the versions
-                    // that they may have seen.
-                    let class = *classes
-                        .entry((key, predicate))
-                        .or_insert_with(|| self.add_class(key, predicate, &writes_by_key[key]));
-                    let absence = Absence {
-                        transaction,
-                        place: index32(self.steps.len() - first_step),
-                        step,
-                        class,
-                    };
-                    step.version = self.resolve_absence(absence, &own_writes);
-                }
-
-                let is_ambiguous = step.version == NONE;
-                if is_ambiguous {
-                    self.absences.has_open_reads = true;
-                } else {
-                    self.steps.push(step);
-                }
-            }
+            resolver.append_resolved_steps(self, transaction, old_steps.by_ref().take(step_count));
 
             let span = &mut self.spans[transaction as usize];
             span.first_step = index32(first_step);
@@ -360,5 +340,73 @@ impl Transactions {
             },
             _ => NONE,
         }
+    }
+}
+
+/// The state of one pass that assigns versions to the reads that found nothing.
+struct AbsenceResolver<'a> {
+    /// The reads that the pass has not reached yet, in the order of their steps.
+    pending: &'a [PendingAbsence],
+    writes_by_key: Vec<Vec<u32>>,
+    /// The number of the [`AbsenceClass`] for each key and predicate.
+    classes: FxHashMap<(usize, u32), u32>,
+}
+
+impl AbsenceResolver<'_> {
+    /// Appends a transaction's reads and writes to `history`. For each read that returned "not
+    /// found", it first works out which version of the key the read saw, such as that of a delete.
+    fn append_resolved_steps(
+        &mut self,
+        history: &mut Transactions,
+        transaction: u32,
+        steps: impl Iterator<Item = (usize, Step)>,
+    ) {
+        let first_step = history.steps.len();
+        let mut own_writes = Vec::new();
+        for (step_index, mut step) in steps {
+            // Remember the writes, because the transaction may have deleted the key itself.
+            if !step.reads() {
+                own_writes.push(step);
+            }
+
+            if let Some(predicate) = self.take_pending_predicate(step_index) {
+                let absence = Absence {
+                    transaction,
+                    place: index32(history.steps.len() - first_step),
+                    step,
+                    class: self.class_of(history, step.key(), predicate),
+                };
+                step.version = history.resolve_absence(absence, &own_writes);
+            }
+            push_unless_ambiguous(history, step);
+        }
+    }
+
+    /// If the next pending read is the step at `step_index`, removes it and returns its predicate.
+    fn take_pending_predicate(&mut self, step_index: usize) -> Option<u32> {
+        let (next, rest) = self.pending.split_first()?;
+        if next.step != step_index {
+            return None;
+        }
+        self.pending = rest;
+        Some(next.predicate)
+    }
+
+    /// Finds or adds the class that all reads of `key` with `predicate` share. It lists the
+    /// versions that they may have seen.
+    fn class_of(&mut self, history: &mut Transactions, key: usize, predicate: u32) -> u32 {
+        *self
+            .classes
+            .entry((key, predicate))
+            .or_insert_with(|| history.add_class(key, predicate, &self.writes_by_key[key]))
+    }
+}
+
+/// Appends a step whose version is known, or else notes that the steps lack a read.
+fn push_unless_ambiguous(history: &mut Transactions, step: Step) {
+    if step.version == NONE {
+        history.absences.has_open_reads = true;
+    } else {
+        history.steps.push(step);
     }
 }

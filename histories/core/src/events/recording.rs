@@ -322,7 +322,18 @@ impl Recording {
     }
 }
 
+/// Writes which process number each named client was given, such as "alice is p0, bob is p1".
+fn write_client_numbers(f: &mut fmt::Formatter<'_>, clients: &[(Arc<str>, u64)]) -> fmt::Result {
+    f.write_str("clients with names: ")?;
+    for (index, (name, number)) in clients.iter().enumerate() {
+        let separator = if index == 0 { "" } else { ", " };
+        write!(f, "{separator}{name} is p{number}")?;
+    }
+    f.write_str(" (--not-client NAME leaves one out)")
+}
+
 impl fmt::Display for Warning {
+    /// Writes the message that the user sees for a warning about their input file.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::TornLastLine { line } => {
@@ -353,14 +364,7 @@ impl fmt::Display for Warning {
                 "line {line}: process {name:?} calls, but has a name, and only numbered processes \
                  are checked ({times} such invocations passed over); give each client a number"
             ),
-            Warning::NamedClients { clients } => {
-                f.write_str("clients with names: ")?;
-                for (place, (name, number)) in clients.iter().enumerate() {
-                    let comma = if place == 0 { "" } else { ", " };
-                    write!(f, "{comma}{name} is p{number}")?;
-                }
-                f.write_str(" (--not-client NAME leaves one out)")
-            }
+            Warning::NamedClients { clients } => write_client_numbers(f, clients),
             Warning::UnlearntArguments { line, calls } => write!(
                 f,
                 "line {line}: this call has no recorded value and may have taken effect ({} such \
@@ -381,14 +385,15 @@ impl fmt::Display for Warning {
             Warning::KeyedValues => f.write_str(
                 "values were read as pairs [key value] (--keyed no reads them as they are)",
             ),
-            other => other.fmt_records(f),
+            other => other.fmt_import_warning(f),
         }
     }
 }
 
 impl Warning {
-    /// Formats the warnings about oddities in foreign records.
-    fn fmt_records(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Writes the user's message for a warning that arose while importing another tool's log.
+    /// Other warnings are passed on to the next formatter.
+    fn fmt_import_warning(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::StartsAsEmptyString => {
                 f.write_str("in this format each key starts as the empty string")
@@ -409,8 +414,7 @@ impl Warning {
             Warning::SuccessUntold { line } => write!(
                 f,
                 "line {line}: the file does not say which operations succeeded; those that ended \
-                 without an \
-                 error count as completed"
+                 without an error count as completed"
             ),
             Warning::NamesUnread { names } => write!(f, "not read: {}", names.join(", ")),
             Warning::TimesCountedFrom { zero } => {
@@ -443,12 +447,13 @@ impl Warning {
                 "the times are too coarse: of {operations} completed operations, {concurrent} seem to be \
                  concurrent, so that hardly any order was tested; record finer times"
             ),
-            other => other.fmt_reading(f),
+            other => other.fmt_interpretation_warning(f),
         }
     }
 
-    /// Formats the warnings about how a file was read.
-    fn fmt_reading(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Writes the message for a warning that tells the user how their input file was interpreted,
+    /// and which parts of it were not checked.
+    fn fmt_interpretation_warning(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::MisspeltKey { found, known } => write!(
                 f,

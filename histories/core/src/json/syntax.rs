@@ -207,41 +207,34 @@ impl<'a, 's> JsonSyntax<'a, 's> {
     /// surrogate pair.
     fn unicode_escape(&mut self, start: usize) -> Parsed<char> {
         let first = self.code_unit()?;
-        if let Some(plain) = char::from_u32(first) {
-            return Ok(plain);
+        if let Some(character) = char::from_u32(first) {
+            return Ok(character);
         }
 
         // Only a surrogate is no character. It must be a high one, and a low one must follow.
-        let lone_surrogate = LineError {
-            at: start,
-            problem: ReadProblem::Expected {
-                expected: "a pair of surrogates",
-                found: "half of one".into(),
-            },
-        };
         if !HIGH_SURROGATES.contains(&first) {
-            return Err(lone_surrogate);
+            return Err(lone_surrogate_error(start));
         }
+        let second = self.second_code_unit(start)?;
+        if !LOW_SURROGATES.contains(&second) {
+            return Err(lone_surrogate_error(start));
+        }
+        combine_surrogates(first, second).ok_or_else(|| lone_surrogate_error(start))
+    }
+
+    /// Parses the second `\uXXXX` of the surrogate pair that begins at `start`.
+    fn second_code_unit(&mut self, start: usize) -> Parsed<u32> {
         for expected in [b'\\', b'u'] {
             match self.peek() {
                 None => return Err(self.unexpected("an escape", "an escape")),
                 Some(byte) if byte == expected => self.at += 1,
-                Some(_) => return Err(lone_surrogate),
+                Some(_) => return Err(lone_surrogate_error(start)),
             }
         }
 
         // Step back, because `code_unit` starts at the `u`.
         self.at -= 1;
-        let second = self.code_unit()?;
-        if !LOW_SURROGATES.contains(&second) {
-            return Err(lone_surrogate);
-        }
-
-        // Each surrogate holds ten bits of the distance from U+10000.
-        let high_bits = first - HIGH_SURROGATES.start;
-        let low_bits = second - LOW_SURROGATES.start;
-        let code = 0x1_0000 + (high_bits << 10) + low_bits;
-        char::from_u32(code).ok_or(lone_surrogate)
+        self.code_unit()
     }
 
     /// The four hexadecimal digits after a `u`.
@@ -430,6 +423,24 @@ impl<'a, 's> JsonSyntax<'a, 's> {
             },
         };
         self.error(problem)
+    }
+}
+
+/// Decodes a UTF-16 surrogate pair. Each half holds ten bits of the distance from U+10000.
+fn combine_surrogates(high: u32, low: u32) -> Option<char> {
+    let high_bits = high - HIGH_SURROGATES.start;
+    let low_bits = low - LOW_SURROGATES.start;
+    char::from_u32(0x1_0000 + (high_bits << 10) + low_bits)
+}
+
+/// The error for a surrogate that lacks its other half.
+fn lone_surrogate_error(at: usize) -> LineError {
+    LineError {
+        at,
+        problem: ReadProblem::Expected {
+            expected: "a pair of surrogates",
+            found: "half of one".into(),
+        },
     }
 }
 

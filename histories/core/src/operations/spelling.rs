@@ -30,35 +30,46 @@ use crate::value::Value;
 pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
     let spellings = Spellings::collect(history);
 
-    // A read with an argument reads a log at an offset, which must stay a number. Leave such a
-    // history alone.
-    let has_offsets = history
-        .operations()
-        .iter()
-        .any(|op| op.input.f == Function::Read && op.input.value.is_some());
-    if has_offsets || spellings.numbers.is_disjoint(&spellings.texts) {
+    // Offsets into a log must stay numbers, so leave a history with offsets alone.
+    if has_reads_at_offsets(history) || spellings.numbers.is_disjoint(&spellings.texts) {
         return None;
     }
 
     // `add` is arithmetic unless reads return lists, which shows that the object is a set.
-    let has_adds = history
+    let is_arithmetic = has_adds(history) && !spellings.has_read_lists;
+    let convert = if is_arithmetic { number_of } else { text_of };
+    Some(convert_values(history, convert))
+}
+
+/// Whether any read has an argument, which is an offset into a log.
+fn has_reads_at_offsets(history: &RecordedHistory) -> bool {
+    history
         .operations()
         .iter()
-        .any(|op| op.input.f == Function::Add);
-    let is_arithmetic = has_adds && !spellings.has_read_lists;
-    let respell = if is_arithmetic { number_of } else { text_of };
+        .any(|op| op.input.f == Function::Read && op.input.value.is_some())
+}
 
-    Some(history.clone().map(
+/// Whether any operation calls `add`.
+fn has_adds(history: &RecordedHistory) -> bool {
+    history
+        .operations()
+        .iter()
+        .any(|op| op.input.f == Function::Add)
+}
+
+/// Copies the history, and applies `convert` to each argument and each value that was read.
+fn convert_values(history: &RecordedHistory, convert: fn(&Value) -> Value) -> RecordedHistory {
+    history.clone().map(
         |call| Call {
-            value: call.value.as_ref().map(respell),
+            value: call.value.as_ref().map(convert),
             ..call
         },
         |answer| Answer {
-            value: answer.value.as_ref().map(respell),
-            actual: answer.actual.as_ref().map(respell),
+            value: answer.value.as_ref().map(convert),
+            actual: answer.actual.as_ref().map(convert),
             ..answer
         },
-    ))
+    )
 }
 
 #[derive(Default)]

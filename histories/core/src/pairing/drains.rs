@@ -108,18 +108,17 @@ impl Drains {
         drains.map(taken).map(index32).collect()
     }
 
-    /// Counts, for each queue, the elements that may have been enqueued and were not certainly
-    /// dequeued. A drain of unknown outcome may have taken that many.
+    /// Counts how many elements each queue may still hold: those that were possibly enqueued, minus
+    /// those that were certainly dequeued. A drain of unknown outcome may have taken that many.
     fn count_remaining_elements(
         &self,
         operations: &[Op],
         initial: Option<&Value>,
     ) -> FxHashMap<Option<Value>, usize> {
         let mut queues: FxHashMap<&Option<Value>, QueueCounts> = FxHashMap::default();
-        let Drains(drain_numbers) = self;
-        let mut drains = drain_numbers.iter().peekable();
+        let mut drain_numbers = self.0.iter().copied().peekable();
         for (operation, number) in operations.iter().zip(0..) {
-            let is_drain = drains.next_if(|&&drain| drain == number).is_some();
+            let is_drain = drain_numbers.next_if_eq(&number).is_some();
             if operation.outcome == Outcome::Failed {
                 continue;
             }
@@ -127,14 +126,10 @@ impl Drains {
             let queue = queues
                 .entry(&operation.input.key)
                 .or_insert_with(|| QueueCounts::starting_as(initial));
-            if operation.input.f == Function::Enqueue {
-                queue.enqueue(&operation.input.value);
-            } else if let Outcome::Completed(answer) = &operation.outcome {
-                if is_drain {
-                    queue.dequeue(elements(answer.value.as_ref()));
-                } else if answer.value != Some(Value::Null) {
-                    queue.dequeue(&answer.value);
-                }
+            if is_drain {
+                queue.dequeue(drained_elements(operation));
+            } else {
+                queue.count_enqueue_or_dequeue(operation);
             }
         }
 
@@ -162,6 +157,17 @@ impl QueueCounts {
         let mut queue = QueueCounts::default();
         queue.enqueue(elements(initial));
         queue
+    }
+
+    /// Counts the element that an enqueue may have added, or that a dequeue certainly removed.
+    fn count_enqueue_or_dequeue(&mut self, operation: &Op) {
+        if operation.input.f == Function::Enqueue {
+            self.enqueue(&operation.input.value);
+        } else if let Outcome::Completed(answer) = &operation.outcome
+            && answer.value != Some(Value::Null)
+        {
+            self.dequeue(&answer.value);
+        }
     }
 
     fn enqueue<'a>(&mut self, values: impl IntoIterator<Item = &'a Value>) {
@@ -260,48 +266,42 @@ impl Unfolded {
     /// Replaces a drain by `count` dequeues, one for each element. All of them last as long as the
     /// drain did, and each is linked after the one before it, which keeps the elements in order.
     fn drain(&mut self, drain: &Op, count: u32) {
-        let mut after = drain.after;
-        let first_dequeue = self.operations.len();
-        let mut drained = match &drain.outcome {
-            Outcome::Completed(answer) => elements(answer.value.as_ref()),
-            Outcome::Failed | Outcome::Unknown => Vec::new(),
-        }
-        .into_iter();
-
+        let drained = drained_elements(drain);
+        let mut predecessor = drain.after;
         for offset in 0..count {
-            let offset_from_end = count - 1 - offset;
-            let outcome = match &drain.outcome {
-                Outcome::Completed(_) => Outcome::Completed(Answer {
-                    value: drained.next().cloned(),
-                    ..Answer::default()
-                }),
-                other => other.clone(),
-            };
-            let dequeue = Op {
-                input: Call {
-                    f: Function::Dequeue,
-                    ..drain.input.clone()
-                },
-                called: drain.called + offset,
-                // The dequeues return in reverse order, so that no prefix of the events has an open
-                // dequeue that is linked after one which has returned.
-                returned: drain.returned.map(|position| position + offset_from_end),
-                after,
-                call: self.dequeue_origin(drain.call, offset),
-                end: drain.end.map(|end| self.dequeue_origin(end, offset)),
-                process: drain.process,
-                outcome,
-            };
+            let outcome = dequeue_outcome(drain, drained.get(offset as usize).copied());
+            let mut dequeue = self.nth_dequeue(drain, offset, count, outcome);
+            dequeue.after = predecessor;
 
             // A dequeue of unknown outcome may never happen, so nothing is linked after it.
             if matches!(dequeue.outcome, Outcome::Completed(_)) {
-                after = Some(index32(first_dequeue) + offset);
+                predecessor = Some(index32(self.operations.len()));
             }
             self.operations.push(dequeue);
         }
 
         // An operation that was linked after the drain now follows its last completed dequeue.
-        self.link_targets.push(after);
+        self.link_targets.push(predecessor);
+    }
+
+    /// Builds the dequeue at `offset` among the `count` that replace `drain`, not yet linked.
+    fn nth_dequeue(&mut self, drain: &Op, offset: u32, count: u32, outcome: Outcome<Answer>) -> Op {
+        let offset_from_end = count - 1 - offset;
+        Op {
+            input: Call {
+                f: Function::Dequeue,
+                ..drain.input.clone()
+            },
+            called: drain.called + offset,
+            // The dequeues return in reverse order, so that no prefix of the events has an open
+            // dequeue that is linked after one which has returned.
+            returned: drain.returned.map(|position| position + offset_from_end),
+            after: None,
+            call: self.dequeue_origin(drain.call, offset),
+            end: drain.end.map(|end| self.dequeue_origin(end, offset)),
+            process: drain.process,
+            outcome,
+        }
     }
 
     /// The origin of an event of a drain's dequeue. Only the first dequeue keeps the drain's index.
@@ -312,6 +312,25 @@ impl Unfolded {
         let index = self.unused;
         self.unused += 1;
         Origin { index, ..event }
+    }
+}
+
+/// The elements that a drain is known to have taken.
+fn drained_elements(drain: &Op) -> Vec<&Value> {
+    match &drain.outcome {
+        Outcome::Completed(answer) => elements(answer.value.as_ref()),
+        Outcome::Failed | Outcome::Unknown => Vec::new(),
+    }
+}
+
+/// The outcome of a drain's dequeue: it returns `element` if the drain completed.
+fn dequeue_outcome(drain: &Op, element: Option<&Value>) -> Outcome<Answer> {
+    match &drain.outcome {
+        Outcome::Completed(_) => Outcome::Completed(Answer {
+            value: element.cloned(),
+            ..Answer::default()
+        }),
+        other => other.clone(),
     }
 }
 

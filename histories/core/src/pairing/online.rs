@@ -6,7 +6,7 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::events::event::{Answer, Call, Kind, Process};
+use crate::events::event::{Answer, Call, Event, Kind, Process};
 use crate::events::place::Place;
 use crate::events::recording::PlacedEvent;
 use crate::models::function::Function;
@@ -66,7 +66,7 @@ pub enum Paired {
 }
 
 /// The pairing state of one client process.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct LiveProcess {
     /// The process's number in the output. It is `None` after an unknown outcome, until the next
     /// call.
@@ -193,108 +193,138 @@ impl OnlinePairing {
     /// Starts an operation for an invocation by `process`. Fails if the process has an open call
     /// already, or if the model has no such call.
     fn call(&mut self, placed: &PlacedEvent, process: u64) -> Result<Paired, HistoryError> {
-        let event = &placed.event;
-
-        let client = self.clients.entry(process).or_insert_with(|| LiveProcess {
-            number: None,
-            open: None,
-            completed_at_same_time: Vec::new(),
-        });
-
-        // A process gets a new number at its first call, and after an unknown outcome, since that
-        // call may still take effect. With a mutex or transactions it keeps the file's number.
-        let number = match client.number {
-            Some(number) => number,
-            None if are_lasting(self.model) => process,
-            None => {
-                self.process_count += 1;
-                self.process_count
-            }
-        };
-        client.number = Some(number);
+        let client = self.clients.entry(process).or_default();
+        let process_number = client.assign_number(self.model, process, &mut self.process_count);
 
         if let Some(open) = &client.open {
             return Err(error(placed, two_open_calls(process, open.line)));
         }
-        let call =
-            vocabulary::call(self.model, event).map_err(|complaint| error(placed, complaint))?;
+        let call = vocabulary::call(self.model, &placed.event)
+            .map_err(|complaint| error(placed, complaint))?;
 
+        // Remember the call, so that its completion can be checked against it.
         let operation = self.operation_count;
         self.operation_count += 1;
-        client.open = Some(Open {
-            operation,
-            line: placed.line,
-            f: event.f.clone(),
-            // Keep a value that the function does not take, since the completion may repeat it.
-            unused: match call.value {
-                Some(_) => None,
-                None => event.value.clone(),
-            },
-            call: call.clone(),
-        });
+        client.open = Some(Open::new(operation, placed, &call));
 
         Ok(Paired::Call {
             operation,
-            process: number,
+            process: process_number,
             call,
             after: client.completed_at_same_time.clone(),
             origin: origin(placed),
         })
     }
 
-    /// Closes the open operation of `process` with the outcome of this event. `tied` says that
-    /// other events have the same time. The process's next call may be among them, and must then be
-    /// linked after this operation, since the times do not show that order.
+    /// Finishes the call that the client `process` has in progress, with the response in `placed`.
+    /// Fails if there is no such call, or if the response does not fit it.
     fn end(
         &mut self,
         placed: &PlacedEvent,
         process: u64,
-        tied: bool,
+        shares_timestamp: bool,
     ) -> Result<Paired, HistoryError> {
-        let event = &placed.event;
-        let Some(client) = self.clients.get_mut(&process) else {
-            return Err(error(placed, return_without_call(process)));
-        };
-        let Some(open) = client.open.take() else {
-            return Err(error(placed, return_without_call(process)));
-        };
+        let response = &placed.event;
+        let with_location = |complaint| error(placed, complaint);
 
-        // The completion must match its invocation, and have its answer in the right field.
-        let invocation = Invocation {
-            f: &open.f,
-            call: &open.call,
-            unused: open.unused.as_ref(),
-            line: open.line,
+        // Find the call that this response belongs to.
+        let Some(client) = self.clients.get_mut(&process) else {
+            return Err(with_location(return_without_call(process)));
         };
-        same_call(self.model, event, process, &invocation)
-            .map_err(|complaint| error(placed, complaint))?;
-        if event.kind == Kind::Ok
-            && let Some(complaint) = vocabulary::misplaced(self.model, &invocation, event)
-        {
-            return Err(error(placed, complaint));
+        let Some(pending) = client.open.take() else {
+            return Err(with_location(return_without_call(process)));
+        };
+        pending
+            .check_response(self.model, response, process)
+            .map_err(with_location)?;
+
+        // The client's next call may have this same timestamp, so record that this one came first.
+        if shares_timestamp && response.kind == Kind::Ok {
+            client.completed_at_same_time.push(pending.operation);
         }
 
-        let outcome = match event.kind {
-            Kind::Invoke | Kind::Info => {
-                client.number = None;
-                Outcome::Unknown
-            }
-            Kind::Fail => Outcome::Failed,
-            Kind::Ok => {
-                if tied {
-                    client.completed_at_same_time.push(open.operation);
-                }
-                let answer = vocabulary::answer(self.model, &open.call, event);
-                Outcome::Completed(answer.map_err(|complaint| error(placed, complaint))?)
-            }
-        };
+        // A call of unknown outcome may still be running, so release the client's process number.
+        // Its next call is then numbered like that of a new client.
+        let outcome = parse_outcome(self.model, &pending.call, response).map_err(with_location)?;
+        if outcome == Outcome::Unknown {
+            client.number = None;
+        }
 
         Ok(Paired::End {
-            operation: open.operation,
-            call: open.call,
+            operation: pending.operation,
+            call: pending.call,
             outcome,
             origin: origin(placed),
         })
+    }
+}
+
+impl LiveProcess {
+    /// Returns the process's number in the output. It gets a new one at its first call, and after
+    /// an unknown outcome. With a mutex or transactions it keeps the file's number.
+    fn assign_number(&mut self, model: Model, number_in_file: u64, process_count: &mut u64) -> u64 {
+        let number = match self.number {
+            Some(number) => number,
+            None if are_lasting(model) => number_in_file,
+            None => {
+                *process_count += 1;
+                *process_count
+            }
+        };
+        self.number = Some(number);
+        number
+    }
+}
+
+impl Open {
+    /// Keeps those parts of an invocation that its completion is checked against.
+    fn new(operation: u64, invocation: &PlacedEvent, call: &Call) -> Self {
+        Open {
+            operation,
+            line: invocation.line,
+            f: invocation.event.f.clone(),
+            // Keep a value that the function does not take, since the completion may repeat it.
+            unused: match call.value {
+                Some(_) => None,
+                None => invocation.event.value.clone(),
+            },
+            call: call.clone(),
+        }
+    }
+
+    /// Checks that `response` matches this call, and has its answer in the right field.
+    fn check_response(
+        &self,
+        model: Model,
+        response: &Event,
+        process: u64,
+    ) -> Result<(), Complaint> {
+        let invocation = Invocation {
+            f: &self.f,
+            call: &self.call,
+            unused: self.unused.as_ref(),
+            line: self.line,
+        };
+        same_call(model, response, process, &invocation)?;
+        if response.kind == Kind::Ok
+            && let Some(complaint) = vocabulary::misplaced(model, &invocation, response)
+        {
+            return Err(complaint);
+        }
+        Ok(())
+    }
+}
+
+/// Reads from `response` how `call` ended.
+fn parse_outcome(
+    model: Model,
+    call: &Call,
+    response: &Event,
+) -> Result<Outcome<Answer>, Complaint> {
+    match response.kind {
+        Kind::Invoke | Kind::Info => Ok(Outcome::Unknown),
+        Kind::Fail => Ok(Outcome::Failed),
+        Kind::Ok => vocabulary::answer(model, call, response).map(Outcome::Completed),
     }
 }
 

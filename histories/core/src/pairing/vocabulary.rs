@@ -130,38 +130,45 @@ pub fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer, Compla
         return own::answer(call, event);
     }
 
-    let f = &call.f;
-    match model.tells(f, call.value.is_some()) {
+    let has_argument = call.value.is_some();
+    match model.tells(&call.f, has_argument) {
         Tells::Nothing => Ok(Answer::default()),
-        Tells::Value(shape) => {
-            let value = required_field(f, "value", event.value.as_ref())?;
-            if !shape.admits(&value) {
-                return Err(Complaint::at(
-                    AT_VALUE,
-                    wrong_answer(f, "value", shape, &value),
-                ));
-            }
-            Ok(Answer {
-                value: Some(value),
-                ..Answer::default()
-            })
-        }
+        Tells::Value(shape) => required_value_answer(&call.f, shape, event),
         Tells::Element => Ok(Answer {
-            result: Some(required_field(f, "result", event.result.as_ref())?),
+            result: Some(required_field(&call.f, "result", event.result.as_ref())?),
             ..Answer::default()
         }),
-        Tells::Result(shape) => match canonical_non_null(event.result.as_ref()) {
-            Some(result) if !shape.admits(&result) => Err(Complaint::at(
-                AT_RESULT,
-                wrong_answer(f, "result", shape, &result),
-            )),
-            result => Ok(Answer {
-                result,
-                ..Answer::default()
-            }),
-        },
+        Tells::Result(shape) => optional_result_answer(&call.f, shape, event),
         Tells::Comparison => cas_answer(call, event),
     }
+}
+
+/// Reads an answer from the field `value`, which must be present and have this shape.
+fn required_value_answer(f: &Function, shape: Shape, event: &Event) -> Result<Answer, Complaint> {
+    let value = required_field(f, "value", event.value.as_ref())?;
+    if !shape.admits(&value) {
+        let problem = wrong_answer(f, "value", shape, &value);
+        return Err(Complaint::at(AT_VALUE, problem));
+    }
+    Ok(Answer {
+        value: Some(value),
+        ..Answer::default()
+    })
+}
+
+/// Reads an answer from the field `result`, which must have this shape unless it is absent or null.
+fn optional_result_answer(f: &Function, shape: Shape, event: &Event) -> Result<Answer, Complaint> {
+    let result = canonical_non_null(event.result.as_ref());
+    if let Some(found) = &result
+        && !shape.admits(found)
+    {
+        let problem = wrong_answer(f, "result", shape, found);
+        return Err(Complaint::at(AT_RESULT, problem));
+    }
+    Ok(Answer {
+        result,
+        ..Answer::default()
+    })
 }
 
 /// Whether a completion repeats its invocation's argument, as far as it says anything about it.

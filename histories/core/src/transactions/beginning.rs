@@ -266,23 +266,10 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
         .filter(|micro| overwrites(micro))
         .map(|micro| &micro.key)
         .collect();
+    let mut known_writes = initial_and_recorded_writes(transactions, first_values, &registers);
 
-    // First values and recorded writes need no earlier writer.
-    let mut known_writes = FxHashSet::default();
-    for (key, value) in first_values.clone() {
-        for write in writes_that_produce(Verb::Write, key, value, &registers) {
-            known_writes.insert((write.key, write.value));
-        }
-    }
-    for write in micros(transactions).filter(|micro| !micro.verb.reads()) {
-        known_writes.insert((write.key.clone(), write.value.clone()));
-    }
-
-    let completed = transactions
-        .iter()
-        .filter(|transaction| transaction.outcome == Outcome::Completed(()));
     let mut writes = Vec::new();
-    for read in completed.flat_map(|transaction| &transaction.input) {
+    for read in completed_micros(transactions) {
         let write_verb = match read.verb {
             Verb::Read => Verb::Write,
             Verb::Select => Verb::Insert,
@@ -296,6 +283,32 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
                 }
             }
         }
+    }
+    writes
+}
+
+/// The reads and writes of the transactions that completed.
+fn completed_micros(transactions: &[Transaction]) -> impl Iterator<Item = &Micro> {
+    transactions
+        .iter()
+        .filter(|transaction| transaction.outcome == Outcome::Completed(()))
+        .flat_map(|transaction| &transaction.input)
+}
+
+/// Collects the pairs of key and value that exist from the start, or that a transaction writes.
+fn initial_and_recorded_writes(
+    transactions: &[Transaction],
+    first_values: &FirstValues,
+    registers: &FxHashSet<&Value>,
+) -> FxHashSet<(Value, Value)> {
+    let mut writes = FxHashSet::default();
+    for (key, value) in first_values.clone() {
+        for write in writes_that_produce(Verb::Write, key, value, registers) {
+            writes.insert((write.key, write.value));
+        }
+    }
+    for write in micros(transactions).filter(|micro| !micro.verb.reads()) {
+        writes.insert((write.key.clone(), write.value.clone()));
     }
     writes
 }

@@ -126,30 +126,15 @@ fn decode_history(history: &RecordedHistory, header: &Header) -> Result<Transact
     let is_bank = is_bank_workload(operations);
 
     let mut transactions = Vec::with_capacity(operations.len());
-    let mut audits = Vec::new();
+    let mut balance_reads = Vec::new();
     for operation in operations {
-        let (outcome, answer) = match &operation.outcome {
-            Outcome::Completed(answer) => (Outcome::Completed(()), Some(answer)),
-            Outcome::Failed => (Outcome::Failed, None),
-            Outcome::Unknown => (Outcome::Unknown, None),
-        };
-
-        // The operations of a bank have no steps. Its reads of all balances are kept as audits.
-        let end = operation.end.unwrap_or(operation.call);
-        let mut input = Vec::new();
-        if !is_bank {
-            input =
-                decode_call(&operation.input).map_err(|text| Mistake::at(operation.call, text))?;
-            input = apply_answer(input, &operation.input, answer)
-                .map_err(|text| Mistake::at(end, text))?;
-        } else if let Some(balances) = answer.and_then(|answer| answer.value.as_ref()) {
-            expect_balances(balances).map_err(|text| Mistake::at(end, text))?;
-            audits.push(Operation {
-                after: None,
-                ..operation.clone()
-            });
+        if is_bank {
+            // The operations of a bank have no steps, so keep its reads of all balances apart.
+            balance_reads.extend(decode_balance_read(operation)?);
+            transactions.push(to_transaction(operation, Vec::new()));
+        } else {
+            transactions.push(decode_transaction(operation)?);
         }
-        transactions.push(operation.with(input, outcome));
     }
 
     let first_values = beginning::first_values(header, &mut transactions)?;
@@ -160,8 +145,51 @@ fn decode_history(history: &RecordedHistory, header: &Header) -> Result<Transact
 
     let mut columns = in_columns(&transactions, &first_values, None)?;
     columns.stand_ins = transactions.len() - operations.len();
-    columns.audits = is_bank.then_some(audits);
+    columns.audits = is_bank.then_some(balance_reads);
     Ok(columns)
+}
+
+/// Decodes the reads and writes of an operation, with their answers if it completed.
+fn decode_transaction(operation: &Operation<Call, Answer>) -> Result<Transaction, Mistake> {
+    let call = &operation.input;
+    let end = operation.end.unwrap_or(operation.call);
+    let invoked = decode_call(call).map_err(|text| Mistake::at(operation.call, text))?;
+    let answered =
+        apply_answer(invoked, call, answer_of(operation)).map_err(|text| Mistake::at(end, text))?;
+    Ok(to_transaction(operation, answered))
+}
+
+/// Returns a copy of a bank's operation if it returned balances. Fails if they are malformed.
+fn decode_balance_read(
+    operation: &Operation<Call, Answer>,
+) -> Result<Option<Operation<Call, Answer>>, Mistake> {
+    let Some(balances) = answer_of(operation).and_then(|answer| answer.value.as_ref()) else {
+        return Ok(None);
+    };
+    let end = operation.end.unwrap_or(operation.call);
+    expect_balances(balances).map_err(|text| Mistake::at(end, text))?;
+    Ok(Some(Operation {
+        after: None,
+        ..operation.clone()
+    }))
+}
+
+/// The operation's answer, if it completed.
+fn answer_of(operation: &Operation<Call, Answer>) -> Option<&Answer> {
+    match &operation.outcome {
+        Outcome::Completed(answer) => Some(answer),
+        Outcome::Failed | Outcome::Unknown => None,
+    }
+}
+
+/// Builds a transaction of `micros`, with the process, times and outcome of `operation`.
+fn to_transaction(operation: &Operation<Call, Answer>, micros: Vec<Micro>) -> Transaction {
+    let outcome = match operation.outcome {
+        Outcome::Completed(_) => Outcome::Completed(()),
+        Outcome::Failed => Outcome::Failed,
+        Outcome::Unknown => Outcome::Unknown,
+    };
+    operation.with(micros, outcome)
 }
 
 /// Whether the operations are those of a bank: only transfers, and reads of all balances.
@@ -351,28 +379,8 @@ pub(super) fn in_columns(
     let mut builder = ColumnBuilder::default();
     let mut session_by_process = FxHashMap::default();
     for (number, transaction) in (0..).zip(transactions) {
-        // A process starts a new session after each unknown outcome.
-        let processes = &mut builder.history.processes;
-        let session = *session_by_process
-            .entry(transaction.process)
-            .or_insert_with(|| {
-                processes.push(transaction.process);
-                index32(processes.len() - 1)
-            });
-        if transaction.outcome == Outcome::Unknown {
-            session_by_process.remove(&transaction.process);
-        }
-
-        let span = builder.call(session);
-        span.called = transaction.called;
-        span.returned = transaction.returned.unwrap_or(NEVER);
-        note_origins(
-            &mut builder.history.origins,
-            number,
-            transaction.call,
-            transaction.end,
-        );
-
+        let session = assign_session(&mut builder, &mut session_by_process, transaction);
+        add_call(&mut builder, number, transaction, session);
         declare_list_valued_registers(&mut builder, number, transaction);
     }
 
@@ -381,6 +389,33 @@ pub(super) fn in_columns(
         add_steps(&mut builder, number, transaction, &rows)?;
     }
     builder.finish(first_values)
+}
+
+/// Returns the transaction's session. A process starts a new one after each unknown outcome.
+fn assign_session(
+    builder: &mut ColumnBuilder,
+    session_by_process: &mut FxHashMap<u64, u32>,
+    transaction: &Transaction,
+) -> u32 {
+    let process = transaction.process;
+    let session = *session_by_process.entry(process).or_insert_with(|| {
+        builder.history.processes.push(process);
+        index32(builder.history.processes.len() - 1)
+    });
+    if transaction.outcome == Outcome::Unknown {
+        session_by_process.remove(&process);
+    }
+    session
+}
+
+/// Records when a transaction began and ended, and where the file says so.
+fn add_call(builder: &mut ColumnBuilder, number: u32, transaction: &Transaction, session: u32) {
+    let span = builder.call(session);
+    span.called = transaction.called;
+    span.returned = transaction.returned.unwrap_or(NEVER);
+
+    let origins = &mut builder.history.origins;
+    note_origins(origins, number, transaction.call, transaction.end);
 }
 
 /// Declares the keys to which a transaction writes a whole list as registers, before a read takes
@@ -407,7 +442,7 @@ pub(super) fn note_origins(origins: &mut Origins, number: u32, call: Origin, end
     }
 }
 
-/// Adds the steps of the transaction with this number.
+/// Adds the reads and writes of a transaction to `builder`. Fails at the first invalid one.
 fn add_steps(
     builder: &mut ColumnBuilder,
     number: u32,
@@ -422,29 +457,36 @@ fn add_steps(
     builder.begin(number, fate);
 
     for micro in &transaction.input {
-        // Only a completed transaction has answers.
-        if matches!(micro.verb, Verb::Read | Verb::Select) && fate != Fate::Completed {
+        if carries_no_information(micro, fate, rows) {
             continue;
         }
-        // A failed write of null, or of the key's first value, adds no version.
-        if fate == Fate::Failed && micro.verb != Verb::Delete && rows.is_nothing_new(micro) {
-            continue;
-        }
-
         let added = if micro.verb == Verb::Select {
-            let recorded = builder.history.selecting.entry(number);
-            recorded.or_insert_with(|| transaction.input.clone());
+            // A query is split into reads of single rows, so keep its original form too.
+            let original = builder.history.selecting.entry(number);
+            original.or_insert_with(|| transaction.input.clone());
             rows.select(micro, builder)
         } else {
             rows.add(micro, builder)
         };
-
-        // A mistake in a read is reported at the completion, which has its answer.
-        let origin = match transaction.end {
-            Some(end) if micro.verb.reads() => end,
-            _ => transaction.call,
-        };
-        added.map_err(|text| Mistake::at(origin, text))?;
+        added.map_err(|text| Mistake::at(error_location(transaction, micro), text))?;
     }
     Ok(())
+}
+
+/// Whether `micro` is a read that got no answer, or a failed write that adds no version because
+/// its value is null or the key's first value.
+fn carries_no_information(micro: &Micro, fate: Fate, rows: &RowVersions<'_>) -> bool {
+    match micro.verb {
+        Verb::Read | Verb::Select => fate != Fate::Completed,
+        Verb::Delete => false,
+        _ => fate == Fate::Failed && rows.is_nothing_new(micro),
+    }
+}
+
+/// Where to report a mistake in `micro`. For a read that is the completion, which has its answer.
+fn error_location(transaction: &Transaction, micro: &Micro) -> Origin {
+    match transaction.end {
+        Some(end) if micro.verb.reads() => end,
+        _ => transaction.call,
+    }
 }

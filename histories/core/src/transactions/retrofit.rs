@@ -9,7 +9,7 @@ use super::builder::ColumnBuilder;
 use super::operations::note_origins;
 use crate::compact::absences::PendingAbsence;
 use crate::compact::origins::Origins;
-use crate::compact::transactions::{NONE, Span, Step, Transactions};
+use crate::compact::transactions::{Key, NONE, Span, Step, Transactions};
 use crate::compact::{Fate, NEVER, ValueId};
 use crate::events::place::index32;
 use crate::events::recording::Header;
@@ -35,8 +35,12 @@ pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transaction
     note_first_values(&mut keys, &first_values, &builder)?;
 
     // A delete from before an excerpt could explain any read of null.
-    let drops_null_reads = header.is_excerpt() && has_deletes;
-    builder.absent = correct_reads(&mut builder.history, &keys, drops_null_reads)?;
+    let null_reads = if header.is_excerpt() && has_deletes {
+        NullReads::Drop
+    } else {
+        NullReads::Keep
+    };
+    builder.absent = correct_reads(&mut builder.history, &keys, null_reads)?;
     if header.is_excerpt() {
         add_earlier_writers(&mut builder.history)?;
 
@@ -127,57 +131,93 @@ fn first_values_in_header(builder: &ColumnBuilder, header: &Header) -> Option<Fi
     names().all(is_alone).then(|| respelt.collect())
 }
 
-/// Corrects the reads, which were scanned as if each key's initial version were null, and sorts the
-/// steps by transaction:
+/// Corrects reads that the fast parser recorded on the assumption that every key starts as null
+/// and is never deleted. Also sorts the steps (reads and writes) by transaction.
 ///
-/// - A read of the key's stated first value becomes a read of the initial version.
-/// - A read of null is dropped with `drops_null_reads`. Otherwise, if its key has a first value or
-///   is deleted, it is returned so that its version can be found later.
-///
-/// Returns `None` if the history needs the general reader.
+/// Returns the reads of null whose cause is still to be found, or `None` if the caller must fall
+/// back to the general parser.
 fn correct_reads(
     history: &mut Transactions,
     corrections: &[KeyCorrection],
-    drops_null_reads: bool,
+    null_reads: NullReads,
 ) -> Option<Vec<PendingAbsence>> {
-    let mut steps = Vec::with_capacity(history.steps.len());
+    let mut new_steps = Vec::with_capacity(history.steps.len());
     let mut unresolved_reads = Vec::new();
+
     for transaction in history.numbers() {
-        let first_step = steps.len();
+        let first_step = new_steps.len();
         for mut step in history.steps(transaction).iter().copied() {
             let key = history.keys[step.key()];
-            let correction = corrections[step.key()];
-            let is_null_read = step.version == key.initial;
-
-            if step.version == correction.first_value_version {
-                // Writing the first value again is a mistake, which the general reader handles.
-                if !step.reads() {
-                    return None;
-                }
-                step.version = key.initial;
-            } else if is_null_read && drops_null_reads {
-                // A read of an empty list must be kept, but here it looks like a read of null. So
-                // give up.
-                if key.is_list {
-                    return None;
-                }
-                continue;
-            } else if is_null_read && (correction.has_first_value || correction.is_deleted) {
-                unresolved_reads.push(PendingAbsence {
-                    step: steps.len(),
-                    predicate: NONE,
-                });
+            match choose_fix(step, key, corrections[step.key()], null_reads) {
+                StepFix::Keep => {}
+                StepFix::ReadInitialVersion => step.version = key.initial,
+                StepFix::ResolveLater => unresolved_reads.push(null_read_at(new_steps.len())),
+                StepFix::Drop => continue,
+                StepFix::Unsupported => return None,
             }
-            steps.push(step);
+            new_steps.push(step);
         }
 
+        // The transaction's steps have moved, so point it at their new range.
         let span = &mut history.spans[transaction as usize];
         span.first_step = index32(first_step);
-        span.steps = index32(steps.len() - first_step);
+        span.steps = index32(new_steps.len() - first_step);
     }
 
-    history.steps = steps;
+    history.steps = new_steps;
     Some(unresolved_reads)
+}
+
+/// Whether reads of null stay in the history.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NullReads {
+    Keep,
+    Drop,
+}
+
+/// How to correct one step that the scanner has added.
+enum StepFix {
+    Keep,
+    /// The step read the first value that the header states.
+    ReadInitialVersion,
+    /// The step read null, which need not be the key's initial version.
+    ResolveLater,
+    Drop,
+    /// Only the general reader handles this step.
+    Unsupported,
+}
+
+/// Decides how to correct a step that was scanned as if its key's initial version were null.
+fn choose_fix(step: Step, key: Key, correction: KeyCorrection, null_reads: NullReads) -> StepFix {
+    if step.version == correction.first_value_version {
+        // Writing the first value again is a mistake, which the general reader handles.
+        return if step.reads() {
+            StepFix::ReadInitialVersion
+        } else {
+            StepFix::Unsupported
+        };
+    }
+
+    let is_null_read = step.version == key.initial;
+    if !is_null_read {
+        return StepFix::Keep;
+    }
+    let may_be_other_version = correction.has_first_value || correction.is_deleted;
+    match null_reads {
+        // A read of an empty list must be kept, but here it looks like a read of null.
+        NullReads::Drop if key.is_list => StepFix::Unsupported,
+        NullReads::Drop => StepFix::Drop,
+        NullReads::Keep if may_be_other_version => StepFix::ResolveLater,
+        NullReads::Keep => StepFix::Keep,
+    }
+}
+
+/// Describes the step with this index as a read without a predicate that found nothing.
+fn null_read_at(step: usize) -> PendingAbsence {
+    PendingAbsence {
+        step,
+        predicate: NONE,
+    }
 }
 
 /// Completes a history that starts in the middle of a run: each version that is read and never
@@ -211,38 +251,42 @@ fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
 }
 
 /// Gives each of `count` new transactions at the front of the history a process and an event index
-/// that no recorded one has. Their origins have line 0, since they are not in the file.
+/// that no recorded one has.
 fn prepend_processes_and_origins(history: &mut Transactions, count: u32) {
-    let first_call = history.origins.of_call(0);
-    let recorded = history.numbers().map(|number| {
-        let number = number as usize;
-        let process = history.processes[history.spans[number].session as usize];
-        RecordedAt {
-            process,
-            call: history.origins.of_call(number),
-            end: history.origins.of_end(number),
-        }
-    });
+    const NOT_IN_FILE: u32 = 0;
 
-    // Origins can only be appended, so they are built anew.
+    let first_call = history.origins.of_call(0);
+    let recorded = history.numbers().map(|number| recorded_at(history, number));
+
+    // Origins can only be appended, so build them anew, with the new transactions first.
     let mut origins = Origins::default();
     let mut processes = Vec::new();
     let unused_ids = unused_names(&mut recorded.clone());
     for (number, (process, index)) in (0..count).zip(unused_ids) {
         let call = Origin {
             index,
-            line: 0,
+            line: NOT_IN_FILE,
             ..first_call
         };
         note_origins(&mut origins, number, call, None);
         processes.push(process);
     }
-    for (number, RecordedAt { call, end, .. }) in (count..).zip(recorded) {
-        note_origins(&mut origins, number, call, end);
+    for (number, transaction) in (count..).zip(recorded) {
+        note_origins(&mut origins, number, transaction.call, transaction.end);
     }
 
     history.processes.splice(..0, processes);
     history.origins = origins;
+}
+
+/// Looks up a transaction's process, and where its call and its end are in the file.
+fn recorded_at(history: &Transactions, transaction: u32) -> RecordedAt {
+    let index = transaction as usize;
+    RecordedAt {
+        process: history.processes[history.spans[index].session as usize],
+        call: history.origins.of_call(index),
+        end: history.origins.of_end(index),
+    }
 }
 
 fn earlier_writes(history: &Transactions) -> Option<Vec<Step>> {

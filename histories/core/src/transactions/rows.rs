@@ -40,33 +40,55 @@ fn keys_by_predicate<'a>(
     versions: &[KeyAndValue<'a>],
     selects: &mut dyn Iterator<Item = &'a Micro>,
 ) -> FxHashMap<&'a Value, Vec<&'a Value>> {
-    // Index the rows, so that a query for one value or one database need not try them all.
-    let mut by_value: FxHashMap<&Value, Vec<KeyAndValue<'a>>> = FxHashMap::default();
-    let mut by_database: FxHashMap<&Value, Vec<KeyAndValue<'a>>> = FxHashMap::default();
-    for &(key, value) in versions {
-        by_value.entry(value).or_default().push((key, value));
-        if let Some(database) = database_of(key) {
-            by_database.entry(database).or_default().push((key, value));
+    let index = RowIndex::new(versions);
+    let mut matching = FxHashMap::default();
+    for select in selects {
+        if let Some((predicate, database)) = select.query() {
+            matching
+                .entry(&select.key)
+                .or_insert_with(|| index.matching_keys(&predicate, database));
+        }
+    }
+    matching
+}
+
+/// An index of row versions, so that a query for one value or one database need not try them all.
+struct RowIndex<'rows, 'a> {
+    all: &'rows [KeyAndValue<'a>],
+    by_value: FxHashMap<&'a Value, Vec<KeyAndValue<'a>>>,
+    by_database: FxHashMap<&'a Value, Vec<KeyAndValue<'a>>>,
+}
+
+impl<'rows, 'a> RowIndex<'rows, 'a> {
+    fn new(all: &'rows [KeyAndValue<'a>]) -> Self {
+        let mut by_value: FxHashMap<_, Vec<_>> = FxHashMap::default();
+        let mut by_database: FxHashMap<_, Vec<_>> = FxHashMap::default();
+        for &(key, value) in all {
+            by_value.entry(value).or_default().push((key, value));
+            if let Some(database) = database_of(key) {
+                by_database.entry(database).or_default().push((key, value));
+            }
+        }
+        RowIndex {
+            all,
+            by_value,
+            by_database,
         }
     }
 
-    let mut matching = FxHashMap::default();
-    for select in selects {
-        let Some((predicate, database)) = select.query() else {
-            continue;
+    /// Lists the keys with a version that matches `predicate`, within `database` if one is given.
+    fn matching_keys(&self, predicate: &Predicate, database: Option<&Value>) -> Vec<&'a Value> {
+        let candidates = if matches!(predicate, Predicate::Unstated) {
+            None
+        } else if let Some(database) = database {
+            self.by_database.get(database).map(Vec::as_slice)
+        } else if let Predicate::Equals(value) = predicate {
+            self.by_value.get(value).map(Vec::as_slice)
+        } else {
+            Some(self.all)
         };
-        matching.entry(&select.key).or_insert_with(|| {
-            let candidates = match (&predicate, database) {
-                (Predicate::Unstated, _) => None,
-                (_, Some(database)) => by_database.get(database).map(Vec::as_slice),
-                (Predicate::Equals(value), _) => by_value.get(value).map(Vec::as_slice),
-                _ => Some(versions),
-            };
-
-            distinct_matching_keys(candidates.unwrap_or_default(), &predicate)
-        });
+        distinct_matching_keys(candidates.unwrap_or_default(), predicate)
     }
-    matching
 }
 
 /// Lists the keys with a version that matches, each once.
@@ -110,29 +132,35 @@ impl<'a> RowVersions<'a> {
         };
 
         // Only queries, first values and deletes need the table of registers.
-        let has_queries = micros(transactions).any(|micro| micro.verb == Verb::Select);
+        let has_queries = queries(transactions).next().is_some();
         if has_queries || !first_values.is_empty() || micros(transactions).any(Micro::deletes) {
-            for micro in micros(transactions).filter(|micro| overwrites(micro)) {
-                let is_deleted = rows.registers.entry(&micro.key).or_default();
-                *is_deleted |= micro.deletes();
-            }
-        }
-        if !has_queries {
-            return rows;
+            rows.record_registers(transactions);
         }
 
-        let versions = rows.visible_versions(transactions);
-        let selects = micros(transactions).filter(|micro| micro.verb == Verb::Select);
-        rows.matching = keys_by_predicate(&versions, &mut selects.clone());
+        if has_queries {
+            let versions = rows.visible_versions(transactions);
+            rows.matching = keys_by_predicate(&versions, &mut queries(transactions));
+            rows.defers = defers.unwrap_or_else(|| rows.may_leave_out_many_rows(transactions));
+        }
+        rows
+    }
 
+    /// Records each key that is overwritten, and whether it is ever deleted.
+    fn record_registers(&mut self, transactions: &'a [Transaction]) {
+        for micro in micros(transactions).filter(|micro| overwrites(micro)) {
+            let is_deleted = self.registers.entry(&micro.key).or_default();
+            *is_deleted |= micro.deletes();
+        }
+    }
+
+    /// Whether the queries may leave out too many rows to record a read for each.
+    fn may_leave_out_many_rows(&self, transactions: &[Transaction]) -> bool {
         // At worst, each query leaves out every row that could match it.
-        let most_left_out: usize = selects
-            .filter_map(|select| rows.matching.get(&select.key))
+        let most_left_out: usize = queries(transactions)
+            .filter_map(|query| self.matching.get(&query.key))
             .map(Vec::len)
             .sum();
-        let limit = LEFT_OUT_BASE + LEFT_OUT_PER_MICRO * micros(transactions).count();
-        rows.defers = defers.unwrap_or(most_left_out > limit);
-        rows
+        most_left_out > LEFT_OUT_BASE + LEFT_OUT_PER_MICRO * micros(transactions).count()
     }
 
     /// Lists what a query may see: the first value of each register, and each write that did not
@@ -167,58 +195,26 @@ impl<'a> RowVersions<'a> {
     /// or is ever deleted. Fails if the workload uses the key both as a list and as a register, or
     /// writes its first value again.
     pub(super) fn add(&self, micro: &Micro, builder: &mut ColumnBuilder) -> Result<(), String> {
-        let Micro { verb, key, value } = micro;
-
-        if let Some(first_value) = self.first_elements(key) {
-            return add_to_prefilled_list(micro, first_value, builder);
+        let key = &micro.key;
+        if let Some(first_elements) = self.first_elements(key) {
+            return add_to_prefilled_list(micro, first_elements, builder);
         }
 
         let first_value = self.first_values.get(key);
         let is_ever_deleted = self.registers.get(key) == Some(&true);
-        if first_value.is_none() && !is_ever_deleted {
-            return builder.micro(micro);
-        }
-
-        // The key starts with a single value or is deleted, so it must be a register.
-        if *verb == Verb::Append {
-            let key = shown(key);
-            return Err(if first_value.is_some() {
-                format!("key {key} is a list here, but does not start as one")
-            } else {
-                format!(
-                    "key {key} is a list and is deleted; only registers and rows can be deleted"
-                )
-            });
-        }
-
-        if micro.deletes() {
-            builder.delete(key, *verb)
-        } else if *verb == Verb::Read && *value == Value::Null {
-            let no_predicate = NONE;
-            builder.read_of_absent_key(Verb::Read, key, no_predicate)
-        } else if first_value != Some(value) {
-            builder.single(*verb, key, value)
-        } else if matches!(verb, Verb::Read | Verb::Select) {
-            // The builder takes a read of null for one of the initial version.
-            builder.single(*verb, key, &Value::Null)
+        if first_value.is_some() || is_ever_deleted {
+            add_to_register(micro, first_value, builder)
         } else {
-            Err(first_value_repeated(key, value))
+            builder.micro(micro)
         }
     }
 
     /// Adds a predicate read as reads of single rows: first those that it left out, and then those
     /// that it found. Fails if the predicate or the answer is malformed.
     pub(super) fn select(&self, select: &Micro, builder: &mut ColumnBuilder) -> Result<(), String> {
-        let (predicate, _) = select.query().ok_or_else(|| {
-            let found = shown(&select.key);
-            format!("a predicate is true, [\"=\", value], [\"mod\", m, r] or null, found {found}")
-        })?;
-        let found = select.rows().ok_or_else(|| {
-            let found = shown(&select.value);
-            format!("a predicate read answers with a map or with pairs [key, value], found {found}")
-        })?;
-
-        let found_keys = check_found_rows(&found, &predicate)?;
+        let predicate = parse_predicate(select)?;
+        let found_rows = parse_found_rows(select)?;
+        let found_keys = check_found_rows(&found_rows, &predicate)?;
 
         // A row that could match and was left out counts as a read that found nothing. If such rows
         // are many, their reads are deferred to keep the history short.
@@ -234,15 +230,70 @@ impl<'a> RowVersions<'a> {
         }
 
         let first_found_step = builder.history.steps.len();
-        for (key, value) in &found {
-            self.add(
-                &Micro::new(Verb::Select, key.clone(), value.clone()),
-                builder,
-            )?;
+        for (key, value) in &found_rows {
+            let read = Micro::new(Verb::Select, key.clone(), value.clone());
+            self.add(&read, builder)?;
         }
         builder.end_query(first_step, first_found_step);
         Ok(())
     }
+}
+
+/// Parses the condition by which a query selects rows.
+fn parse_predicate(select: &Micro) -> Result<Predicate, String> {
+    let (predicate, _database) = select.query().ok_or_else(|| {
+        let found = shown(&select.key);
+        format!("a predicate is true, [\"=\", value], [\"mod\", m, r] or null, found {found}")
+    })?;
+    Ok(predicate)
+}
+
+/// Parses the keys and values that a query returned.
+fn parse_found_rows(select: &Micro) -> Result<Vec<(Value, Value)>, String> {
+    select.rows().ok_or_else(|| {
+        let found = shown(&select.value);
+        format!("a predicate read answers with a map or with pairs [key, value], found {found}")
+    })
+}
+
+/// Adds a read or a write on a key that must be a register, because it starts with a single value
+/// or is deleted.
+fn add_to_register(
+    micro: &Micro,
+    first_value: Option<&Value>,
+    builder: &mut ColumnBuilder,
+) -> Result<(), String> {
+    let Micro { verb, key, value } = micro;
+    if *verb == Verb::Append {
+        Err(appended_to_register(key, first_value))
+    } else if micro.deletes() {
+        builder.delete(key, *verb)
+    } else if *verb == Verb::Read && *value == Value::Null {
+        let no_predicate = NONE;
+        builder.read_of_absent_key(Verb::Read, key, no_predicate)
+    } else if first_value != Some(value) {
+        builder.single(*verb, key, value)
+    } else if matches!(verb, Verb::Read | Verb::Select) {
+        // The builder takes a read of null for one of the initial version.
+        builder.single(*verb, key, &Value::Null)
+    } else {
+        Err(first_value_repeated(key, value))
+    }
+}
+
+/// The message for an append to a key that starts with a single value, or else is deleted.
+fn appended_to_register(key: &Value, first_value: Option<&Value>) -> String {
+    let key = shown(key);
+    if first_value.is_some() {
+        format!("key {key} is a list here, but does not start as one")
+    } else {
+        format!("key {key} is a list and is deleted; only registers and rows can be deleted")
+    }
+}
+
+/// The predicate reads of all transactions.
+fn queries(transactions: &[Transaction]) -> impl Iterator<Item = &Micro> {
+    micros(transactions).filter(|micro| micro.verb == Verb::Select)
 }
 
 /// Checks that the rows which a query found match its predicate and are distinct. Returns their

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use super::elections::{Elections, Voters, listed};
-use super::shown::{Family, Shown, ShownEntry};
+use super::shown::{Family, Shown, ShownEntry, StoredLog};
 use super::verdicts::Verdicts;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
@@ -79,11 +79,11 @@ impl Commits {
         self.wiped.insert(id);
     }
 
-    /// Checks the entries that `member` has committed since the last call. They must equal what
+    /// Checks the log entries that `member` has committed since the last call. They must equal what
     /// other nodes committed, survive any election, and be in the log of every later leader.
     ///
-    /// This runs when the node releases its outputs. Until then, a crash may still take a commit
-    /// back, such as that of a cluster's only member.
+    /// This runs when the node sends its messages and replies. Until then, a crash may still take a
+    /// commit back, such as that of a cluster's only member.
     pub(super) fn check_node<R: Shown>(
         &mut self,
         member: &Member<R>,
@@ -92,42 +92,54 @@ impl Commits {
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
         let Some(node) = &member.node else {
+            // The node is down.
             return Ok(());
         };
-        let view = node.view();
-        let compared_up_to = self.compared_up_to.get(&member.id).copied().unwrap_or(0);
-        if view.commit <= compared_up_to {
+        let state = node.view();
+        let commit_index = state.commit;
+
+        // Compare with the other nodes, from where the last call stopped.
+        let Some(unchecked) = self.take_unchecked_indexes(member, commit_index) else {
             return Ok(());
-        }
-        self.compared_up_to.insert(member.id, view.commit);
-
-        // The node may still show entries that its disk has just compacted.
-        let first_on_disk = R::stored(&member.disk).first;
-        let oldest_available = first_on_disk.saturating_sub(COMPACTION_MARGIN).max(1);
-        let first = compared_up_to.max(oldest_available);
-        self.check_agreement(member.id, node, first..=view.commit, verdicts)?;
-
-        // The other checks are needed only for entries that no node has committed before.
-        if view.commit <= self.highest_index {
-            return Ok(());
-        }
-        let first_new = first.max(self.highest_index + 1);
-        self.highest_index = view.commit;
-        self.highest_index_by_term.insert(view.term, view.commit);
-
-        // An entry is safe among the voters that committed it, and after any one change of them. A
-        // follower may be several changes behind, so only the latest leader knows such voters.
-        self.voters = match view.role {
-            Role::Peer => elections.voters_of(node),
-            _ => running_leader(cluster, elections).and_then(|node| elections.voters_of(node)),
         };
+        let first_unchecked = *unchecked.start();
+        self.check_agreement(member.id, node, unchecked, verdicts)?;
 
+        // The remaining checks cover the whole cluster, so skip them if another node has already
+        // committed these entries.
+        if commit_index <= self.highest_index {
+            return Ok(());
+        }
+        let first_new = first_unchecked.max(self.highest_index + 1);
+        self.highest_index = commit_index;
+        self.highest_index_by_term.insert(state.term, commit_index);
+        self.voters = current_voters(node, state.role, cluster, elections);
+
+        // Neither a future leader nor a present one may lose the new entries.
         self.check_new_entries_survive(first_new, cluster, verdicts)?;
-
         for other in cluster.iter().filter(|other| other.id != member.id) {
             self.check_leader(other, verdicts)?;
         }
         Ok(())
+    }
+
+    /// Returns the indexes of the member's log to compare next, and marks them as compared. Returns
+    /// `None` if its commit index has not advanced.
+    fn take_unchecked_indexes<R: Shown>(
+        &mut self,
+        member: &Member<R>,
+        commit_index: u64,
+    ) -> Option<RangeInclusive<u64>> {
+        let compared_up_to = self.compared_up_to.get(&member.id).copied().unwrap_or(0);
+        if commit_index <= compared_up_to {
+            return None;
+        }
+        self.compared_up_to.insert(member.id, commit_index);
+
+        // The node may still show entries that its disk has just compacted.
+        let first_on_disk = R::stored(&member.disk).first;
+        let oldest_available = first_on_disk.saturating_sub(COMPACTION_MARGIN).max(1);
+        Some(compared_up_to.max(oldest_available)..=commit_index)
     }
 
     /// Checks that the node's entries at `indexes` equal those that other nodes have committed.
@@ -188,45 +200,43 @@ impl Commits {
         verdicts.broken(Rule::Agreement, what)
     }
 
-    /// Checks Leader Completeness: if `member` leads, it must have the last entry that was
-    /// committed in an earlier term. It may lack entries of later terms, since its votes may have
-    /// been slow.
+    /// Checks Raft's Leader Completeness property: if `member` is a leader, it must have the last
+    /// log entry that was committed in an earlier term.
     pub(super) fn check_leader<R: Shown>(
         &self,
         member: &Member<R>,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
+        // The rule applies only to a running leader.
         let Some(node) = &member.node else {
             return Ok(());
         };
-        let view = node.view();
-        if view.role != Role::Leader {
+        let state = node.view();
+        if state.role != Role::Leader {
             return Ok(());
         }
-        let Some(index) = self.highest_index_before_term(view.term) else {
+
+        // Ignore later terms, because a leader whose votes arrived late may be outdated already.
+        let Some(index) = self.highest_index_before_term(state.term) else {
             return Ok(());
         };
         let Some(committed) = self.entries.get(&index) else {
             return Ok(());
         };
 
-        let has_entry = match node.entry(index) {
+        let is_complete = match node.entry(index) {
             Some(entry) => entry.is_same_as(committed.entry, R::FAMILY),
-            // A leader of Multi-Paxos may fetch an entry only when it gets to its index.
-            None => {
-                view.commit >= index
-                    || R::FAMILY == Family::MultiPaxos
-                    || R::stored(&member.disk).has_compacted(index)
-            }
+            None => may_be_absent_from_log(member, state.commit, index),
         };
-        if has_entry {
+        if is_complete {
             return Ok(());
         }
-        let what = format!(
+
+        let violation = format!(
             "{} leads term {} without entry {index}, which {} has committed",
-            member.id, view.term, committed.committed_by
+            member.id, state.term, committed.committed_by
         );
-        verdicts.broken(Rule::SafeCommits, what)
+        verdicts.broken(Rule::SafeCommits, violation)
     }
 
     /// The highest index that was committed in a term before `term`.
@@ -248,9 +258,8 @@ impl Commits {
         self.check_survives_election(self.highest_index, cluster, verdicts)
     }
 
-    /// Checks that the committed entry at `index` would survive if all nodes restarted from their
-    /// disks: no voter that lacks the entry may be able to win an election. A node votes for any
-    /// candidate whose log ranks at least as high as its own.
+    /// Checks that the committed log entry at `index` would survive a restart of the whole cluster:
+    /// no node whose disk lacks the entry may be able to win the next election.
     fn check_survives_election<R: Shown>(
         &self,
         index: u64,
@@ -258,19 +267,19 @@ impl Commits {
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
         let Some(voters) = &self.voters else {
+            // Without knowing the voters, we cannot tell what a majority is.
             return Ok(());
         };
-        let disks: Vec<VoterDisk> = cluster
-            .iter()
-            .filter(|member| voters.contains(member.id) && !self.wiped.contains(&member.id))
-            .map(|member| self.inspect_disk(member, index))
-            .collect();
+        let disks = self.inspect_voter_disks(voters, cluster, index);
 
-        // If the highest-ranking voter without the entry cannot win, then none of them can.
+        // Of the nodes without the entry, try the one whose log is most up to date (ranks highest).
+        // If it cannot win, then none of them can.
         let without_entry = disks.iter().filter(|disk| !disk.has_entry);
         let Some(candidate) = without_entry.max_by_key(|disk| disk.rank) else {
             return Ok(());
         };
+
+        // A node votes for any candidate whose log is at least as up to date as its own.
         let supporters = disks
             .iter()
             .filter(|disk| disk.rank <= candidate.rank)
@@ -279,17 +288,36 @@ impl Commits {
             return Ok(());
         }
 
-        let committed = match self.entries.get(&index) {
-            Some(committed) => format!("{} has committed entry {index}", committed.committed_by),
-            None => format!("entry {index} is committed"),
-        };
-        let what = format!(
-            "{committed}, but {} lacks it on its disk, and could be elected by {}, a majority of {}",
+        let violation = format!(
+            "{}, but {} lacks it on its disk, and could be elected by {}, a majority of {}",
+            self.describe_commit(index),
             candidate.id,
             listed(&supporters.copied().collect()),
             voters.in_words()
         );
-        verdicts.broken(Rule::SafeCommits, what)
+        verdicts.broken(Rule::SafeCommits, violation)
+    }
+
+    /// Looks for the entry at `index` on each voter's disk, unless a fault has emptied that disk.
+    fn inspect_voter_disks<R: Shown>(
+        &self,
+        voters: &Voters,
+        cluster: &[Member<R>],
+        index: u64,
+    ) -> Vec<VoterDisk> {
+        cluster
+            .iter()
+            .filter(|member| voters.contains(member.id) && !self.wiped.contains(&member.id))
+            .map(|member| self.inspect_disk(member, index))
+            .collect()
+    }
+
+    /// Says that the entry at `index` is committed, and by which node if that is known.
+    fn describe_commit(&self, index: u64) -> String {
+        match self.entries.get(&index) {
+            Some(committed) => format!("{} has committed entry {index}", committed.committed_by),
+            None => format!("entry {index} is committed"),
+        }
     }
 
     /// Finds out whether the member's disk has the committed entry at `index`, and how the disk
@@ -303,30 +331,68 @@ impl Commits {
             R::stored_entry(&member.disk, index)
         };
 
-        let has_entry = match (entry, self.entries.get(&index)) {
-            (Some(entry), Some(committed)) => entry.is_same_as(committed.entry, R::FAMILY),
-            // No node has shown the committed entry, so there is nothing to compare with.
-            (Some(_), None) => true,
-            (None, _) => is_compacted,
-        };
-        let rank = match R::FAMILY {
-            Family::Raft | Family::SequencePaxos => ElectionRank::Log {
-                last_term: stored.last_term,
-                length: stored.last,
-            },
-            // Multi-Paxos compares only what the acceptors hold at this one index.
-            Family::MultiPaxos => match entry {
-                Some(entry) => ElectionRank::Accepted { term: entry.term },
-                None if is_compacted => ElectionRank::InSnapshot,
-                None => ElectionRank::NothingAccepted,
-            },
+        let has_entry = match entry {
+            Some(entry) => self.agrees_with_commit::<R>(entry, index),
+            None => is_compacted,
         };
         VoterDisk {
             id: member.id,
-            rank,
+            rank: election_rank::<R>(&stored, index, entry),
             has_entry,
         }
     }
+
+    /// Whether `entry` is the one committed at `index`. Any entry agrees if no node has shown that.
+    fn agrees_with_commit<R: Shown>(&self, entry: ShownEntry, index: u64) -> bool {
+        self.entries
+            .get(&index)
+            .is_none_or(|committed| entry.is_same_as(committed.entry, R::FAMILY))
+    }
+}
+
+/// How a disk that holds `entry` at `index` would do in an election.
+fn election_rank<R: Shown>(
+    stored: &StoredLog,
+    index: u64,
+    entry: Option<ShownEntry>,
+) -> ElectionRank {
+    match R::FAMILY {
+        Family::Raft | Family::SequencePaxos => ElectionRank::Log {
+            last_term: stored.last_term,
+            length: stored.last,
+        },
+        // Multi-Paxos compares only what the acceptors hold at this one index.
+        Family::MultiPaxos => match entry {
+            Some(entry) => ElectionRank::Accepted { term: entry.term },
+            None if stored.has_compacted(index) => ElectionRank::InSnapshot,
+            None => ElectionRank::NothingAccepted,
+        },
+    }
+}
+
+/// Whether a correct leader may show no entry at the committed `index`. It may have committed or
+/// compacted the entry, and in Multi-Paxos it may fetch an entry only when it gets to its index.
+fn may_be_absent_from_log<R: Shown>(leader: &Member<R>, commit_index: u64, index: u64) -> bool {
+    commit_index >= index
+        || R::FAMILY == Family::MultiPaxos
+        || R::stored(&leader.disk).has_compacted(index)
+}
+
+/// The voters among which an entry that `node` has just committed must be safe, if they are known.
+fn current_voters<R: Shown>(
+    node: &R,
+    role: Role,
+    cluster: &[Member<R>],
+    elections: &mut Elections,
+) -> Option<Voters> {
+    if role == Role::Peer {
+        return elections.voters_of(node);
+    }
+
+    // An entry is safe among the voters that committed it, and after any one change of them. A
+    // follower may be several changes behind, so only the latest leader knows such voters.
+    let leader = running_leader(cluster, elections)?;
+    elections.voters_of(leader)
 }
 
 /// The leader of the highest term so far, if it still leads.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::shown::{Family, Shown};
+use super::shown::{Family, Shown, StoredLog};
 use super::verdicts::Verdicts;
 use crate::replica::Breach;
 use crate::replica::auditing::Member;
@@ -98,8 +98,8 @@ impl Elections {
         }
     }
 
-    /// Records that node `id` has begun to lead `term`. Checks that the term has no other leader,
-    /// and that a majority has voted for this one.
+    /// Records that node `id` has become the leader of `term`, and checks that its election was
+    /// valid: the term has no other leader, and a majority has voted for this one.
     pub(super) fn check_leader<R: Shown>(
         &mut self,
         id: NodeId,
@@ -107,13 +107,12 @@ impl Elections {
         term: u64,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        let earlier_leader = self.leaders.insert(term, id);
-        if let Some(other) = earlier_leader {
-            let what = format!("{other} and {id} lead term {term}");
-            return verdicts.broken(Rule::ElectionSafety, what);
+        if let Some(other_leader) = self.leaders.insert(term, id) {
+            let violation = format!("{other_leader} and {id} lead term {term}");
+            return verdicts.broken(Rule::ElectionSafety, violation);
         }
 
-        // Votes can be counted only if the protocol shows its votes and its voters to the audit.
+        // Some implementations do not expose their votes or voters, so there is nothing to count.
         if !self.has_votes {
             return Ok(());
         }
@@ -121,21 +120,28 @@ impl Elections {
             return Ok(());
         };
 
-        let mut supporters = BTreeSet::from([id]);
-        for (voter, candidate) in self.votes.get(&term).into_iter().flatten() {
-            if *candidate == id {
-                supporters.insert(*voter);
-            }
-        }
+        let supporters = self.nodes_that_voted_for(id, term);
         if voters.is_quorum(&supporters.iter()) {
             return Ok(());
         }
-        let what = format!(
+
+        let violation = format!(
             "{id} leads term {term} with the votes of {}, which is no majority of {}",
             listed(&supporters),
             voters.in_words()
         );
-        verdicts.broken(Rule::ElectionSafety, what)
+        verdicts.broken(Rule::ElectionSafety, violation)
+    }
+
+    /// The nodes that voted for `candidate` in `term`, which always include the candidate itself.
+    fn nodes_that_voted_for(&self, candidate: NodeId, term: u64) -> BTreeSet<NodeId> {
+        let mut supporters = BTreeSet::from([candidate]);
+        for (voter, choice) in self.votes.get(&term).into_iter().flatten() {
+            if *choice == candidate {
+                supporters.insert(*voter);
+            }
+        }
+        supporters
     }
 
     /// Checks Raft's election restriction (Raft paper section 5.4.1) when `voter` sends its vote:
@@ -150,34 +156,43 @@ impl Elections {
         if R::FAMILY != Family::Raft {
             return Ok(());
         }
-
-        // A vote may leave long after it was given. The disks still have the logs that it compared
-        // only if neither node has heard from a leader of this term or a later one.
         let voter_log = R::stored(&voter.disk);
         let candidate_log = R::stored(&candidate.disk);
-        let has_leader = self.leader_of(term).is_some();
-        if has_leader || voter_log.vote.term != term || candidate_log.vote.term != term {
+
+        // A vote may be sent long after it was decided. Skip it if the election is over, because a
+        // leader may have changed the logs since.
+        let both_in_term = voter_log.vote.term == term && candidate_log.vote.term == term;
+        let is_election_ongoing = both_in_term && self.leader_of(term).is_none();
+        if !is_election_ongoing {
             return Ok(());
         }
 
-        let is_up_to_date = if candidate_log.last_term == voter_log.last_term {
-            candidate_log.last >= voter_log.last
-        } else {
-            candidate_log.last_term > voter_log.last_term
-        };
-        if is_up_to_date {
+        if is_at_least_as_up_to_date(&candidate_log, &voter_log) {
             return Ok(());
         }
-        let what = format!(
-            "{} votes for {} in term {term}, although its log ends with entry {} of term {}, and \
-             the candidate's with entry {} of term {}",
+
+        let violation = format!(
+            "{} votes for {} in term {term}, although its log ends with {}, and the candidate's \
+             with {}",
             voter.id,
             candidate.id,
-            voter_log.last,
-            voter_log.last_term,
-            candidate_log.last,
-            candidate_log.last_term
+            describe_last_entry(&voter_log),
+            describe_last_entry(&candidate_log)
         );
-        verdicts.broken(Rule::ElectionSafety, what)
+        verdicts.broken(Rule::ElectionSafety, violation)
     }
+}
+
+/// Compares two logs as Raft does: by the term of the last entry, and then by length.
+fn is_at_least_as_up_to_date(log: &StoredLog, other: &StoredLog) -> bool {
+    if log.last_term == other.last_term {
+        log.last >= other.last
+    } else {
+        log.last_term > other.last_term
+    }
+}
+
+/// Names the last entry of a log, such as "entry 7 of term 2".
+fn describe_last_entry(log: &StoredLog) -> String {
+    format!("entry {} of term {}", log.last, log.last_term)
 }

@@ -36,7 +36,8 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
         Ok(())
     }
 
-    /// Runs the checks that apply to one event at `member`, and returns the first violation.
+    /// Checks the safety rules of a consensus protocol after one event at the node `member`, and
+    /// returns the first violation.
     fn observe(
         &mut self,
         event: &AuditEvent<'_, R>,
@@ -49,28 +50,17 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
             }
             AuditEvent::Input(input) => self.note_input(input),
             AuditEvent::Stepped(outputs) => self.check_step(member, outputs)?,
-            AuditEvent::Saved => {
-                self.promises
-                    .check_disk(member, &self.elections, &self.verdicts)?;
-                self.commits.check_disk(member, cluster, &self.verdicts)?;
-            }
+            AuditEvent::Saved => self.check_disk(member, cluster)?,
 
             // A crash can take commits and promises back until the node's outputs leave.
-            AuditEvent::Released => {
-                self.commits
-                    .check_node(member, cluster, &mut self.elections, &self.verdicts)?;
-            }
+            AuditEvent::Released => self.check_commits(member, cluster)?,
             AuditEvent::Sent { to, message } => {
                 self.check_message(member, to, R::promise(message), cluster)?;
             }
 
             // A node has to keep its promises across a crash, but cannot without its disk.
             AuditEvent::Crashed => {}
-            AuditEvent::Wiped => {
-                self.promises.forget(member.id);
-                self.elections.forget(member.id);
-                self.commits.wiped(member.id);
-            }
+            AuditEvent::Wiped => self.forget_node(member.id),
         }
         Ok(())
     }
@@ -157,6 +147,34 @@ impl LogAudit {
         }
         self.reads
             .check_answers(member.id, view.applied, outputs, &self.verdicts)
+    }
+
+    /// Checks that a write to the member's disk has broken no promise and put no commit at risk.
+    fn check_disk<R: Shown>(
+        &mut self,
+        member: &Member<R>,
+        cluster: &[Member<R>],
+    ) -> Result<(), Breach> {
+        self.promises
+            .check_disk(member, &self.elections, &self.verdicts)?;
+        self.commits.check_disk(member, cluster, &self.verdicts)
+    }
+
+    /// Checks the entries that `member` has newly committed.
+    fn check_commits<R: Shown>(
+        &mut self,
+        member: &Member<R>,
+        cluster: &[Member<R>],
+    ) -> Result<(), Breach> {
+        self.commits
+            .check_node(member, cluster, &mut self.elections, &self.verdicts)
+    }
+
+    /// Forgets what a node has promised and shown, because a fault has emptied its disk.
+    fn forget_node(&mut self, id: NodeId) {
+        self.promises.forget(id);
+        self.elections.forget(id);
+        self.commits.wiped(id);
     }
 
     fn check_message<R: Shown>(

@@ -50,50 +50,42 @@ impl Promises {
         self.by_node.remove(&id);
     }
 
-    /// Checks what an outgoing message promises: a term, a vote, or that an entry is stored. The
-    /// promise must already be on the sender's disk, and must not contradict an earlier one. It is
-    /// then recorded, so that later checks can hold the sender to it.
+    /// Checks that a node saves its state before it tells others about it. Each term, vote or
+    /// acknowledged log entry in a message is a promise: it must already be on the sender's disk,
+    /// and must not contradict an earlier one.
     pub(super) fn check_sent<R: Shown>(
         &mut self,
         outgoing: &OutgoingMessage<'_, R>,
         elections: &mut Elections,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        let id = outgoing.sender.id;
-        let promised = match outgoing.promise {
-            Promise::Nothing => return Ok(()),
-            Promise::Campaign { term } => Vote::new(term, Some(id)),
-            Promise::Vote { term } => Vote::new(term, Some(outgoing.to)),
-            Promise::Follows { term } | Promise::Holds { term, .. } => Vote::new(term, None),
+        let Some(promised) = outgoing.promised_term_and_vote() else {
+            return Ok(());
         };
+        let sender = outgoing.sender.id;
         let term = promised.term;
-        let stored = R::stored(&outgoing.sender.disk);
+        let on_disk = R::stored(&outgoing.sender.disk);
 
+        // A node may vote only once in a term, and must still know its vote after a crash.
         if let Some(candidate) = promised.candidate {
-            record_and_check_vote(id, candidate, term, elections, verdicts)?;
+            record_and_check_vote(sender, candidate, term, elections, verdicts)?;
         }
-        if !keeps_promised_vote(stored.vote, promised, R::FAMILY, elections) {
-            let what = format!(
-                "{id} tells {} {}, while its disk has {}",
-                outgoing.to,
-                describe_vote(promised),
-                describe_actual_vote(stored.vote, promised)
-            );
-            verdicts.broken(Rule::DurablePromises, what)?;
+        if !keeps_promised_vote(on_disk.vote, promised, R::FAMILY, elections) {
+            let violation = outgoing.describe_unsaved_vote(promised, on_disk.vote);
+            verdicts.broken(Rule::DurablePromises, violation)?;
         }
 
-        let promises = self.by_node.entry(id).or_default();
+        // Remember the promise, so that later checks can hold the sender to it.
+        let promises = self.by_node.entry(sender).or_default();
         promises.keep_stronger_vote(promised);
-        match outgoing.promise {
-            Promise::Vote { .. } if term > promises.last_vote_term => {
-                promises.last_vote_term = term;
-                promises.log_end_at_last_vote = stored.last;
-            }
-            Promise::Holds { index, .. } => {
-                self.has_acknowledgements = true;
-                promises.check_acknowledgement(outgoing, &stored, term, index, verdicts)?;
-            }
-            _ => {}
+        if matches!(outgoing.promise, Promise::Vote { .. }) {
+            promises.record_log_end_at_vote(term, on_disk.last);
+        }
+
+        // If the sender claims to hold a log entry, that entry must be on its disk too.
+        if let Promise::Holds { index, .. } = outgoing.promise {
+            self.has_acknowledgements = true;
+            promises.check_acknowledgement(outgoing, &on_disk, term, index, verdicts)?;
         }
         Ok(())
     }
@@ -110,40 +102,22 @@ impl Promises {
         let Some(promises) = self.by_node.get_mut(&id) else {
             return Ok(());
         };
+
         let stored = R::stored(&member.disk);
         if !keeps_promised_vote(stored.vote, promises.vote, R::FAMILY, elections) {
-            let what = format!(
+            let violation = format!(
                 "{id} has promised {}, but now its disk has {}",
                 describe_vote(promises.vote),
                 describe_actual_vote(stored.vote, promises.vote)
             );
-            verdicts.broken(Rule::KeptPromises, what)?;
+            verdicts.broken(Rule::KeptPromises, violation)?;
         }
 
-        let Some(ack) = promises.last_ack else {
-            return Ok(());
-        };
-        if ack.is_on_disk::<R>(&member.disk, &stored) {
-            return Ok(());
-        }
-
-        // The entry is gone. Only the leader of a later term may replace it, and the node need not
-        // have saved that term yet.
-        promises.last_ack = None;
-        let running_term = member.node.as_ref().map_or(0, |node| node.view().term);
-        let latest_term = stored.vote.term.max(running_term);
-        if latest_term > ack.term {
-            return Ok(());
-        }
-        let what = format!(
-            "{id} has acknowledged entry {} in term {}, but now its disk lacks it",
-            ack.index, ack.term
-        );
-        verdicts.broken(Rule::KeptPromises, what)
+        promises.check_acknowledged_entry_kept(member, &stored, verdicts)
     }
 
-    /// Checks that a restarted node still has the vote that it has promised and the last entry that
-    /// it has acknowledged.
+    /// Checks that a restarted node remembers what it told other nodes before it went down: its
+    /// vote, and the last log entry that it acknowledged.
     pub(super) fn check_start<R: Shown>(
         &self,
         id: NodeId,
@@ -152,39 +126,64 @@ impl Promises {
         elections: &Elections,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        let (Some(promises), Some(vote)) = (self.by_node.get(&id), node.vote()) else {
+        // There is nothing to compare unless the node exposes its vote and has promised something.
+        let Some(restored_vote) = node.vote() else {
             return Ok(());
         };
-        if !keeps_promised_vote(vote, promises.vote, R::FAMILY, elections) {
-            let what = format!(
+        let Some(promises) = self.by_node.get(&id) else {
+            return Ok(());
+        };
+
+        // A node that forgets its vote could vote twice in one term.
+        if !keeps_promised_vote(restored_vote, promises.vote, R::FAMILY, elections) {
+            let violation = format!(
                 "{id} has promised {}, but restarts with {}",
                 describe_vote(promises.vote),
-                describe_actual_vote(vote, promises.vote)
+                describe_actual_vote(restored_vote, promises.vote)
             );
-            verdicts.broken(Rule::KeptPromises, what)?;
+            verdicts.broken(Rule::KeptPromises, violation)?;
         }
 
-        // Only a node of Raft shows the entries that it does not know to be committed. In a later
-        // term, a new leader may have replaced the entry.
+        // An acknowledged entry must stay, because the leader may have counted it for a commit.
         if let Some(ack) = promises.last_ack
-            && R::FAMILY == Family::Raft
-            && vote.term == ack.term
-            && !has_entry(node, stored, ack.index)
+            && ack.was_lost_in_restart(node, stored, restored_vote.term)
         {
-            let what = format!(
+            let violation = format!(
                 "{id} has acknowledged entry {} in term {}, but restarts without it",
                 ack.index, ack.term
             );
-            verdicts.broken(Rule::KeptPromises, what)?;
+            verdicts.broken(Rule::KeptPromises, violation)?;
         }
         Ok(())
     }
 }
 
+impl<R: Shown> OutgoingMessage<'_, R> {
+    /// The term that the message binds its sender to, with the candidate that it votes for, if any.
+    fn promised_term_and_vote(&self) -> Option<Vote> {
+        match self.promise {
+            Promise::Nothing => None,
+            Promise::Campaign { term } => Some(Vote::new(term, Some(self.sender.id))),
+            Promise::Vote { term } => Some(Vote::new(term, Some(self.to))),
+            Promise::Follows { term } | Promise::Holds { term, .. } => Some(Vote::new(term, None)),
+        }
+    }
+
+    /// Says that the message promises a term or a vote that the sender's disk lacks.
+    fn describe_unsaved_vote(&self, promised: Vote, on_disk: Vote) -> String {
+        format!(
+            "{} tells {} {}, while its disk has {}",
+            self.sender.id,
+            self.to,
+            describe_vote(promised),
+            describe_actual_vote(on_disk, promised)
+        )
+    }
+}
+
 impl NodePromises {
-    /// Checks a message that acknowledges the entry at `index` to the leader of `term`. The
-    /// sender's disk must have that entry, and it must equal the leader's. Records the sender's
-    /// latest acknowledgement.
+    /// Checks a follower's message that tells the leader of `term`: "I have stored your log entry
+    /// at `index`". The follower must have been free to accept the entry, and must have it on disk.
     fn check_acknowledgement<R: Shown>(
         &mut self,
         outgoing: &OutgoingMessage<'_, R>,
@@ -193,51 +192,83 @@ impl NodePromises {
         index: u64,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        let id = outgoing.sender.id;
-        let to = outgoing.to;
+        let follower = outgoing.sender.id;
+        let leader = outgoing.to;
         let entry = R::stored_entry(&outgoing.sender.disk, index);
+        let ack = Acknowledgement { term, index, entry };
 
-        // A vote is a promise to accept no more entries from the leaders of earlier terms.
-        let is_from_this_leader = entry.is_some_and(|entry| entry.term == term);
-        let was_appended_after_vote = index > self.log_end_at_last_vote;
-        if term < self.last_vote_term && is_from_this_leader && was_appended_after_vote {
-            let what = format!(
-                "{id} accepts entry {index} in term {term}, after its vote in term {}",
+        // Once a node has voted in a newer term, it must reject entries from the old leader.
+        if self.was_accepted_after_newer_vote(&ack) {
+            let violation = format!(
+                "{follower} accepts entry {index} in term {term}, after its vote in term {}",
                 self.last_vote_term
             );
-            verdicts.broken(Rule::KeptPromises, what)?;
+            verdicts.broken(Rule::KeptPromises, violation)?;
         }
 
-        // A later leader may have replaced the entries while this message waited. That leader was
-        // elected without them, so the message can no longer commit them.
-        if stored.vote.term > term {
+        // Skip an outdated message, because a newer leader may have replaced the entry since. That
+        // is safe: such a leader was elected without the entry, so the message cannot commit it.
+        let is_outdated = term < stored.vote.term;
+        if is_outdated {
             return Ok(());
         }
 
-        if entry.is_none() && !stored.has_compacted(index) {
-            let lack = if index > stored.last {
-                format!("the log on its disk ends at {}", stored.last)
-            } else {
-                "`stored_entry` shows none at that index".to_owned()
-            };
-            let what =
-                format!("{id} acknowledges entry {index} to {to} in term {term}, while {lack}");
-            return verdicts.broken(Rule::DurablePromises, what);
-        }
-        if let Some(stored_entry) = entry
-            && let Some(leader_entry) = entry_of_leader(outgoing.receiver, term, index)
-            && !stored_entry.is_same_as(leader_entry, R::FAMILY)
-        {
-            let what = format!(
-                "{id} acknowledges entry {index} to {to} in term {term}, while its disk has \
-                 another entry there, of term {}",
-                stored_entry.term
+        if let Some(mismatch) = ack.describe_disk_mismatch(stored, outgoing.receiver) {
+            let violation = format!(
+                "{follower} acknowledges entry {index} to {leader} in term {term}, while {mismatch}"
             );
-            return verdicts.broken(Rule::DurablePromises, what);
+            return verdicts.broken(Rule::DurablePromises, violation);
         }
 
-        self.keep_later_ack(Acknowledgement { term, index, entry });
+        // Remember the acknowledgement, so that later checks notice if the entry is lost.
+        self.keep_later_ack(ack);
         Ok(())
+    }
+
+    /// Whether the node appended a leader's entry after it had voted in a later term.
+    fn was_accepted_after_newer_vote(&self, ack: &Acknowledgement) -> bool {
+        let is_from_this_leader = ack.entry.is_some_and(|entry| entry.term == ack.term);
+        let was_appended_after_vote = ack.index > self.log_end_at_last_vote;
+        ack.term < self.last_vote_term && is_from_this_leader && was_appended_after_vote
+    }
+
+    /// Checks that the last entry that `member` acknowledged is still on its disk, unless a later
+    /// leader may have replaced it.
+    fn check_acknowledged_entry_kept<R: Shown>(
+        &mut self,
+        member: &Member<R>,
+        stored: &StoredLog,
+        verdicts: &Verdicts,
+    ) -> Result<(), Breach> {
+        let Some(ack) = self.last_ack else {
+            return Ok(());
+        };
+        if ack.is_on_disk::<R>(&member.disk, stored) {
+            return Ok(());
+        }
+
+        // The entry is gone. Only the leader of a later term may replace it, and the node need not
+        // have saved that term yet.
+        self.last_ack = None;
+        let running_term = member.node.as_ref().map_or(0, |node| node.view().term);
+        let latest_term = stored.vote.term.max(running_term);
+        if latest_term > ack.term {
+            return Ok(());
+        }
+
+        let violation = format!(
+            "{} has acknowledged entry {} in term {}, but now its disk lacks it",
+            member.id, ack.index, ack.term
+        );
+        verdicts.broken(Rule::KeptPromises, violation)
+    }
+
+    /// Records where the node's log ends, if this is its first vote in a new term.
+    fn record_log_end_at_vote(&mut self, term: u64, log_end: u64) {
+        if term > self.last_vote_term {
+            self.last_vote_term = term;
+            self.log_end_at_last_vote = log_end;
+        }
     }
 
     /// Records `vote` if it has a later term than the recorded one, or names a candidate in the
@@ -261,6 +292,44 @@ impl NodePromises {
 }
 
 impl Acknowledgement {
+    /// Says how the sender's disk contradicts this acknowledgement, if it does: the entry is
+    /// missing, or differs from the leader's.
+    fn describe_disk_mismatch<R: Shown>(
+        &self,
+        stored: &StoredLog,
+        leader: Option<&Member<R>>,
+    ) -> Option<String> {
+        let Some(entry) = self.entry else {
+            return self.describe_missing_entry(stored);
+        };
+        let leader_entry = entry_of_leader(leader, self.term, self.index)?;
+        if entry.is_same_as(leader_entry, R::FAMILY) {
+            return None;
+        }
+        Some(format!(
+            "its disk has another entry there, of term {}",
+            entry.term
+        ))
+    }
+
+    /// Says how the entry is missing from the stored log, or `None` if a snapshot covers it.
+    fn describe_missing_entry(&self, stored: &StoredLog) -> Option<String> {
+        if stored.has_compacted(self.index) {
+            None
+        } else if self.index > stored.last {
+            Some(format!("the log on its disk ends at {}", stored.last))
+        } else {
+            Some("`stored_entry` shows none at that index".to_owned())
+        }
+    }
+
+    /// Whether a node that has restarted in `term` has certainly lost the acknowledged entry.
+    fn was_lost_in_restart<R: Shown>(&self, node: &R, stored: &StoredLog, term: u64) -> bool {
+        // Only a node of Raft shows the entries that it does not know to be committed. In a later
+        // term, a new leader may have replaced the entry.
+        R::FAMILY == Family::Raft && term == self.term && !has_entry(node, stored, self.index)
+    }
+
     fn is_on_disk<R: Shown>(&self, disk: &R::Disk, stored: &StoredLog) -> bool {
         if stored.has_compacted(self.index) {
             return true;

@@ -28,10 +28,20 @@ pub(super) fn answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
         });
     }
 
-    // `value` cannot hold the answer here, since one equal to the argument would look like an echo.
+    if result.is_none() {
+        reject_answer_in_value_field(call, event)?;
+    }
+    Ok(Answer {
+        result,
+        ..Answer::default()
+    })
+}
+
+/// Fails if a completion's `value` differs from the call's argument. That field cannot hold the
+/// answer, since one equal to the argument would look like an echo.
+fn reject_answer_in_value_field(call: &Call, event: &Event) -> Result<(), Complaint> {
     if let Some(value) = canonical_non_null(event.value.as_ref())
         && Some(&value) != call.value.as_ref()
-        && result.is_none()
     {
         let problem = HistoryProblem::MisplacedAnswer {
             f: call.f.clone(),
@@ -41,9 +51,5 @@ pub(super) fn answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
         };
         return Err(Complaint::at(AT_VALUE, problem));
     }
-
-    Ok(Answer {
-        result,
-        ..Answer::default()
-    })
+    Ok(())
 }
