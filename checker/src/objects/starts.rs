@@ -110,46 +110,73 @@ pub(crate) struct Dequeued<'a> {
     pub(crate) sighted: Sighted,
 }
 
-/// Lists the dequeues that may have taken an initial element. Once the queue was found empty, its
-/// initial elements are gone, and so is all that was enqueued before.
+/// Lists the dequeues that may have taken an element which was in the queue before the recording
+/// began.
 pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeued<'a>> {
-    let finds_nothing =
-        |op: &Recorded| op.input.f == Function::Dequeue && returned_value(op) == Some(&Value::Null);
-    let first_empty_dequeue = operations.iter().find(|op| finds_nothing(op));
-    let emptied_by = first_return(operations, finds_nothing);
+    // Once the queue was found empty, its initial elements are gone, so later calls do not matter.
+    let first_empty_dequeue = operations.iter().find(|op| found_queue_empty(op));
+    let emptied_by = first_return(operations, found_queue_empty);
     let enqueues = Insertions::new(operations, &Function::Enqueue);
 
-    // For each element, count its dequeues minus its enqueues that had returned before the queue
-    // was found empty.
-    let mut dequeues = Vec::new();
-    let mut surplus: FxHashMap<&Value, i64> = FxHashMap::default();
-    let mut unanswered_dequeues = 0;
+    // All that was enqueued before then is gone too, and so accounts for some of the dequeues.
+    let mut balance = DequeueBalance::default();
     for &op in operations.iter().filter(|op| op.called <= emptied_by) {
         if op.input.f == Function::Dequeue {
-            match returned_value(op) {
-                None => unanswered_dequeues += 1,
-                Some(Value::Null) => {}
-                Some(element) => {
-                    *surplus.entry(element).or_default() += 1;
-                    let sighted = enqueues.sighted(element, op);
-                    dequeues.push(Dequeued {
-                        op,
-                        element,
-                        sighted,
-                    });
-                }
+            balance.count_dequeue(op, &enqueues);
+        } else if let Some(empty_dequeue) = first_empty_dequeue {
+            balance.count_enqueue_if_before(op, empty_dequeue.called);
+        }
+    }
+    balance.into_unexplained_dequeues()
+}
+
+/// Whether `op` is a dequeue that returned no element.
+fn found_queue_empty(op: &Recorded) -> bool {
+    op.input.f == Function::Dequeue && returned_value(op) == Some(&Value::Null)
+}
+
+/// Compares how often each element left a queue with how often it entered.
+#[derive(Default)]
+struct DequeueBalance<'a> {
+    /// The dequeues that returned an element.
+    dequeues: Vec<Dequeued<'a>>,
+    /// For each element, its dequeues minus its enqueues.
+    surplus: FxHashMap<&'a Value, i64>,
+    unanswered_dequeues: i64,
+}
+
+impl<'a> DequeueBalance<'a> {
+    /// Counts a dequeue, unless it found the queue empty.
+    fn count_dequeue(&mut self, op: &'a Recorded, enqueues: &Insertions<'_>) {
+        match returned_value(op) {
+            None => self.unanswered_dequeues += 1,
+            Some(Value::Null) => {}
+            Some(element) => {
+                *self.surplus.entry(element).or_default() += 1;
+                let sighted = enqueues.sighted(element, op);
+                self.dequeues.push(Dequeued {
+                    op,
+                    element,
+                    sighted,
+                });
             }
-        } else if let Some(element) = &op.input.value
-            && let Some(returned) = op.returned
-            && let Some(first_empty_dequeue) = first_empty_dequeue
-            && returned < first_empty_dequeue.called
-        {
-            *surplus.entry(element).or_default() -= 1;
         }
     }
 
-    // An element can be initial only if more copies may have left than those enqueues brought. A
-    // dequeue without an answer may have taken any element.
-    dequeues.retain(|dequeue| surplus[dequeue.element] + unanswered_dequeues > 0);
-    dequeues
+    /// Counts an enqueue if it returned before `deadline`.
+    fn count_enqueue_if_before(&mut self, op: &'a Recorded, deadline: Position) {
+        if let Some(element) = &op.input.value
+            && op.returned.is_some_and(|returned| returned < deadline)
+        {
+            *self.surplus.entry(element).or_default() -= 1;
+        }
+    }
+
+    /// The dequeues of the elements that may have left more often than they entered. A dequeue
+    /// without an answer may have taken any element.
+    fn into_unexplained_dequeues(mut self) -> Vec<Dequeued<'a>> {
+        self.dequeues
+            .retain(|dequeue| self.surplus[dequeue.element] + self.unanswered_dequeues > 0);
+        self.dequeues
+    }
 }

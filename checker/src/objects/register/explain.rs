@@ -43,37 +43,47 @@ struct Group {
     readers: Vec<usize>,
 }
 
-/// Explains an illegal history of one cell. A value that was written once forms a group of its
-/// writer and its readers, which must stand together in every order. The explanation shows why they
-/// cannot. `None` if no known pattern fits.
-pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
-    let Scene {
-        operations,
-        initial,
-        words,
-    } = *scene;
-    if operations.iter().any(|op| op.input.f == Function::Append) {
-        return growth::explain(operations, words);
+/// Explains to the user why a correct register cannot have produced `history`. Returns `None` if no
+/// known pattern fits.
+pub(super) fn explain(history: &Scene<'_>) -> Option<Explanation> {
+    let words = history.words;
+    if history
+        .operations
+        .iter()
+        .any(|op| op.input.f == Function::Append)
+    {
+        return growth::explain(history.operations, words);
     }
 
-    let restored = with_recorded_sums(operations, words)?;
-    let operations = &*restored;
-
-    // If the counterexample shows the operation that replaces its dropped prefix (the anchor), that
-    // operation's value serves as the initial one.
-    let starts_at_anchor = words.anchor().is_some_and(|anchor| words.shows(anchor));
-    let start = if starts_at_anchor {
-        None
-    } else {
-        Some(initial)
-    };
-    let groups = match groups(start, operations) {
+    // Match each read with the write of its value, wherever that is unambiguous.
+    let operations = with_recorded_sums(history.operations, words)?;
+    let groups = match group_by_value(implicit_initial_value(history), &operations) {
         Ok(groups) => groups,
-        Err(reader) => return never_written(reader, initial, operations, words),
+        Err(reader) => return never_written(reader, history.initial, &operations, words),
     };
 
-    // Try the contradictions within one value first, and then those between several.
-    for group in &groups {
+    // Values that were written several times have no group, so they need a check of their own.
+    explain_by_unique_values(&groups, &operations, words)
+        .or_else(|| recurrence::explain(history.initial, &operations, words))
+}
+
+/// The register's initial value. `None` if the start of the history was cut off, and an operation
+/// that stands in for it supplies the value.
+fn implicit_initial_value<'a>(history: &Scene<'a>) -> Option<&'a Value> {
+    match history.words.anchor() {
+        Some(stand_in) if history.words.shows(stand_in) => None,
+        _ => Some(history.initial),
+    }
+}
+
+/// Explains a contradiction among the values that were written only once, if there is one.
+fn explain_by_unique_values(
+    groups: &[Group],
+    operations: &[Operation<Call, Answer>],
+    words: &Words<'_>,
+) -> Option<Explanation> {
+    // Try each value alone first, because that gives the simpler explanation.
+    for group in groups {
         if let Some(explanation) = seen_too_early(group, operations, words) {
             return Some(explanation);
         }
@@ -81,12 +91,8 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
             return Some(explanation);
         }
     }
-    if let Some(cycle) = shortest_cycle(&groups, operations) {
-        return Some(explain_cycle(&cycle, &groups, operations, words));
-    }
-
-    // Values that were made several times have no group.
-    recurrence::explain(initial, operations, words)
+    let cycle = shortest_cycle(groups, operations)?;
+    Some(explain_cycle(&cycle, groups, operations, words))
 }
 
 /// The operations with the recorded sums of their adds restored, which shrinking may have dropped.
@@ -118,36 +124,18 @@ fn with_recorded_sums<'a>(
 }
 
 /// Groups each value that was written exactly once with its writer and its readers. The error is
-/// the number of an operation that saw a value which nothing wrote.
-fn groups(
+/// the index of an operation that read a value which nothing wrote.
+fn group_by_value(
     initial: Option<&Value>,
     operations: &[Operation<Call, Answer>],
 ) -> Result<Vec<Group>, usize> {
-    // The initial value counts as made once, by no operation.
-    let mut writers: FxHashMap<Value, Vec<Option<usize>>> = FxHashMap::default();
-    if let Some(initial) = initial {
-        writers.insert(initial.clone(), vec![None]);
-    }
-    for (number, operation) in operations.iter().enumerate() {
-        if let Some(value) = made(operation) {
-            writers.entry(value).or_default().push(Some(number));
-        }
-    }
-
-    let mut readers: FxHashMap<Value, Vec<usize>> = FxHashMap::default();
-    for (number, operation) in operations.iter().enumerate() {
-        if let Some(value) = seen(operation) {
-            if !writers.contains_key(&value) {
-                return Err(number);
-            }
-            readers.entry(value).or_default().push(number);
-        }
-    }
+    let writers_by_value = index_writers(initial, operations);
+    let mut readers_by_value = index_readers(operations, &writers_by_value)?;
 
     let mut groups = Vec::new();
-    for (value, writers) in writers {
+    for (value, writers) in writers_by_value {
         if let [writer] = writers[..] {
-            let readers = readers.remove(&value).unwrap_or_default();
+            let readers = readers_by_value.remove(&value).unwrap_or_default();
             groups.push(Group {
                 value,
                 writer,
@@ -156,9 +144,46 @@ fn groups(
         }
     }
 
-    // The explanation must not depend on the order of a hash map.
+    // Sort, because the explanation must not depend on the order of a hash map.
     groups.order_by_key(|group| group.value.clone());
     Ok(groups)
+}
+
+/// The indices of the operations that write each value. `None` is the writer of the initial value.
+type WritersByValue = FxHashMap<Value, Vec<Option<usize>>>;
+
+/// Finds the writers of each value. The initial value counts as written once, by no operation.
+fn index_writers(
+    initial: Option<&Value>,
+    operations: &[Operation<Call, Answer>],
+) -> WritersByValue {
+    let mut writers = WritersByValue::default();
+    if let Some(initial) = initial {
+        writers.insert(initial.clone(), vec![None]);
+    }
+    for (index, operation) in operations.iter().enumerate() {
+        if let Some(value) = made(operation) {
+            writers.entry(value).or_default().push(Some(index));
+        }
+    }
+    writers
+}
+
+/// Finds the readers of each value. The error is the first reader of a value without a writer.
+fn index_readers(
+    operations: &[Operation<Call, Answer>],
+    writers: &WritersByValue,
+) -> Result<FxHashMap<Value, Vec<usize>>, usize> {
+    let mut readers: FxHashMap<Value, Vec<usize>> = FxHashMap::default();
+    for (index, operation) in operations.iter().enumerate() {
+        if let Some(value) = seen(operation) {
+            if !writers.contains_key(&value) {
+                return Err(index);
+            }
+            readers.entry(value).or_default().push(index);
+        }
+    }
+    Ok(readers)
 }
 
 /// Explains a read of a value that no operation of the counterexample writes. Either nothing had
@@ -224,76 +249,96 @@ fn overwritten(
     })
 }
 
-/// Explains a read of the group's value that ended before the value's only write began, if there is
-/// one.
+/// Reports a read from the future: one that returned a value before the only write of that value
+/// had begun. Returns `None` if there is no such read.
 fn seen_too_early(
     group: &Group,
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Explanation> {
     let writer = group.writer?;
-    let reader = *group
-        .readers
-        .iter()
-        .find(|&&reader| precedes(operations, reader, writer))?;
+    let mut readers = group.readers.iter().copied();
+    let reader = readers.find(|&reader| precedes(operations, reader, writer))?;
 
-    // Real time puts the reader first, but the value puts its only writer first.
-    Some(Explanation {
-        headline: format!(
-            "{} (returned at {}) before {} began at {}; no other operation wrote that value",
-            words.deed(reader),
-            words.ended(reader),
-            words.doing(writer),
-            words.began(writer)
-        ),
-        sentences: vec![
-            format!("{}.", words.sentence(reader)),
-            format!("{}.", words.sentence(writer)),
-        ],
-        marked: vec![operations[reader].call.index, operations[writer].call.index],
-        cycle: Some(vec![
-            edge(operations, reader, writer, Why::RealTime),
-            edge(operations, writer, reader, Why::ReadsFrom),
-        ]),
-        ..Explanation::default()
-    })
+    let mut explanation = list_two_operations(reader, writer, operations, words);
+    explanation.headline = describe_read_before_write(reader, writer, words);
+
+    // The clock puts the read first, but a value must be written before it is read.
+    explanation.cycle = Some(vec![
+        edge(operations, reader, writer, Why::RealTime),
+        edge(operations, writer, reader, Why::ReadsFrom),
+    ]);
+    Some(explanation)
 }
 
-/// Explains two successful compare-and-sets from a value that was present only once.
+/// Says that a read returned before the only write of its value began.
+fn describe_read_before_write(reader: usize, writer: usize, words: &Words<'_>) -> String {
+    format!(
+        "{} (returned at {}) before {} began at {}; no other operation wrote that value",
+        words.deed(reader),
+        words.ended(reader),
+        words.doing(writer),
+        words.began(writer)
+    )
+}
+
+/// Starts an explanation that describes and highlights two operations. It has no headline yet.
+fn list_two_operations(
+    first: usize,
+    second: usize,
+    operations: &[Operation<Call, Answer>],
+    words: &Words<'_>,
+) -> Explanation {
+    Explanation {
+        sentences: vec![
+            format!("{}.", words.sentence(first)),
+            format!("{}.", words.sentence(second)),
+        ],
+        marked: vec![operations[first].call.index, operations[second].call.index],
+        ..Explanation::default()
+    }
+}
+
+/// Reports two compare-and-sets that both claim to have replaced a value that was written only
+/// once. Returns `None` if there are no such two.
 fn swapped_twice(
     group: &Group,
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Explanation> {
-    // A swap of the value for itself leaves it there for the next one.
-    let mut winners = group.readers.iter().filter(|&&op| {
-        let call = &operations[op].input;
-        let answer = answer(&operations[op]);
-        let swapped = answer.is_some_and(|answer| answer.swapped == Some(true));
-        swapped && pair(call).is_some_and(|(old, new)| old != new)
-    });
-    let &first = winners.next()?;
-    let &second = winners.next()?;
+    let readers = group.readers.iter().copied();
+    let mut swaps = readers.filter(|&op| swapped_to_another_value(&operations[op]));
+    let first = swaps.next()?;
+    let second = swaps.next()?;
 
     let value = short(&group.value);
-    Some(Explanation {
-        headline: format!(
-            "{} and {}, but the value was {value} only once, so only one swap can have matched",
-            words.deed(first),
-            words.deed(second)
-        ),
-        sentences: vec![
-            format!("{}.", words.sentence(first)),
-            format!("{}.", words.sentence(second)),
-            format!("No operation wrote {value} between them."),
-        ],
-        marked: vec![operations[first].call.index, operations[second].call.index],
-        cycle: Some(vec![
-            edge(operations, first, second, Why::WriteOrder),
-            edge(operations, second, first, Why::WriteOrder),
-        ]),
-        ..Explanation::default()
-    })
+    let mut explanation = list_two_operations(first, second, operations, words);
+    explanation.headline = describe_double_swap(first, second, &value, words);
+    let no_rewrite = format!("No operation wrote {value} between them.");
+    explanation.sentences.push(no_rewrite);
+
+    // Each swap found the value still there, so each must have come before the other.
+    explanation.cycle = Some(vec![
+        edge(operations, first, second, Why::WriteOrder),
+        edge(operations, second, first, Why::WriteOrder),
+    ]);
+    Some(explanation)
+}
+
+/// Whether a compare-and-set succeeded and changed the value. A swap of a value for itself leaves
+/// it there for the next one.
+fn swapped_to_another_value(operation: &Operation<Call, Answer>) -> bool {
+    let succeeded = answer(operation).is_some_and(|answer| answer.swapped == Some(true));
+    succeeded && pair(&operation.input).is_some_and(|(old, new)| old != new)
+}
+
+/// Says that two compare-and-sets cannot both have found `value`.
+fn describe_double_swap(first: usize, second: usize, value: &str, words: &Words<'_>) -> String {
+    format!(
+        "{} and {}, but the value was {value} only once, so only one swap can have matched",
+        words.deed(first),
+        words.deed(second)
+    )
 }
 
 fn edge(operations: &[Operation<Call, Answer>], from: usize, to: usize, why: Why) -> CycleEdge {
@@ -354,7 +399,7 @@ fn shortest_cycle(
                 .map(|length| (*length, edge.source(), edge.target()))
         })
         .min()?;
-    Some(steps(&graph, from, to))
+    Some(trace_cycle(&graph, from, to))
 }
 
 /// Why the value of `first` must precede that of `second`, if it must. Real time is the preferred
@@ -396,36 +441,45 @@ fn members(group: &Group) -> impl Iterator<Item = usize> {
         .chain(group.readers.iter().copied())
 }
 
-/// The cycle made of the edge from `from` to `to`, and the shortest path back.
-fn steps(graph: &DiGraph<(), Precedence>, from: NodeIndex, to: NodeIndex) -> Vec<CycleStep> {
-    let mut steps = Vec::new();
-    let mut at = from;
-    let mut next = to;
-    while let Some(edge) = graph.find_edge(at, next) {
-        steps.push(CycleStep {
-            from: at.index(),
+/// Lists the edges of the shortest cycle that begins with the edge from `start` to `second`.
+fn trace_cycle(
+    graph: &DiGraph<(), Precedence>,
+    start: NodeIndex,
+    second: NodeIndex,
+) -> Vec<CycleStep> {
+    let mut cycle = Vec::new();
+    let mut current = start;
+    let mut next = second;
+    while let Some(edge) = graph.find_edge(current, next) {
+        cycle.push(CycleStep {
+            from: current.index(),
             to: next.index(),
             why: graph[edge],
         });
-        if next == from {
+        current = next;
+        if current == start {
             break;
         }
-
-        // Go on to the neighbour with the shortest way back to the start.
-        let nearest = graph
-            .neighbors(next)
-            .filter_map(|node| {
-                let distances = dijkstra(graph, node, Some(from), |_| 1_u32);
-                Some((*distances.get(&from)?, node))
-            })
-            .min();
-        let Some((_, onward)) = nearest else {
-            break;
-        };
-        at = next;
-        next = onward;
+        match neighbour_closest_to(graph, current, start) {
+            Some(neighbour) => next = neighbour,
+            None => break,
+        }
     }
-    steps
+    cycle
+}
+
+/// The neighbour of `node` with the shortest path to `goal`, if any has a path.
+fn neighbour_closest_to(
+    graph: &DiGraph<(), Precedence>,
+    node: NodeIndex,
+    goal: NodeIndex,
+) -> Option<NodeIndex> {
+    let by_distance = graph.neighbors(node).filter_map(|neighbour| {
+        let distances = dijkstra(graph, neighbour, Some(goal), |_| 1_u32);
+        Some((*distances.get(&goal)?, neighbour))
+    });
+    let (_, closest) = by_distance.min()?;
+    Some(closest)
 }
 
 #[cfg(test)]

@@ -173,67 +173,12 @@ impl Model for Cell {
         self.abstract_value(self.initial.clone())
     }
 
-    /// Returns the register's value after a call with the answer `seen`, or `None` if that answer
-    /// is impossible in `state`. `seen` is `None` if the outcome is unknown. Null stands for an
-    /// absent value, and `abstract_value` merges the values that no answer tells apart.
+    /// Applies one call to a register that holds `state`, and returns its new value. Returns `None`
+    /// if a correct register cannot have given the answer `seen`.
     fn step(&self, state: &Value, input: &CellInput, seen: Option<&CellOutput>) -> Option<Value> {
-        use CellInput as In;
-        use CellOutput as Out;
-
-        let unchanged_if = |legal: bool| legal.then(|| state.clone());
-        let present = *state != Value::Null;
-        match (input, seen) {
-            (In::Read | In::Contains, None) | (In::Contains, Some(Out::Done)) => {
-                Some(state.clone())
-            }
-            (In::Read, Some(Out::Value(value))) => unchanged_if(state == value),
-            (In::Contains, Some(Out::Was(was_present))) => unchanged_if(present == *was_present),
-
-            (In::Write(value), None | Some(Out::Done)) => Some(self.abstract_value(value.clone())),
-            (In::Cas(old, new), None) if state == old => Some(self.abstract_value(new.clone())),
-            (In::Cas(..), None) => Some(state.clone()),
-            (In::Cas(old, new), Some(Out::Swapped)) => {
-                (state == old).then(|| self.abstract_value(new.clone()))
-            }
-            (In::Cas(old, _), Some(Out::NotSwapped(None))) => unchanged_if(state != old),
-            (In::Cas(old, _), Some(Out::NotSwapped(Some(actual)))) => {
-                unchanged_if(state == actual && state != old)
-            }
-
-            (In::Remove, None | Some(Out::Done)) => Some(Value::Null),
-            (In::Remove, Some(Out::Was(was_present))) => {
-                (present == *was_present).then_some(Value::Null)
-            }
-
-            // Without an answer, an append or an add that does not fit the value changes nothing.
-            (In::Append(text), None) => Some(
-                appended(state, text)
-                    .map_or_else(|| state.clone(), |value| self.abstract_value(value)),
-            ),
-            (In::Append(text), Some(Out::Done)) => {
-                appended(state, text).map(|value| self.abstract_value(value))
-            }
-            (In::Add(amount), None) => Some(
-                added(state, *amount)
-                    .map_or_else(|| state.clone(), |value| self.abstract_value(value)),
-            ),
-            (In::Add(amount), Some(Out::Done)) => {
-                added(state, *amount).map(|value| self.abstract_value(value))
-            }
-            (In::Add(amount), Some(Out::Value(sum))) => added(state, *amount)
-                .filter(|found| found == sum)
-                .map(|value| self.abstract_value(value)),
-
-            // The answer does not fit the kind of call.
-            (In::Read, Some(Out::Done | Out::Swapped | Out::NotSwapped(_) | Out::Was(_)))
-            | (
-                In::Write(_) | In::Append(_),
-                Some(Out::Value(_) | Out::Swapped | Out::NotSwapped(_) | Out::Was(_)),
-            )
-            | (In::Add(_), Some(Out::Swapped | Out::NotSwapped(_) | Out::Was(_)))
-            | (In::Cas(..), Some(Out::Done | Out::Value(_) | Out::Was(_)))
-            | (In::Contains, Some(Out::Value(_) | Out::Swapped | Out::NotSwapped(_)))
-            | (In::Remove, Some(Out::Value(_) | Out::Swapped | Out::NotSwapped(_))) => None,
+        match seen {
+            Some(answer) => self.step_with_answer(state, input, answer),
+            None => Some(self.step_without_answer(state, input)),
         }
     }
 
@@ -288,6 +233,92 @@ impl Model for Cell {
     fn state_bytes(&self, state: &Value) -> usize {
         size_of::<Value>() + owned_bytes(state)
     }
+}
+
+impl Cell {
+    /// The value after a call of unknown outcome. An update that does not fit the current value,
+    /// such as an append to a number, changes nothing.
+    fn step_without_answer(&self, state: &Value, input: &CellInput) -> Value {
+        let written = match input {
+            CellInput::Write(value) => Some(value.clone()),
+            CellInput::Cas(old, new) if state == old => Some(new.clone()),
+            CellInput::Remove => Some(Value::Null),
+            CellInput::Append(text) => appended(state, text),
+            CellInput::Add(amount) => added(state, *amount),
+            CellInput::Read | CellInput::Contains | CellInput::Cas(..) => None,
+        };
+        match written {
+            Some(value) => self.abstract_value(value),
+            None => state.clone(),
+        }
+    }
+
+    /// The value after a completed call; `None` if its answer is impossible in `state`.
+    fn step_with_answer(
+        &self,
+        state: &Value,
+        input: &CellInput,
+        answer: &CellOutput,
+    ) -> Option<Value> {
+        let is_done = matches!(answer, CellOutput::Done);
+        match input {
+            CellInput::Read if reports_value(answer, state) => Some(state.clone()),
+            CellInput::Contains if is_done || reports_presence(answer, state) => {
+                Some(state.clone())
+            }
+            CellInput::Remove if is_done || reports_presence(answer, state) => Some(Value::Null),
+            CellInput::Write(value) if is_done => Some(self.abstract_value(value.clone())),
+            CellInput::Append(text) if is_done => Some(self.abstract_value(appended(state, text)?)),
+            CellInput::Cas(old, new) => self.step_cas(state, old, new, answer),
+            CellInput::Add(amount) => self.step_add(state, *amount, answer),
+
+            // The answer is wrong, or does not fit the kind of call.
+            CellInput::Read
+            | CellInput::Contains
+            | CellInput::Remove
+            | CellInput::Write(_)
+            | CellInput::Append(_) => None,
+        }
+    }
+
+    /// The value after a compare-and-set from `old` to `new`; `None` if its answer is impossible.
+    fn step_cas(
+        &self,
+        state: &Value,
+        old: &Value,
+        new: &Value,
+        answer: &CellOutput,
+    ) -> Option<Value> {
+        match answer {
+            CellOutput::Swapped if state == old => Some(self.abstract_value(new.clone())),
+            CellOutput::NotSwapped(None) if state != old => Some(state.clone()),
+            CellOutput::NotSwapped(Some(found)) if state == found && state != old => {
+                Some(state.clone())
+            }
+            _ => None,
+        }
+    }
+
+    /// The value after adding `amount`; `None` if the answer is impossible.
+    fn step_add(&self, state: &Value, amount: i64, answer: &CellOutput) -> Option<Value> {
+        let sum = added(state, amount)?;
+        if matches!(answer, CellOutput::Done) || reports_value(answer, &sum) {
+            Some(self.abstract_value(sum))
+        } else {
+            None
+        }
+    }
+}
+
+/// Whether the answer is exactly `value`.
+fn reports_value(answer: &CellOutput, value: &Value) -> bool {
+    matches!(answer, CellOutput::Value(reported) if value == reported)
+}
+
+/// Whether the answer says correctly if a value is present. Null stands for an absent value.
+fn reports_presence(answer: &CellOutput, state: &Value) -> bool {
+    let is_present = *state != Value::Null;
+    matches!(answer, CellOutput::Was(reported) if *reported == is_present)
 }
 
 impl Decode for Cell {

@@ -68,60 +68,80 @@ impl Values {
         Ok(key)
     }
 
-    /// Works out which updates an operation must have seen for its answer to be right. `None` if
-    /// the answer reveals nothing.
-    ///
-    /// A read of 5 needs a write of 5 as the last update that it saw, or no update if 5 is the
-    /// initial value. Where an answer cannot be traced to updates in this way, as on a key with
-    /// adds, the need is to replay them on the model.
+    /// Works out which updates an operation must have seen for its answer to be right. For example,
+    /// a read of 5 must have seen a write of 5 last. Returns `None` if the answer reveals nothing.
     fn need(&self, exchange: CellExchange) -> Option<Need> {
-        // An answer says that the register held some value, or that it did not.
-        let (value, held_value) = match exchange {
-            (In::Append(_) | In::Add(_), Some(_)) if self.is_untraceable => {
-                return Some(Need::Replay);
-            }
+        let need = match exchange {
+            (In::Append(_) | In::Add(_), Some(_)) if self.is_untraceable => Need::Replay,
+
+            // A compare-and-set cannot fail if it finds the value that it expects.
             (In::Cas(old, _), Some(Out::NotSwapped(Some(found)))) if old == found => {
-                return Some(Need::impossible());
+                Need::impossible()
             }
-            (_, Some(Out::Value(found) | Out::NotSwapped(Some(found)))) => (found, true),
-            (In::Cas(old, _), seen) => (old, seen != Some(Out::NotSwapped(None))),
-            (_, Some(Out::Was(present))) => (Value::Null, !present),
+            (_, Some(Out::Value(found) | Out::NotSwapped(Some(found)))) => {
+                self.need_to_hold(&found)
+            }
+            (In::Cas(old, _), Some(Out::NotSwapped(None))) => self.need_to_differ_from(&old),
+            (In::Cas(old, _), _) => self.need_to_hold(&old),
+
+            // These answers say whether a value was present, and null stands for an absent one.
+            (_, Some(Out::Was(true))) => self.need_to_differ_from(&Value::Null),
+            (_, Some(Out::Was(false))) => self.need_to_hold(&Value::Null),
             _ => return None,
         };
+        Some(need)
+    }
+
+    /// The updates that an operation must have seen to find `value` in the register.
+    fn need_to_hold(&self, value: &Value) -> Need {
         if self.is_untraceable {
-            return Some(Need::Replay);
+            return Need::Replay;
         }
 
         // With appends, a text may be the work of several updates.
-        let has_appends = self.speller.borrow().has_appends();
-        if has_appends && let Value::Str(read_text) = &value {
-            if !held_value {
-                return Some(Need::Replay);
-            }
-            if !read_text.is_empty() {
-                return Some(self.need_for_text(read_text));
-            }
+        if self.has_appends()
+            && let Value::Str(read_text) = value
+            && !read_text.is_empty()
+        {
+            return self.need_for_text(read_text);
         }
 
         // Otherwise the last visible update decides the value alone.
-        let writers = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
-        let possible_last_updates = if held_value {
-            writers.to_vec()
-        } else {
-            self.updates
-                .iter()
-                .copied()
-                .filter(|op| writers.binary_search(op).is_err())
-                .collect()
-        };
-        let fits_initial_value = (self.initial == value) == held_value;
-        Some(Need::Ending(Ending {
+        Need::Ending(Ending {
             among: self.updates.clone(),
-            bases: possible_last_updates,
-            from_start: fits_initial_value,
-            // No appends follow the last update.
+            bases: self.writers_of(value).to_vec(),
+            from_start: self.initial == *value,
             tail: Vec::new(),
-        }))
+        })
+    }
+
+    /// The updates that an operation must have seen to find anything but `value` in the register.
+    fn need_to_differ_from(&self, value: &Value) -> Need {
+        // Where several updates may have built the value, only a replay on the model can tell.
+        let may_come_from_appends = self.has_appends() && matches!(value, Value::Str(_));
+        if self.is_untraceable || may_come_from_appends {
+            return Need::Replay;
+        }
+
+        let writers = self.writers_of(value);
+        let updates = self.updates.iter().copied();
+        let other_updates = updates.filter(|op| writers.binary_search(op).is_err());
+        Need::Ending(Ending {
+            among: self.updates.clone(),
+            bases: other_updates.collect(),
+            from_start: self.initial != *value,
+            tail: Vec::new(),
+        })
+    }
+
+    /// Whether any update appends a non-empty text.
+    fn has_appends(&self) -> bool {
+        self.speller.borrow().has_appends()
+    }
+
+    /// The updates that write `value`, sorted.
+    fn writers_of(&self, value: &Value) -> &[u32] {
+        self.writers.get(value).map_or(&[][..], Vec::as_slice)
     }
 
     /// The write and the appends that a read of the text `whole` must have seen.

@@ -240,46 +240,17 @@ impl ZonedRegister {
         true
     }
 
-    /// Builds a short history, in the order of calls, that allows the same continuations as the
-    /// real one. Also returns the open writes that it treats as completed because their values were
-    /// read.
-    ///
-    /// The search takes over from it. A value's zone lies between the first return and the
-    /// last call of the operations that wrote or read it.
+    /// Summarizes the history so far as a few operations that allow the same continuations, so that
+    /// the general search can take over. Also returns the open writes that the summary treats as
+    /// completed because their values were read.
     fn past(&self) -> (Vec<Past>, Vec<u64>) {
-        let mut past = Vec::new();
-
-        // A write and a read are made up for each value, so that they span the value's zone.
-        for zone in self.line.iter() {
-            // The zone of the initial value needs no write.
-            if zone.first_return > 0 {
-                let write = PastAccess::Write(zone.value.clone());
-                let called = zone.first_return.min(zone.last_call);
-                past.push(Past::done(write, called, zone.first_return));
-            }
-            if zone.first_return < zone.last_call {
-                let read = PastAccess::Read(Some(zone.value.clone()));
-                past.push(Past::done(read, zone.last_call, zone.last_call));
-            }
-        }
-
-        // A value without a zone has a write that is open or unknown, and may still take effect.
-        for (value, written) in &self.values {
-            if written.zone_start.is_some() {
-                continue;
-            }
-            past.push(Past {
-                access: PastAccess::Write(value.clone()),
-                op: written.writer,
-                called: written.called,
-                returned: None,
-            });
-        }
+        let mut summary = self.summarize_written_values();
+        self.add_unconfirmed_writes(&mut summary);
 
         let mut seen_writes = Vec::new();
         for (&op, access) in &self.open {
             match access {
-                OpenAccess::Read { called } => past.push(Past {
+                OpenAccess::Read { called } => summary.push(Past {
                     access: PastAccess::Read(None),
                     op: Some(op),
                     called: *called,
@@ -290,10 +261,95 @@ impl ZonedRegister {
             }
         }
 
-        // All calls have distinct moments, so the hash maps' order does not affect the result.
-        past.order_by(|past| past.called);
+        // All calls have distinct times, so sorting removes any trace of the hash maps' order.
+        summary.order_by(|op| op.called);
         seen_writes.sort_unstable();
-        (past, seen_writes)
+        (summary, seen_writes)
+    }
+
+    /// Makes up a write and a read for each value, with the same first return and last call as the
+    /// real operations on it.
+    fn summarize_written_values(&self) -> Vec<Past> {
+        let mut summary = Vec::new();
+        for zone in self.line.iter() {
+            let is_initial_value = zone.first_return == 0;
+            if !is_initial_value {
+                let write = PastAccess::Write(zone.value.clone());
+                let called = zone.first_return.min(zone.last_call);
+                summary.push(Past::done(write, called, zone.first_return));
+            }
+            if zone.first_return < zone.last_call {
+                let read = PastAccess::Read(Some(zone.value.clone()));
+                summary.push(Past::done(read, zone.last_call, zone.last_call));
+            }
+        }
+        summary
+    }
+
+    /// Adds the writes that were neither acknowledged nor read, since they may still take effect.
+    fn add_unconfirmed_writes(&self, summary: &mut Vec<Past>) {
+        for (value, written) in &self.values {
+            if written.zone_start.is_none() {
+                summary.push(Past {
+                    access: PastAccess::Write(value.clone()),
+                    op: written.writer,
+                    called: written.called,
+                    returned: None,
+                });
+            }
+        }
+    }
+
+    /// Records that `op` has begun to write `value`.
+    fn begin_write(&mut self, op: u64, value: &Value, called: RegisterMoment) -> OpenAccess {
+        let written = Written {
+            writer: Some(op),
+            called,
+            zone_start: None,
+        };
+        self.values.insert(value.clone(), written);
+        OpenAccess::Write {
+            value: value.clone(),
+            called,
+            seen: false,
+        }
+    }
+
+    /// Records the outcome of a read or a write, and judges whether it fits the history so far.
+    fn apply_outcome(
+        &mut self,
+        op: u64,
+        access: &OpenAccess,
+        outcome: &Outcome<CellOutput>,
+    ) -> Judged {
+        match access {
+            OpenAccess::Read { called } => match outcome {
+                Outcome::Completed(CellOutput::Value(value)) => self.read_returned(value, *called),
+                Outcome::Completed(_) => Judged::NotCovered,
+                Outcome::Failed | Outcome::Unknown => Judged::Legal,
+            },
+            OpenAccess::Write {
+                value,
+                called,
+                seen: was_read,
+            } => match outcome {
+                Outcome::Completed(CellOutput::Done) => self.write_returned(op, value, *called),
+                Outcome::Completed(_) => Judged::NotCovered,
+
+                // A write whose value was read cannot have failed.
+                Outcome::Failed if *was_read => Judged::Illegal,
+                // The value never reached the register, so no later read may return it.
+                Outcome::Failed => {
+                    self.values.remove(value);
+                    Judged::Legal
+                }
+                // The write may still take effect, so keep its value.
+                Outcome::Unknown => {
+                    self.close_write(op, value);
+                    Judged::Legal
+                }
+            },
+        }
     }
 }
 
@@ -309,11 +365,11 @@ impl Past {
 }
 
 impl FastPath<Cell> for ZonedRegister {
-    /// Opens a read or a write, and returns its number. `None` if this fast path does not cover the
-    /// call, which leaves the key to the search.
+    /// Records the start of a read or a write, and returns its number. Returns `None` if this fast
+    /// path cannot handle the call, so that the general search must take over.
     fn call(&mut self, input: &CellInput, after: Option<u64>) -> Option<u64> {
-        // Zones know only times, so they do not cover a link to an operation that is still open.
-        if after.is_some_and(|after| self.open.contains_key(&after)) {
+        // Only times are tracked, and they cannot express that a call must follow an open one.
+        if after.is_some_and(|predecessor| self.open.contains_key(&predecessor)) {
             return None;
         }
 
@@ -324,23 +380,9 @@ impl FastPath<Cell> for ZonedRegister {
                 self.reads.push_back((op, called));
                 OpenAccess::Read { called }
             }
-            CellInput::Write(value) => {
-                // A read could not tell two writes of one value apart.
-                if self.values.contains_key(value) {
-                    return None;
-                }
-                let written = Written {
-                    writer: Some(op),
-                    called,
-                    zone_start: None,
-                };
-                self.values.insert(value.clone(), written);
-                OpenAccess::Write {
-                    value: value.clone(),
-                    called,
-                    seen: false,
-                }
-            }
+            // A read could not tell two writes of one value apart.
+            CellInput::Write(value) if self.values.contains_key(value) => return None,
+            CellInput::Write(value) => self.begin_write(op, value, called),
             _ => return None,
         };
 
@@ -353,42 +395,22 @@ impl FastPath<Cell> for ZonedRegister {
     /// Ends an open operation, and judges whether its outcome fits the history so far.
     fn end(&mut self, op: u64, outcome: &Outcome<CellOutput>) -> Judged {
         let Some(access) = self.open.remove(&op) else {
-            // The read was open for so long that its outcome has been taken as unknown.
+            // This read was open for so long that it was dropped, so its answer goes unchecked.
             if !matches!(outcome, Outcome::Unknown) {
                 self.missed_late_answer = true;
             }
             return Judged::Legal;
         };
 
-        let judged = match (&access, outcome) {
-            (OpenAccess::Read { .. }, Outcome::Failed | Outcome::Unknown) => Judged::Legal,
-            (OpenAccess::Read { called }, Outcome::Completed(CellOutput::Value(value))) => {
-                self.read_returned(value, *called)
-            }
-            (OpenAccess::Write { value, called, .. }, Outcome::Completed(CellOutput::Done)) => {
-                self.write_returned(op, value, *called)
-            }
-            // A write whose value was read cannot have failed.
-            (OpenAccess::Write { seen: true, .. }, Outcome::Failed) => Judged::Illegal,
-            (OpenAccess::Write { value, .. }, Outcome::Failed) => {
-                self.values.remove(value);
-                Judged::Legal
-            }
-            (OpenAccess::Write { value, .. }, Outcome::Unknown) => {
-                self.close_write(op, value);
-                Judged::Legal
-            }
-            (_, Outcome::Completed(_)) => Judged::NotCovered,
-        };
-
-        // An end that is not accepted leaves the operation open.
-        if judged == Judged::Legal {
+        let verdict = self.apply_outcome(op, &access, outcome);
+        if verdict == Judged::Legal {
             self.now += 1;
             self.move_horizon();
         } else {
+            // The outcome was not accepted, so the operation stays open.
             self.open.insert(op, access);
         }
-        judged
+        verdict
     }
 
     fn is_late(&self) -> bool {

@@ -100,41 +100,45 @@ impl Speller {
         }
     }
 
-    /// Counts, for each prefix of `whole`, the ways to split it into a written text and appended
-    /// ones. With `"a"` written, and `"b"`, `"c"` and `"bc"` appended, `"abc"` has two. Counts stop
-    /// at 2, since only "none", "one" and "several" matter.
+    /// Counts, for each prefix of `whole`, the ways to build it from one write and some appends.
+    /// With `"a"` written, and `"b"`, `"c"` and `"bc"` appended, `"abc"` has two.
     fn count_splits(&mut self, whole: &[u8]) {
         let uncounted = self.switch_to_text(whole);
+        let [written_lengths, appended_lengths] = &self.lengths;
 
         // A prefix that was written as a whole has one split, without any append.
-        let [written_lengths, appended_lengths] = &self.lengths;
         for &end in written_lengths.iter().filter(|end| uncounted.contains(end)) {
             if self.beginnings.contains(&whole[..end]) {
                 self.prefixes[end].splits = 1;
             }
         }
 
-        // An append carries the splits of one prefix over to a longer one. It may start in the
-        // shared part.
+        // Back up by the longest append, because one may start in the part that is already counted.
         let longest_append = appended_lengths.last().copied().unwrap_or(0);
         for start in uncounted.start.saturating_sub(longest_append)..whole.len() {
-            let splits = self.prefixes[start].splits;
-            if splits == 0 {
-                continue;
+            if self.prefixes[start].splits > 0 {
+                self.count_appends_from(start, whole, &uncounted);
             }
-            let ends = appended_lengths.iter().map(|length| start + length);
-            for end in ends.filter(|end| uncounted.contains(end)) {
-                if let Some(&TextAppenders { first, count }) =
-                    self.appenders.get(&whole[start..end])
-                {
-                    self.prefixes[end] = TextPrefix {
-                        splits: (self.prefixes[end].splits + splits * count).min(2),
-                        last: Some(LastAppend {
-                            op: first,
-                            length_before: start,
-                        }),
-                    };
-                }
+        }
+    }
+
+    /// Carries the splits of `whole[..start]` over to each uncounted prefix that one more append
+    /// reaches.
+    fn count_appends_from(&mut self, start: usize, whole: &[u8], uncounted: &Range<usize>) {
+        /// Counts stop here, since only "none", "one" and "several" matter.
+        const SEVERAL: u8 = 2;
+
+        let [_, appended_lengths] = &self.lengths;
+        let splits_before = self.prefixes[start].splits;
+        let ends = appended_lengths.iter().map(|length| start + length);
+        for end in ends.filter(|end| uncounted.contains(end)) {
+            if let Some(appenders) = self.appenders.get(&whole[start..end]) {
+                let prefix = &mut self.prefixes[end];
+                prefix.splits = (prefix.splits + splits_before * appenders.count).min(SEVERAL);
+                prefix.last = Some(LastAppend {
+                    op: appenders.first,
+                    length_before: start,
+                });
             }
         }
     }

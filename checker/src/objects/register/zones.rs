@@ -331,52 +331,31 @@ impl Zones {
         layout.blocks
     }
 
-    /// Builds the block for the chain of values that starts at cluster `first`. `None` if a
-    /// compare-and-set wrote the value, or if it is unobserved and need not have been written.
-    /// Fails if a value was seen before its write or after its replacement.
+    /// Builds the chain of values that compare-and-sets link to the value of cluster `first`, as in
+    /// `write 1, cas 1 to 2, cas 2 to 3`. Returns `None` if no chain starts there.
     ///
-    /// A cluster is the writer and the readers of one value. A block is a cluster with those that
-    /// follow it by compare-and-set, all of which stand together in every order.
+    /// Fails if a value was seen before its write or after its replacement.
     fn block(&self, times: &impl Times, first: u32) -> Result<Option<ClusterChain>, Clash> {
-        let &Cluster {
-            first_return,
-            last_call,
-            writer,
-            reader,
-            register,
-        } = self.at(first);
-        if register == NONE || self.is_not_covered(register) {
+        let cluster = self.at(first);
+        if cluster.register == NONE || self.is_not_covered(cluster.register) {
             return Ok(None);
         }
 
         let link = self.link(first);
-        let was_read = reader != NONE;
-        let was_swapped_out = link.successor != NONE;
-        let was_seen = was_read || was_swapped_out;
-        if writer == NONE && was_seen {
+        if was_seen_unwritten(cluster, link, times) {
             return Err(Clash::Unwritten(first));
         }
-
-        // No reader may return before the writer's call. That call is looked up only if some return
-        // precedes some call.
-        if first_return < last_call && writer != START && first_return < times.called(writer) {
-            return Err(Clash::Unwritten(first));
-        }
-
-        // A swap's target starts no block. An unknown write or an initial value does only if it was
-        // seen.
-        let is_unknown_or_initial = first_return == NONE || writer == START;
-        if link.is_target || (is_unknown_or_initial && !was_seen) {
+        if !starts_chain(cluster, link) {
             return Ok(None);
         }
 
-        let block = ClusterChain {
-            first_return,
-            last_call,
+        let chain = ClusterChain {
+            first_return: cluster.first_return,
+            last_call: cluster.last_call,
             first,
-            register,
+            register: cluster.register,
         };
-        self.with_chain(block, link.successor).map(Some)
+        self.with_chain(chain, link.successor).map(Some)
     }
 
     /// Extends a block by the clusters that compare-and-sets chain to it, and checks their order.
@@ -460,6 +439,33 @@ impl Zones {
             rows.push(writer);
         }
     }
+}
+
+/// Whether a read returned the cluster's value, or a compare-and-set replaced it.
+#[inline]
+fn was_seen(cluster: &Cluster, link: ClusterLink) -> bool {
+    cluster.reader != NONE || link.successor != NONE
+}
+
+/// Whether the cluster's value was seen although no write of it had been called.
+#[inline]
+fn was_seen_unwritten(cluster: &Cluster, link: ClusterLink, times: &impl Times) -> bool {
+    if cluster.writer == NONE && was_seen(cluster, link) {
+        return true;
+    }
+
+    // To save time, look up the writer's call only if some return precedes some call.
+    cluster.first_return < cluster.last_call
+        && cluster.writer != START
+        && cluster.first_return < times.called(cluster.writer)
+}
+
+/// Whether the cluster's value is the first of a chain. One that a compare-and-set wrote never is.
+/// An unknown write or an initial value counts only if it was seen.
+#[inline]
+fn starts_chain(cluster: &Cluster, link: ClusterLink) -> bool {
+    let was_certainly_written = cluster.first_return != NONE && cluster.writer != START;
+    !link.is_target && (was_certainly_written || was_seen(cluster, link))
 }
 
 impl ClusterLink {

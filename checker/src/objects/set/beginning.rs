@@ -38,55 +38,70 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     }
 }
 
-/// Lists the candidates for the initial elements of a set.
-///
-/// Whether an element was there initially matters only to the first completed operation on it. So
-/// both cases are tried only if, of the operations that may be first, one saw it and one did not.
+/// Lists the contents that a set may have had before its first recorded operation.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
-    // A whole read shows every element, so operations after its return are never the first.
-    let first_read_return = first_return(operations, |op| op.input.f == Function::Read);
-    let mut reads = Vec::new();
-    let mut by_element: FxHashMap<&Value, Vec<&Recorded>> = FxHashMap::default();
-    for &op in operations
-        .iter()
-        .filter(|op| op.called <= first_read_return)
-    {
-        if op.input.f != Function::Read {
-            let element = op.input.value.as_ref().unwrap_or(&Value::Null);
-            by_element.entry(element).or_default().push(op);
-        } else if answer(op).is_some() {
-            let seen: FxHashSet<&Value> = seen_in_set(op).iter().collect();
-            reads.push((op.called, seen));
-            for element in seen_in_set(op) {
-                by_element.entry(element).or_default();
-            }
-        }
-    }
+    let early = EarlySetOperations::collect(operations);
 
-    let mut always_included = Vec::new();
-    let mut tried_both_ways = Vec::new();
-    for (element, on_element) in by_element {
-        let sightings = first_sightings(element, on_element, &reads);
-
-        let was_seen = sightings.contains(&true);
-        let was_missed = sightings.contains(&false);
+    // Only the first operation on an element shows whether it was there initially. Concurrent
+    // operations may each have been first, and if they disagree, both cases must be tried.
+    let mut present = Vec::new();
+    let mut uncertain = Vec::new();
+    for (element, on_element) in early.by_element {
+        let found_present = first_sightings(element, on_element, &early.whole_reads);
+        let was_seen = found_present.contains(&true);
+        let was_missed = found_present.contains(&false);
         if was_seen && was_missed {
-            tried_both_ways.push(element.clone());
+            uncertain.push(element.clone());
         } else if was_seen {
-            always_included.push(element.clone());
+            present.push(element.clone());
         }
     }
 
-    // An element that was missed, and that no call removes, was not there.
+    // An element that was missed can have been there initially only if some call removes it.
     let removed = removed_elements(operations);
-    tried_both_ways.retain(|element| removed.contains(element));
+    uncertain.retain(|element| removed.contains(element));
 
+    all_combinations(&present, &sorted_once(uncertain))
+}
+
+/// Lists the sets that have all `present` elements and any selection of the `uncertain` ones.
+fn all_combinations(present: &[Value], uncertain: &[Value]) -> Starts {
     let mut starts = Starts::exhaustive();
-    each_subset(&always_included, &sorted_once(tried_both_ways), |chosen| {
+    each_subset(present, uncertain, |elements| {
         let is_likely = true;
-        starts.add(sorted_once(chosen), is_likely)
+        starts.add(sorted_once(elements), is_likely)
     });
     starts
+}
+
+/// The operations that may have been the first to observe some element.
+#[derive(Default)]
+struct EarlySetOperations<'a> {
+    /// The operations on each single element. The list is empty if only whole reads show it.
+    by_element: FxHashMap<&'a Value, Vec<&'a Recorded>>,
+    /// The call and the result of each read of the whole set.
+    whole_reads: Vec<(Position, FxHashSet<&'a Value>)>,
+}
+
+impl<'a> EarlySetOperations<'a> {
+    /// Collects the operations up to the return of the first whole read, which shows every element.
+    fn collect(operations: &[&'a Recorded]) -> Self {
+        let cutoff = first_return(operations, |op| op.input.f == Function::Read);
+        let mut early = Self::default();
+        for &op in operations.iter().filter(|op| op.called <= cutoff) {
+            if op.input.f != Function::Read {
+                let element = op.input.value.as_ref().unwrap_or(&Value::Null);
+                early.by_element.entry(element).or_default().push(op);
+            } else if answer(op).is_some() {
+                let seen = seen_in_set(op);
+                early.whole_reads.push((op.called, seen.iter().collect()));
+                for element in seen {
+                    early.by_element.entry(element).or_default();
+                }
+            }
+        }
+        early
+    }
 }
 
 /// For each operation that may be the first to observe `element`, whether it found the element

@@ -28,56 +28,50 @@ struct SetIndex<'a> {
 }
 
 impl Growing {
-    /// Collects the adds and observations of one set. `numbers` are its operations in call order.
+    /// Records what each operation on a set added and saw, so that stale answers can be found.
+    /// `indices` selects the set's operations from `history` and `spans`, in call order.
     pub(super) fn from_set(
         set: &Set,
         history: &Decoded<Set>,
-        numbers: &[u32],
+        indices: &[u32],
         spans: &[Span],
     ) -> Self {
-        let operation = |source: u32| &history.operations()[source as usize];
-        let mut elements = SetIndex::new(
-            set.initial(),
-            numbers.iter().map(|&source| operation(source)),
-        );
+        let timed_ops = with_time_spans(history, indices, spans);
+        let mut elements = SetIndex::new(set.initial(), timed_ops.iter().map(|op| op.operation));
 
         // Elements that may have been removed can come and go, so they are examined separately.
-        let effects: Vec<_> = numbers
-            .iter()
-            .map(|&source| ToggleEffect {
-                source,
-                operation: operation(source),
-                span: spans[source as usize],
-            })
-            .collect();
+        let stale_answers_on_removed = elements.stale(set.initial(), &timed_ops);
         let mut growing = Growing {
-            operations: Vec::with_capacity(numbers.len()),
+            operations: Vec::with_capacity(indices.len()),
             entries: Vec::new(),
             initial_log_length: None,
-            toggled: elements.stale(set.initial(), &effects),
+            toggled: stale_answers_on_removed,
         };
 
         // Index all adds first, since an answer can show one that was called after it.
-        for &source in numbers {
-            let added = operation(source);
-            let act = Act::new(source, spans[source as usize]);
-            growing.operations.push(act);
-            if let SetInput::Add(element) = &added.input.input
-                && !has_result(added, false)
-            {
-                growing.add(element, &mut elements);
-            }
-        }
-        for act in growing
-            .operations
-            .iter_mut()
-            .filter(|act| act.end.is_some())
-        {
-            act.observation = elements.observation(operation(act.source));
-        }
-
+        growing.record_set_calls(&timed_ops, &mut elements);
+        growing.record_set_answers(history, &elements);
         growing.apply_observations();
         growing
+    }
+
+    /// Records each operation, and indexes the adds that may have changed the set.
+    fn record_set_calls<'a>(&mut self, ops: &[ToggleEffect<'a>], elements: &mut SetIndex<'a>) {
+        for op in ops {
+            self.operations.push(Act::new(op.source, op.span));
+            if let SetInput::Add(element) = &op.operation.input.input
+                && !has_result(op.operation, false)
+            {
+                self.add(element, elements);
+            }
+        }
+    }
+
+    /// Records which elements each completed operation saw.
+    fn record_set_answers(&mut self, history: &Decoded<Set>, elements: &SetIndex<'_>) {
+        for op in self.operations.iter_mut().filter(|op| op.end.is_some()) {
+            op.observation = elements.observation(&history.operations()[op.source as usize]);
+        }
     }
 
     /// Records that the last operation adds `element`.
@@ -100,6 +94,22 @@ impl Growing {
     }
 }
 
+/// Pairs the operations at `indices` with the times during which they ran.
+fn with_time_spans<'a>(
+    history: &'a Decoded<Set>,
+    indices: &[u32],
+    spans: &[Span],
+) -> Vec<ToggleEffect<'a>> {
+    indices
+        .iter()
+        .map(|&source| ToggleEffect {
+            source,
+            operation: &history.operations()[source as usize],
+            span: spans[source as usize],
+        })
+        .collect()
+}
+
 /// Whether an operation completed with the boolean result `was`.
 pub(super) fn has_result(operation: &KeyedSetOp, was: bool) -> bool {
     operation.outcome == Outcome::Completed(SetOutput::Was(was))
@@ -109,31 +119,7 @@ impl<'a> SetIndex<'a> {
     /// Finds the elements that may have been removed, and the initial ones that are there
     /// throughout. The caller indexes the adds afterwards.
     fn new(initial: &'a [Value], operations: impl Iterator<Item = &'a KeyedSetOp> + Clone) -> Self {
-        let mut first_add_calls: FxHashMap<&Value, Position> = FxHashMap::default();
-        for operation in operations.clone() {
-            if let SetInput::Add(element) = &operation.input.input {
-                first_add_calls.entry(element).or_insert(operation.called);
-            }
-        }
-
-        // A remove that reported no change may be wrong, unless the element cannot have been
-        // present.
-        let mut removed: FxHashSet<&Value> = FxHashSet::default();
-        for operation in operations {
-            let SetInput::Remove(element) = &operation.input.input else {
-                continue;
-            };
-            let may_have_been_added = first_add_calls
-                .get(element)
-                .is_some_and(|&called| Some(called) <= operation.returned);
-            if !has_result(operation, false)
-                || may_have_been_added
-                || initial.binary_search(element).is_ok()
-            {
-                removed.insert(element);
-            }
-        }
-
+        let removed = possibly_removed(initial, operations);
         let constant = initial
             .iter()
             .filter(|&element| !removed.contains(element))
@@ -205,6 +191,43 @@ impl<'a> SetIndex<'a> {
             ..Shown::nothing()
         })
     }
+}
+
+/// The elements that some operation may have removed.
+fn possibly_removed<'a>(
+    initial: &[Value],
+    operations: impl Iterator<Item = &'a KeyedSetOp> + Clone,
+) -> FxHashSet<&'a Value> {
+    let first_adds = first_add_calls(operations.clone());
+    let mut removed = FxHashSet::default();
+    for operation in operations {
+        let SetInput::Remove(element) = &operation.input.input else {
+            continue;
+        };
+
+        // A report of no change may be wrong, so trust it only if the element cannot be present.
+        let reported_no_change = has_result(operation, false);
+        let may_have_been_added = first_adds
+            .get(element)
+            .is_some_and(|&called| Some(called) <= operation.returned);
+        if !reported_no_change || may_have_been_added || initial.binary_search(element).is_ok() {
+            removed.insert(element);
+        }
+    }
+    removed
+}
+
+/// When the first add of each element was called.
+fn first_add_calls<'a>(
+    operations: impl Iterator<Item = &'a KeyedSetOp>,
+) -> FxHashMap<&'a Value, Position> {
+    let mut calls = FxHashMap::default();
+    for operation in operations {
+        if let SetInput::Add(element) = &operation.input.input {
+            calls.entry(element).or_insert(operation.called);
+        }
+    }
+    calls
 }
 
 /// Finds the stale answers of every key, and adds them to `found`.

@@ -132,56 +132,41 @@ struct ElementFacts<'a> {
 }
 
 impl<'a> ElementFacts<'a> {
-    /// Collects whether each operation of a counterexample `found` the element present, and whether
-    /// it `left` it present.
-    fn new(scene: &'a Scene<'a>, element: &'a Value) -> Self {
-        let calls_on_element = |f: Function| {
-            let all = scene.possible_calls(&f).into_iter();
-            all.filter(|&op| scene.argument(op) == element)
-        };
-        let boolean_result = |op: usize| match scene.result(op) {
-            Some(Value::Bool(truth)) => Some(*truth),
-            _ => None,
-        };
-
-        // Reads and `contains` leave the element as they found it.
-        let mut observations = Vec::new();
-        for op in scene.completed_calls(&Function::Read) {
-            if let Some(elements) = shown(scene, op) {
-                observations.push((op, elements.contains(element)));
-            }
-        }
-        for op in calls_on_element(Function::Contains) {
-            if let Some(is_present) = boolean_result(op) {
-                observations.push((op, is_present));
-            }
-        }
-
-        // An update that reports a change found the opposite of what it left.
-        let mut found = observations.clone();
-        let mut left = Vec::new();
-        for (f, is_present) in [(Function::Add, true), (Function::Remove, false)] {
-            for op in calls_on_element(f) {
-                if let Some(changed) = boolean_result(op) {
-                    found.push((op, if changed { !is_present } else { is_present }));
-                }
-                if scene.answer(op).is_some() {
-                    left.push((op, is_present));
-                }
-            }
-        }
-        left.extend(observations);
-
-        let changes = |f| {
-            let all = scene.words.original().iter();
-            all.filter(|op| may_change(op, f, element)).collect()
-        };
-        ElementFacts {
-            scene,
+    /// Collects, for each operation, whether `element` was in the set before it and after it.
+    fn new(history: &'a Scene<'a>, element: &'a Value) -> Self {
+        let reads = presence_in_reads(history, element);
+        let removes = possible_changes(history, &Function::Remove, element);
+        let adds = possible_changes(history, &Function::Add, element);
+        let mut facts = ElementFacts {
+            scene: history,
             element,
-            changes: [changes(&Function::Remove), changes(&Function::Add)],
-            found,
-            left,
+            changes: [removes, adds],
+            found: reads.clone(),
+            left: Vec::new(),
+        };
+        facts.record_updates(&Function::Add);
+        facts.record_updates(&Function::Remove);
+
+        // Reads leave the element as they found it.
+        facts.left.extend(reads);
+        facts
+    }
+
+    /// Records whether the element was present before and after each add, or each remove.
+    fn record_updates(&mut self, update: &Function) {
+        let present_after = *update == Function::Add;
+        for op in calls_on(self.scene, update, self.element) {
+            if let Some(&Value::Bool(changed)) = self.scene.result(op) {
+                let present_before = if changed {
+                    !present_after
+                } else {
+                    present_after
+                };
+                self.found.push((op, present_before));
+            }
+            if self.scene.answer(op).is_some() {
+                self.left.push((op, present_after));
+            }
         }
     }
 
@@ -312,6 +297,41 @@ impl<'a> ElementFacts<'a> {
         let with = if there { "with" } else { "without" };
         format!("{with} {} in it", self.element)
     }
+}
+
+/// Lists the answered reads and `contains` calls, each with whether it found `element`.
+fn presence_in_reads(history: &Scene<'_>, element: &Value) -> Vec<(usize, bool)> {
+    let mut reads = Vec::new();
+    for op in history.completed_calls(&Function::Read) {
+        if let Some(elements) = shown(history, op) {
+            reads.push((op, elements.contains(element)));
+        }
+    }
+    for op in calls_on(history, &Function::Contains, element) {
+        if let Some(&Value::Bool(is_present)) = history.result(op) {
+            reads.push((op, is_present));
+        }
+    }
+    reads
+}
+
+/// The calls of `function` on `element` that did not fail.
+fn calls_on(history: &Scene<'_>, function: &Function, element: &Value) -> Vec<usize> {
+    let mut calls = history.possible_calls(function);
+    calls.retain(|&op| history.argument(op) == element);
+    calls
+}
+
+/// The calls of `update` in the full recording that may have changed `element`.
+fn possible_changes<'a>(
+    history: &'a Scene<'a>,
+    update: &Function,
+    element: &Value,
+) -> Vec<&'a Recorded> {
+    let recorded = history.words.original().iter();
+    recorded
+        .filter(|op| may_change(op, update, element))
+        .collect()
 }
 
 /// Whether an operation is a call of `f` on the element that neither failed nor returned `false`.

@@ -61,47 +61,58 @@ impl Reader for PossibleMembers {
     /// Lists the updates that `op` must have seen for its answer to be right: one requirement for
     /// each element that the answer shows to be present or absent.
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String> {
-        let impossible = || vec![Rc::new(Need::impossible())];
-        let index_of = |element: &Value| {
-            self.members
-                .binary_search_by(|member| member.element.cmp(element))
-                .ok()
-        };
-
-        Ok(match decode_one::<Set>(op)? {
-            (_, Some(SetOutput::Elements(seen))) => {
-                // A whole read found every possible element absent, except those that it lists.
-                let mut needs: Vec<_> = self
-                    .members
-                    .iter()
-                    .map(|member| member.need_if_absent.clone())
-                    .collect();
-                for (at, element) in seen.iter().enumerate() {
-                    // No set has an element twice.
-                    if seen.get(at + 1) == Some(element) {
-                        return Ok(impossible());
-                    }
-                    let Some(index) = index_of(element) else {
-                        return Ok(impossible());
-                    };
-                    needs[index] = self.members[index].need_if_present.clone();
-                }
-                needs
-            }
-            (input, Some(SetOutput::Was(result))) => {
+        let (input, output) = decode_one::<Set>(op)?;
+        let needs = match output {
+            Some(SetOutput::Elements(seen)) => self.needs_of_whole_read(&seen),
+            Some(SetOutput::Was(result)) => {
                 // An add answers true if the element was absent, other calls if it was present.
-                let present = match input {
+                let was_present = match input {
                     SetInput::Add(_) => !result,
                     _ => result,
                 };
-                match input.element().and_then(index_of) {
-                    Some(index) if present => vec![self.members[index].need_if_present.clone()],
+                match input.element().and_then(|element| self.index_of(element)) {
+                    Some(index) if was_present => vec![self.members[index].need_if_present.clone()],
                     Some(index) => vec![self.members[index].need_if_absent.clone()],
-                    None if present => impossible(),
+                    None if was_present => impossible_needs(),
                     None => Vec::new(),
                 }
             }
             _ => Vec::new(),
-        })
+        };
+        Ok(needs)
     }
+}
+
+impl PossibleMembers {
+    /// The requirements of a read that found the sorted elements `seen`, and all others absent.
+    fn needs_of_whole_read(&self, seen: &[Value]) -> Vec<Rc<Need>> {
+        let mut needs: Vec<_> = self
+            .members
+            .iter()
+            .map(|member| member.need_if_absent.clone())
+            .collect();
+        for (position, element) in seen.iter().enumerate() {
+            // No set has an element twice.
+            if seen.get(position + 1) == Some(element) {
+                return impossible_needs();
+            }
+            let Some(index) = self.index_of(element) else {
+                return impossible_needs();
+            };
+            needs[index] = self.members[index].need_if_present.clone();
+        }
+        needs
+    }
+
+    /// The index of `element` in `members`; `None` if it is not initial and no update names it.
+    fn index_of(&self, element: &Value) -> Option<usize> {
+        self.members
+            .binary_search_by(|member| member.element.cmp(element))
+            .ok()
+    }
+}
+
+/// The requirements of an answer that no updates can explain.
+fn impossible_needs() -> Vec<Rc<Need>> {
+    vec![Rc::new(Need::impossible())]
 }

@@ -19,54 +19,83 @@ const MISSING: u64 = 0;
 const PRESENT: u64 = 1;
 
 impl OnRows for Set {
-    /// Decides a set by searching each element separately, as a register of one bit, and merging
-    /// the orders. `None` if there are operations other than add, remove and contains, or a search
-    /// gives up, which leaves the set to the slower algorithms.
+    /// Looks for a legal order of a set's adds, removes and `contains` calls. Returns `None` if
+    /// there are other operations or the search gives up, so that a slower algorithm takes over.
     fn search(&self, key: KeyRows<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)> {
         let boolean_ids = BooleanIds::among(key.history.values());
         if !key.is_well_formed() || !key.rows().all(|row| boolean_ids.covers(row)) {
             return None;
         }
 
-        let ByElement {
-            elements,
-            starts_present,
-        } = ByElement::new(self, key)?;
-        let element_of = |op: u32| elements[op as usize].place as usize;
-        let ops_by_element = Point::in_order(&elements, starts_present.len());
+        let by_element = ByElement::new(self, key)?;
+        let searcher = BitSearcher {
+            key,
+            boolean_ids,
+            formulas: formulas(),
+            rows: Vec::new(),
+        };
+        let mut result = searcher.search_all(&by_element, limits)?;
 
-        // All elements share the steps. The answer stays "no order" until each has an order.
-        let formulas = formulas();
+        // Replay the order on a plain set, to catch a defect of the search.
+        if matches!(result.answer, SearchAnswer::Order(_)) {
+            result = replayed(result, |order| replay(self, key, boolean_ids, order));
+        }
+        Some((result, Algorithm::SetGreedy))
+    }
+}
+
+/// Searches the elements of a set one by one, each as a register of one bit.
+struct BitSearcher<'a> {
+    key: KeyRows<'a>,
+    boolean_ids: BooleanIds,
+    formulas: [[Formula; 3]; 3],
+    /// The operations on the current element. The buffer is reused for the next.
+    rows: Vec<Row<Formula>>,
+}
+
+impl BitSearcher<'_> {
+    /// Searches every element within one shared step limit. `None` if a search gives up.
+    fn search_all(mut self, by_element: &ByElement, limits: Limits<'_>) -> Option<Found> {
+        let element_of = |op: u32| by_element.elements[op as usize].place as usize;
+        let sorted_ops = Point::in_order(&by_element.elements, by_element.starts_present.len());
+
+        // The answer stays "no order" until each element has an order.
         let mut combined = Found::impossible();
-        let mut rows = Vec::new();
-        let mut linearization_points = Vec::with_capacity(ops_by_element.len());
-        for ops in ops_by_element.chunk_by(|&op, &next| element_of(op) == element_of(next)) {
-            rows.clear();
-            rows.extend(
-                ops.iter()
-                    .map(|&op| as_register_row(key.row(op), boolean_ids, &formulas)),
-            );
-
-            let initial = starts_present[element_of(ops[0])].into();
+        let mut points = Vec::with_capacity(sorted_ops.len());
+        for ops in sorted_ops.chunk_by(|&op, &next| element_of(op) == element_of(next)) {
             let register = Arithmetic {
-                initial,
+                initial: by_element.starts_present[element_of(ops[0])].into(),
                 states: States::Names,
             };
             let steps = limits.steps.saturating_sub(combined.work.steps);
-            let (found, _) = search_rows(register, &rows, Limits { steps, ..limits })?;
-            combined.work += found.work;
-            match found.answer {
-                SearchAnswer::Order(order) => add_points(&order, ops, &mut linearization_points),
-                SearchAnswer::NoOrder => return Some((combined, Algorithm::SetGreedy)),
+            let result = self.search_one(register, ops, Limits { steps, ..limits })?;
+            combined.work += result.work;
+            match result.answer {
+                SearchAnswer::Order(order) => add_points(&order, ops, &mut points),
+                SearchAnswer::NoOrder => return Some(combined),
                 SearchAnswer::GaveUp(_) => return None,
             }
         }
 
-        // Linearizability is local, so the orders of the elements merge into one.
-        combined.answer =
-            SearchAnswer::Order(Point::in_order(&linearization_points, ops_by_element.len()));
-        let found = replayed(combined, |order| replay(self, key, boolean_ids, order));
-        Some((found, Algorithm::SetGreedy))
+        // The elements are independent of each other, so their orders merge into one.
+        combined.answer = SearchAnswer::Order(Point::in_order(&points, sorted_ops.len()));
+        Some(combined)
+    }
+
+    /// Searches for a legal order of `ops`, which all concern the element that `register` models.
+    fn search_one(
+        &mut self,
+        register: Arithmetic,
+        ops: &[u32],
+        limits: Limits<'_>,
+    ) -> Option<Found> {
+        let rows = ops
+            .iter()
+            .map(|&op| as_register_row(self.key.row(op), self.boolean_ids, &self.formulas));
+        self.rows.clear();
+        self.rows.extend(rows);
+        let (result, _) = search_rows(register, &self.rows, limits)?;
+        Some(result)
     }
 }
 

@@ -215,21 +215,23 @@ impl<'f> Closure<'f> {
     }
 
     /// Applies the updates that an open read `needs` for its answer, such as an add for each new
-    /// element that it found in a set. Several operations may meet a need, so the function tries
-    /// each, recurses on the other needs, and records every result.
-    ///
-    /// `row` is a configuration of the search: a state, and which open operations have happened.
+    /// element that it found in a set. Starts from the search state `row`, tries every choice of
+    /// operations, and records each resulting state.
     fn meet_needs(&mut self, row: &[u32], needs: &[MachineLabel]) {
-        let Some((&need, other_needs)) = needs.split_first() else {
+        if let Some((&need, other_needs)) = needs.split_first() {
+            self.try_open_updates(row, need, other_needs);
+            self.try_optional_updates(row, need, other_needs);
+        } else {
             // Every need is met, so the reads that have become legal can happen.
-            let mut row = row.to_vec();
-            row[STATE_BEFORE_OPTIONAL] = NONE;
-            apply_legal_reads(self.slots, self.machine, &mut row);
-            self.record(&row);
-            return;
-        };
+            let mut final_row = row.to_vec();
+            final_row[STATE_BEFORE_OPTIONAL] = NONE;
+            apply_legal_reads(self.slots, self.machine, &mut final_row);
+            self.record(&final_row);
+        }
+    }
 
-        // Try each open update that meets the first need.
+    /// Tries each open update that meets `need`, and goes on to the other needs from there.
+    fn try_open_updates(&mut self, row: &[u32], need: MachineLabel, other_needs: &[MachineLabel]) {
         let slots = self.slots;
         for (number, slot) in slots.iter().enumerate() {
             let Some(slot) = slot else { continue };
@@ -243,9 +245,16 @@ impl<'f> Closure<'f> {
                 self.meet_needs(&next_row, other_needs);
             }
         }
+    }
 
-        // An optional operation, whose outcome is unknown, may meet the need too. Those that are
-        // alike form a class, and a row only counts how many of them it has used.
+    /// Tries each update of unknown outcome that meets `need`, and goes on to the other needs.
+    /// Those that are alike form a class, and a row only counts how many of them it has used.
+    fn try_optional_updates(
+        &mut self,
+        row: &[u32],
+        need: MachineLabel,
+        other_needs: &[MachineLabel],
+    ) {
         let classes = self.classes;
         for (number, class) in classes.iter().enumerate() {
             if self.machine.has_input_of(class.label, need)

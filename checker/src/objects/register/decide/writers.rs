@@ -63,66 +63,111 @@ pub(super) struct UniqueObservations {
     pub(super) initial: Option<Value>,
 }
 
-/// Makes the only writer of each observed value required, with the first observation as its
-/// deadline. Fails if no operation can have written an observed value.
+/// Deduces from the values that were read which writes must have happened, and by when, and updates
+/// `ops` to say so. For example, if the only write of 5 timed out and a read returned 5, that write
+/// succeeded before the read returned.
 ///
-/// If a write of 5 timed out and a read returned 5, the write happened before that read returned.
-/// The result lists the operations that wrote or saw such values.
+/// Returns the operations that wrote or read a value with a single source. Fails if no operation
+/// can have written a value that was read.
 pub(super) fn require_observed_writers(
     initial: &Value,
     ops: &mut [CellOp],
 ) -> Result<UniqueObservations, Unwritten> {
     let writers = Writers::new(initial, ops);
-    let mut observations = UniqueObservations::default();
-    // The initial value is there only once if no operation can write it again.
-    if writers.of_initial() == Writer::Missing {
-        observations.initial = Some(initial.clone());
+    let mut inference = WriteInference::new(&writers, ops);
+
+    // Work through a queue, because each deduction can reveal an earlier value.
+    while let Some(Reverse(read)) = inference.pending_reads.pop() {
+        inference.trace_to_writer(read, &writers)?;
+    }
+    Ok(inference.observations)
+}
+
+/// Traces the values that were read back to the operations that wrote them.
+struct WriteInference<'a> {
+    ops: &'a mut [CellOp],
+    /// The reads that are still to be traced, with the earliest deadline on top.
+    pending_reads: BinaryHeap<Reverse<Seen>>,
+    /// The value that each operation is known to have written.
+    value_by_writer: Vec<Option<Value>>,
+    observations: UniqueObservations,
+}
+
+impl<'a> WriteInference<'a> {
+    /// Starts with the values that completed operations read.
+    fn new(writers: &Writers<'_>, ops: &'a mut [CellOp]) -> Self {
+        let mut observations = UniqueObservations::default();
+        // The initial value is there only once if no operation can write it again.
+        if writers.of_initial() == Writer::Missing {
+            observations.initial = Some(writers.initial.clone());
+        }
+        WriteInference {
+            pending_reads: sightings_by_deadline(ops),
+            value_by_writer: vec![None; ops.len()],
+            ops,
+            observations,
+        }
     }
 
-    let mut pending = sightings_by_deadline(ops);
-
-    let mut value_by_writer: Vec<Option<Value>> = vec![None; ops.len()];
-    while let Some(Reverse(sighting)) = pending.pop() {
-        if observations.initial.as_ref() == Some(&sighting.value) {
-            observations.record(sighting.reader, sighting.value);
-            continue;
+    /// Records where the value of `read` came from, if there is just one possibility.
+    fn trace_to_writer(&mut self, read: Seen, writers: &Writers<'_>) -> Result<(), Unwritten> {
+        if self.observations.initial.as_ref() == Some(&read.value) {
+            self.observations.record(read.reader, read.value);
+            return Ok(());
         }
 
-        let reader = ops[sighting.reader as usize].source;
-        let writer = match writers.of_value(&sighting.value) {
-            Writer::Missing => return Err(Unwritten { reader }),
-            Writer::Several => continue,
-            Writer::One(writer) => writer,
-        };
+        match writers.of_value(&read.value) {
+            Writer::Missing => Err(self.unwritten_error(&read)),
+            Writer::Several => Ok(()),
+            Writer::One(writer) => {
+                self.require_write_before(writer, &read)?;
+                self.observations.record(read.reader, read.value.clone());
+                self.observations.record(writer, read.value);
+                Ok(())
+            }
+        }
+    }
 
-        // The only writer of the value took effect, and did so before the value was seen.
-        let op = &mut ops[writer as usize];
-        mark_successful(op);
-        let has_earlier_deadline = tighten_deadline(op, sighting.deadline);
-        let is_first_sighting = value_by_writer[writer as usize].is_none();
-        let written_value =
-            value_by_writer[writer as usize].get_or_insert_with(|| sighting.value.clone());
-        if *written_value != sighting.value {
+    /// Records that `writer` succeeded, and did so before `read` saw its value.
+    fn require_write_before(&mut self, writer: u32, read: &Seen) -> Result<(), Unwritten> {
+        let write = &mut self.ops[writer as usize];
+        mark_successful(write);
+        let has_earlier_deadline = tighten_deadline(write, read.deadline);
+
+        let known_value = &mut self.value_by_writer[writer as usize];
+        let is_first_read = known_value.is_none();
+        let written_value = known_value.get_or_insert_with(|| read.value.clone());
+        if *written_value != read.value {
             // An append happens once, so it cannot have produced two different texts.
-            return Err(Unwritten { reader });
+            return Err(self.unwritten_error(read));
         }
 
-        // The value that the writer replaced was there by the writer's deadline too.
-        if (has_earlier_deadline || is_first_sighting)
-            && let Some(value) = replaced_value(op, &sighting.value)
-            && let Some(deadline) = op.returned
+        if has_earlier_deadline || is_first_read {
+            self.enqueue_replaced_value(writer, &read.value);
+        }
+        Ok(())
+    }
+
+    /// Treats a compare-and-set or an append as a read of the value that it replaced.
+    fn enqueue_replaced_value(&mut self, writer: u32, new_value: &Value) {
+        let write = &self.ops[writer as usize];
+        if let Some(value) = replaced_value(write, new_value)
+            && let Some(deadline) = write.returned
         {
-            pending.push(Reverse(Seen {
+            self.pending_reads.push(Reverse(Seen {
                 deadline,
                 value,
                 reader: writer,
             }));
         }
-
-        observations.record(sighting.reader, sighting.value.clone());
-        observations.record(writer, sighting.value);
     }
-    Ok(observations)
+
+    /// The error for a read of a value that no operation can have written.
+    fn unwritten_error(&self, read: &Seen) -> Unwritten {
+        Unwritten {
+            reader: self.ops[read.reader as usize].source,
+        }
+    }
 }
 
 /// Collects the values that completed operations saw, with the earliest return on top.

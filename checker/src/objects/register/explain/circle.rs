@@ -7,7 +7,8 @@ use super::{Before, CycleStep, Group, Precedence, edge};
 use crate::explain::words::{Words, short};
 use crate::spec::explanation::{Accusation, CycleEdge, Explanation, Why};
 
-/// Explains a cycle of values, each of which must come before the next, step by step.
+/// Explains why a register's values fit no order: for example, it must have held 1 before 2, but
+/// also 2 before 1.
 pub(super) fn explain_cycle(
     cycle: &[CycleStep],
     groups: &[Group],
@@ -15,8 +16,28 @@ pub(super) fn explain_cycle(
     words: &Words<'_>,
 ) -> Explanation {
     let headline_step = choose_headline_step(cycle, operations);
+    let mut sentences = describe_steps(cycle, headline_step, groups, words);
 
-    let mut sentences: Vec<String> = Vec::new();
+    // The user may suspect that a value was simply written again, so rule that out.
+    sentences.extend(describe_why_no_value_came_back(cycle, groups, words));
+
+    Explanation {
+        headline: headline(&cycle[headline_step], groups, words),
+        sentences,
+        marked: operations_in_cycle(cycle, groups, operations),
+        cycle: edges(cycle, headline_step, operations),
+        accusations: accusations(cycle, groups, operations, words),
+    }
+}
+
+/// Writes a sentence for each step. A cycle of two omits the step that the headline tells.
+fn describe_steps(
+    cycle: &[CycleStep],
+    headline_step: usize,
+    groups: &[Group],
+    words: &Words<'_>,
+) -> Vec<String> {
+    let mut sentences = Vec::new();
     for (index, step) in cycle.iter().enumerate() {
         let repeats_headline =
             cycle.len() <= 2 && index == headline_step && step.why.before().is_some();
@@ -24,27 +45,24 @@ pub(super) fn explain_cycle(
             sentences.push(step_sentence(step, groups, words));
         }
     }
+    sentences
+}
 
+/// Says why a second write of one of its values cannot account for the cycle.
+fn describe_why_no_value_came_back(
+    cycle: &[CycleStep],
+    groups: &[Group],
+    words: &Words<'_>,
+) -> Option<String> {
     // The step from the initial value says already that this value did not come back.
-    let has_initial = cycle
+    if cycle
         .iter()
-        .any(|step| matches!(step.why, Precedence::Initial));
-    if !has_initial {
-        sentences.extend(
-            written_once_sentence(cycle, groups, words)
-                .or_else(|| writes_over_sentence(cycle, groups, words)),
-        );
+        .any(|step| matches!(step.why, Precedence::Initial))
+    {
+        return None;
     }
-
-    let marked = operations_in_cycle(cycle, groups, operations);
-
-    Explanation {
-        headline: headline(&cycle[headline_step], groups, words),
-        sentences,
-        marked,
-        cycle: edges(cycle, headline_step, operations),
-        accusations: accusations(cycle, groups, operations, words),
-    }
+    written_once_sentence(cycle, groups, words)
+        .or_else(|| writes_over_sentence(cycle, groups, words))
 }
 
 /// The call indices of the operations that order the values of a cycle, and of those that wrote

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use testimony_core::{Answer, Call, Function, Operation, Outcome, Value};
 
+use super::{edge, list_two_operations};
 use crate::explain::words::Words;
 use crate::explain::words::values::first_difference;
-use crate::spec::explanation::{CycleEdge, Explanation, Why};
+use crate::spec::explanation::{Explanation, Why};
 use crate::spec::operations::{answer, precedes};
 
 /// Explains an illegal history of appends and reads, if two of its operations contradict each
@@ -75,39 +76,49 @@ fn append(number: usize, operation: &Operation<Call, Answer>) -> Option<(usize, 
     }
 }
 
-/// Explains a read whose text does not begin with the text of an earlier read.
+/// Reports an append-only text that lost its beginning: for example, one read returned "ab", and a
+/// later one "a" or "xb". `reads` has the index and the result of each read.
 fn shrunk(
     operations: &[Operation<Call, Answer>],
     reads: &[(usize, String)],
     words: &Words<'_>,
 ) -> Option<Explanation> {
+    const RULE: &str = "A text that is only appended to keeps its beginning.";
+
     for (early, early_text) in reads {
         for (late, late_text) in reads {
-            if !precedes(operations, *early, *late) || late_text.starts_with(early_text.as_str()) {
-                continue;
+            if precedes(operations, *early, *late) && !late_text.starts_with(early_text.as_str()) {
+                return Some(Explanation {
+                    headline: describe_lost_prefix(*early, early_text, *late, late_text, words),
+                    ..explain_pair(operations, *early, *late, words, RULE)
+                });
             }
-
-            let what = if early_text.starts_with(late_text.as_str()) {
-                "more"
-            } else {
-                "another beginning"
-            };
-            let headline = format!(
-                "{} at {}, but {} (returned at {}) had already seen {what}{}",
-                words.deed(*late),
-                words.began(*late),
-                words.doing(*early),
-                words.ended(*early),
-                where_they_differ(late_text, early_text)
-            );
-            let law = "A text that is only appended to keeps its beginning.";
-            return Some(Explanation {
-                headline,
-                ..explain_pair(operations, *early, *late, words, law)
-            });
         }
     }
     None
+}
+
+/// Says that the text of the `late` read does not continue that of the `early` one.
+fn describe_lost_prefix(
+    early: usize,
+    early_text: &str,
+    late: usize,
+    late_text: &str,
+    words: &Words<'_>,
+) -> String {
+    let what = if early_text.starts_with(late_text) {
+        "more"
+    } else {
+        "another beginning"
+    };
+    format!(
+        "{} at {}, but {} (returned at {}) had already seen {what}{}",
+        words.deed(late),
+        words.began(late),
+        words.doing(early),
+        words.ended(early),
+        where_they_differ(late_text, early_text)
+    )
 }
 
 /// A read lacks a text whose append had ended.
@@ -190,44 +201,30 @@ fn was_written(first: usize, then: usize, words: &Words<'_>) -> bool {
     })
 }
 
-/// Explains two operations that break `law`. The caller supplies the headline.
+/// Explains two operations that break a `rule` of append-only texts. The caller adds the headline.
 fn explain_pair(
     operations: &[Operation<Call, Answer>],
     first: usize,
-    then: usize,
+    second: usize,
     words: &Words<'_>,
-    law: &str,
+    rule: &str,
 ) -> Explanation {
-    // The law speaks of a text that is only appended to, which may not hold of the whole recording.
-    let law = if was_written(first, then, words) {
+    let mut explanation = list_two_operations(first, second, operations, words);
+
+    // The rule would mislead if the full recording may overwrite the text between the two.
+    let conclusion = if was_written(first, second, words) {
         "No other write can have led to the text that was read."
     } else {
-        law
+        rule
     };
+    explanation.sentences.push(conclusion.to_owned());
 
-    let index = |op: usize| operations[op].call.index;
-    Explanation {
-        headline: String::new(),
-        sentences: vec![
-            format!("{}.", words.sentence(first)),
-            format!("{}.", words.sentence(then)),
-            law.to_owned(),
-        ],
-        marked: vec![index(first), index(then)],
-        cycle: Some(vec![
-            CycleEdge {
-                from: index(first),
-                to: index(then),
-                why: Why::RealTime,
-            },
-            CycleEdge {
-                from: index(then),
-                to: index(first),
-                why: Why::WriteOrder,
-            },
-        ]),
-        ..Explanation::default()
-    }
+    // The clock orders the operations one way, and their texts the other.
+    explanation.cycle = Some(vec![
+        edge(operations, first, second, Why::RealTime),
+        edge(operations, second, first, Why::WriteOrder),
+    ]);
+    explanation
 }
 
 #[cfg(test)]

@@ -90,59 +90,72 @@ impl<'a> Alternation<'a> {
             .min_by_key(|&op| self.operations[op].returned)
     }
 
-    /// Explains that the value came back too often. The operations `self.alternating_ops` show it
-    /// present and absent in turn, so it was written at least `self.required_writes` times. `None`
-    /// if the recording has that many writers.
+    /// Reports a value that appeared more often than it was written: for example, reads returned
+    /// 1, 2 and 1, but only one operation wrote 1. Returns `None` if there are enough writes.
     fn explanation(&self, words: &Words<'_>) -> Option<Explanation> {
-        // Count the writers in the whole recording, since the counterexample may omit some.
-        let last = words.recorded(*self.alternating_ops.last()?);
-        let writers: Vec<_> = words
+        // Count the writes in the whole recording, since the counterexample may omit some.
+        let last_op = words.recorded(*self.alternating_ops.last()?);
+        let writes: Vec<_> = words
             .since_anchor()
-            .filter(|op| {
-                let is_in_time = Some(op.called) <= last.returned;
-                is_in_time
-                    && op.input.key == last.input.key
-                    && made(op).as_ref() == Some(self.value)
-            })
+            .filter(|op| self.may_write_value_before(op, last_op))
             .collect();
-        if self.required_writes <= writers.len() {
+        if writes.len() >= self.required_writes {
             return None;
         }
 
+        Some(Explanation {
+            headline: self.describe_too_few_writes(writes.len(), words),
+            sentences: self.describe_evidence(&writes, words),
+            marked: self.indices(),
+            ..Explanation::default()
+        })
+    }
+
+    /// Whether `op` can have written the value to the key of `other` before `other` returned.
+    fn may_write_value_before(
+        &self,
+        op: &Operation<Call, Answer>,
+        other: &Operation<Call, Answer>,
+    ) -> bool {
+        let is_in_time = Some(op.called) <= other.returned;
+        is_in_time && op.input.key == other.input.key && made(op).as_ref() == Some(self.value)
+    }
+
+    /// Says how often the value appeared, and that it has only `write_count` possible writes.
+    fn describe_too_few_writes(&self, write_count: usize, words: &Words<'_>) -> String {
         let object = words.object();
         let value = short(self.value);
-        let by_whom = match writers.len() {
+        let too_few = match write_count {
             0 => "no operation can have written that by then".to_owned(),
             1 => "only one operation can have written that by then".to_owned(),
             more => format!("only {more} operations can have written that by then"),
         };
-        let headline = format!(
-            "the {object} became {value} at least {}, but {by_whom}",
-            times(self.required_writes)
-        );
+        let how_often = times(self.required_writes);
+        format!("the {object} became {value} at least {how_often}, but {too_few}")
+    }
 
-        let mut sentences: Vec<String> = self
-            .alternating_ops
-            .iter()
-            .map(|&op| format!("{}.", words.sentence(op)))
-            .collect();
-        if !writers.is_empty() {
-            let writes: Vec<String> = writers
+    /// Describes the operations that saw the value come and go, and then its `writes`.
+    fn describe_evidence(
+        &self,
+        writes: &[&Operation<Call, Answer>],
+        words: &Words<'_>,
+    ) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for &op in &self.alternating_ops {
+            sentences.push(format!("{}.", words.sentence(op)));
+        }
+        if !writes.is_empty() {
+            let value = short(self.value);
+            let descriptions: Vec<String> = writes
                 .iter()
                 .map(|op| words.of_one(op).sentence(0))
                 .collect();
             sentences.push(format!(
                 "By then only this can have written {value}: {}.",
-                writes.join("; ")
+                descriptions.join("; ")
             ));
         }
-
-        Some(Explanation {
-            headline,
-            sentences,
-            marked: self.indices(),
-            ..Explanation::default()
-        })
+        sentences
     }
 
     fn indices(&self) -> Vec<u64> {

@@ -106,44 +106,47 @@ impl Line {
         true
     }
 
-    /// Moves the horizon, the call of the oldest open read, and passes to `forget` the values that
-    /// no open or later read can return. This keeps memory small in a long history.
-    ///
-    /// A value's zone has the first return and the last call of the operations on it. The two
-    /// latest calls are tracked, since a zone must not be compared with itself.
+    /// Advances to `horizon`, the call of the oldest open read, and passes to `forget` the values
+    /// that no open or later read can return. This keeps memory small in a long history.
     pub(super) fn move_horizon(
         &mut self,
         horizon: RegisterMoment,
-        mut forget: impl FnMut(WrittenZone),
+        forget: impl FnMut(WrittenZone),
     ) {
-        // The zones that the horizon passes now count for the two latest calls.
-        for index in self.began_before(self.horizon)..self.began_before(horizon) {
-            let WrittenZone {
-                first_return,
-                last_call,
-                ..
-            } = self.zones[index];
-            self.record_call(first_return, last_call);
+        // These values were written before every open read began, so they can now hide older ones.
+        let newly_passed = self.began_before(self.horizon)..self.began_before(horizon);
+        for index in newly_passed {
+            let zone = &self.zones[index];
+            self.record_call(zone.first_return, zone.last_call);
         }
         self.horizon = horizon;
 
-        // A value is gone for good once another zone that began before the horizon has a call
-        // after the value's first return.
+        self.remove_overwritten(forget);
+    }
+
+    /// Removes the values that are gone for good, and passes them to `forget`.
+    fn remove_overwritten(&mut self, mut forget: impl FnMut(WrittenZone)) {
         let mut index = 0;
         while let Some(zone) = self.zones.get(index)
             && zone.first_return < self.latest_call
         {
-            let latest_call_of_others = if zone.first_return == self.latest_zone {
-                self.second_latest_call
-            } else {
-                self.latest_call
-            };
-            if zone.first_return >= latest_call_of_others {
+            if !self.is_overwritten(zone) {
                 index += 1;
             } else if let Some(overwritten) = self.zones.remove(index) {
                 forget(overwritten);
             }
         }
+    }
+
+    /// Whether another zone that began before the horizon has a call after this one's first return.
+    fn is_overwritten(&self, zone: &WrittenZone) -> bool {
+        // A zone must not be compared with itself.
+        let latest_call_of_others = if zone.first_return == self.latest_zone {
+            self.second_latest_call
+        } else {
+            self.latest_call
+        };
+        zone.first_return < latest_call_of_others
     }
 
     /// Updates the two latest calls with a call in a zone that began before the horizon.

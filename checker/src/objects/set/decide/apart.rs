@@ -9,7 +9,7 @@ use super::elements::Elements;
 use crate::decide::hints::PartitionResult;
 use crate::decide::timeline::{Point, Timeline};
 use crate::objects::set::model::{Set, SetInput};
-use crate::search::{Limits, Prunings, SearchAnswer, search};
+use crate::search::{Found, Limits, Prunings, SearchAnswer, search};
 use crate::spec::budget::Budget;
 use crate::spec::partition::narrow;
 
@@ -17,9 +17,8 @@ use crate::spec::partition::narrow;
 const STEPS: u64 = 1 << 12;
 const STEPS_PER_OPERATION: u64 = 8;
 
-/// Searches each chosen element alone, with a small budget, and returns one order of all
-/// operations. `points` has the linearization points of those on the other elements, and receives
-/// the new ones.
+/// Looks for a legal order of a set's operations by searching each `chosen` element separately.
+/// `points` says when the operations on the other elements take effect, and receives the rest.
 pub(super) fn search_each(
     ops: &[SetOp],
     elements: &Elements<'_>,
@@ -31,45 +30,54 @@ pub(super) fn search_each(
         return PartitionResult::Order(timeline.in_order(points));
     }
 
-    // All elements share one budget.
+    // All elements share one small budget.
     let mut steps_left = STEPS + STEPS_PER_OPERATION * ops.len() as u64;
-    for op_numbers in by_element(ops, elements, chosen) {
-        let element_ops: Vec<SetOp> = op_numbers
-            .iter()
-            .map(|&op| ops[op as usize].clone())
-            .collect();
-        let budget = Budget {
-            steps: steps_left,
-            ..Budget::for_tests()
-        };
-        let limits = Limits {
-            steps: steps_left,
-            bytes: budget.bytes,
-            budget: &budget,
-        };
-        let element_model = single_element_model(
-            &element_ops[0],
-            elements.element_of(op_numbers[0]),
-            elements,
-        );
-        let found = search(&element_model, &element_ops, Prunings::ALL, limits);
-        steps_left = steps_left.saturating_sub(found.work.steps);
+    for op_indices in by_element(ops, elements, chosen) {
+        let result = search_element(ops, &op_indices, elements, steps_left);
+        steps_left = steps_left.saturating_sub(result.work.steps);
 
-        match found.answer {
-            SearchAnswer::Order(order) => {
-                // Each operation gets the earliest place that keeps the element's order.
-                let mut place = 0;
-                for op in order.into_iter().map(|op| op_numbers[op as usize]) {
-                    place = timeline.calls[op as usize].max(place);
-                    points.push(Point { place, op });
-                }
-            }
+        match result.answer {
+            SearchAnswer::Order(order) => add_points(&order, &op_indices, timeline, points),
             SearchAnswer::NoOrder => return PartitionResult::Contradiction,
             SearchAnswer::GaveUp(_) => return PartitionResult::NotCovered,
         }
     }
-
     PartitionResult::Order(timeline.in_order(points))
+}
+
+/// Searches for a legal order of the operations at `op_indices`, which all concern one element.
+fn search_element(
+    ops: &[SetOp],
+    op_indices: &[u32],
+    elements: &Elements<'_>,
+    max_steps: u64,
+) -> Found {
+    let element_ops: Vec<SetOp> = op_indices
+        .iter()
+        .map(|&op| ops[op as usize].clone())
+        .collect();
+    let budget = Budget {
+        steps: max_steps,
+        ..Budget::for_tests()
+    };
+    let limits = Limits {
+        steps: max_steps,
+        bytes: budget.bytes,
+        budget: &budget,
+    };
+    let element = elements.element_of(op_indices[0]);
+    let model = single_element_model(&element_ops[0], element, elements);
+    search(&model, &element_ops, Prunings::ALL, limits)
+}
+
+/// Lets each operation take effect as early as `order`, which indexes `op_indices`, allows.
+fn add_points(order: &[u32], op_indices: &[u32], timeline: &Timeline, points: &mut Vec<Point>) {
+    let mut place = 0;
+    for &index in order {
+        let op = op_indices[index as usize];
+        place = timeline.calls[op as usize].max(place);
+        points.push(Point { place, op });
+    }
 }
 
 /// The initial set restricted to the element of `op`.

@@ -23,6 +23,10 @@ use crate::spec::partition::narrow;
 /// No operation.
 const NONE: u32 = u32::MAX;
 
+/// The states of an element in a [`SetEffect`].
+const PRESENT: bool = true;
+const ABSENT: bool = false;
+
 /// The constraints on the add of one element.
 #[derive(Clone, Copy)]
 struct Insertion {
@@ -46,9 +50,10 @@ struct EqualReads<'a> {
     new: Vec<&'a Value>,
 }
 
-/// Decides the chosen elements, which are never removed, without a search: it adds the earliest
-/// linearization point of each of their operations to `points`. Returns false if there is no order.
-/// If any operation reads all elements, all must be chosen.
+/// Checks whether the operations on the `chosen` elements, which are never removed, have a legal
+/// order. Adds to `points` the earliest time at which each can take effect.
+///
+/// If any operation reads the whole set, all elements must be chosen.
 pub(super) fn grow(
     model: &Set,
     ops: &[SetOp],
@@ -57,28 +62,61 @@ pub(super) fn grow(
     timeline: &Timeline,
     points: &mut Vec<Point>,
 ) -> bool {
-    let Some(equal_reads) = group_equal_reads(model, ops) else {
+    let Some(read_groups) = group_equal_reads(model, ops) else {
+        // No set that only grows can have given all these results.
         return false;
     };
 
-    // Unless a whole read shows an element, its add comes after all of those reads.
-    let unconstrained = Insertion {
-        by: NONE,
-        is_reported: false,
-        needed: false,
-        not_before: 0,
-        place: 0,
-        stage: narrow(equal_reads.len()),
-    };
-    let mut growing = GrowingSet {
+    // Until a read is found to show an element, assume that it was added after all reads.
+    let insertions = vec![Insertion::after_all(&read_groups); elements.count()];
+    let mut set = GrowingSet {
         ops,
         elements,
         chosen,
         timeline,
         points,
-        insertions: vec![unconstrained; elements.count()],
+        insertions,
     };
-    growing.grow(&equal_reads).is_some()
+    set.grow(&read_groups).is_some()
+}
+
+impl Insertion {
+    /// An insertion that follows all the given reads, and has no other constraint yet.
+    fn after_all(read_groups: &[EqualReads<'_>]) -> Self {
+        Insertion {
+            by: NONE,
+            is_reported: false,
+            needed: false,
+            not_before: 0,
+            place: 0,
+            stage: narrow(read_groups.len()),
+        }
+    }
+
+    /// Records an add that reported the element as new. `None` if another did so too, since nothing
+    /// removes the element.
+    fn record_reported_add(&mut self, op: u32) -> Option<()> {
+        if self.is_reported {
+            return None;
+        }
+        self.by = op;
+        self.is_reported = true;
+        self.needed = true;
+        Some(())
+    }
+
+    /// Records an add that completed without saying whether the element was new.
+    fn record_completed_add(&mut self, op: u32) {
+        self.needed = true;
+        self.record_possible_add(op);
+    }
+
+    /// Records an add that may have inserted the element. The first one called may as well have.
+    fn record_possible_add(&mut self, op: u32) {
+        if self.by == NONE {
+            self.by = op;
+        }
+    }
 }
 
 /// Groups the whole reads by result, smallest first. `None` unless the results form a chain of
@@ -166,11 +204,8 @@ impl GrowingSet<'_> {
         self.chosen[element as usize].then_some(element)
     }
 
-    /// Records what an operation shows about the insertion of its element: whether it must happen,
-    /// by which add, and from when on. One that found its element absent is placed at once. `None`
-    /// on a contradiction.
-    ///
-    /// The flag of a [`SetEffect`] says whether the element is present afterwards.
+    /// Records what `op` reveals about when, and by which add, its element entered a set that only
+    /// grows. Returns `None` on a contradiction.
     fn record_constraints(&mut self, op: u32) -> Option<()> {
         let Some(element) = self.element_of(op) else {
             return Some(());
@@ -179,34 +214,26 @@ impl GrowingSet<'_> {
         let is_initial = self.elements.from_start[element as usize];
         let insertion = &mut self.insertions[element as usize];
         match effect(&self.ops[op as usize]) {
-            // Nothing removes the element, so it is new at most once, and never if it is initial.
-            SetEffect::Saw(false) | SetEffect::Changed(true) if is_initial => return None,
-            SetEffect::Changed(true) if insertion.is_reported => return None,
-            SetEffect::Changed(true) => {
-                insertion.by = op;
-                insertion.is_reported = true;
-                insertion.needed = true;
-            }
+            // Nothing is removed, so an initial element can be neither missing nor new.
+            SetEffect::Saw(ABSENT) | SetEffect::Changed(PRESENT) if is_initial => return None,
+            SetEffect::Changed(ABSENT) | SetEffect::Made(ABSENT) => return None,
+            SetEffect::Nonsense => return None,
 
-            SetEffect::Saw(false) => {
-                let place = self.linearize_from(op, 0)?;
-                self.insertions[element as usize].not_before = place;
-            }
-            SetEffect::Saw(true) => insertion.needed = true,
+            SetEffect::Changed(PRESENT) => insertion.record_reported_add(op)?,
+            SetEffect::Made(PRESENT) => insertion.record_completed_add(op),
+            SetEffect::MayHaveMade(PRESENT) => insertion.record_possible_add(op),
 
-            // Of the adds that tell nothing, the first to be called may as well be the one.
-            made @ (SetEffect::Made(true) | SetEffect::MayHaveMade(true)) => {
-                insertion.needed |= made == SetEffect::Made(true);
-                if insertion.by == NONE {
-                    insertion.by = op;
-                }
-            }
-
-            SetEffect::MayHaveMade(false) | SetEffect::Nothing => {}
-            SetEffect::Changed(false) | SetEffect::Made(false) | SetEffect::Nonsense => {
-                return None;
-            }
+            SetEffect::Saw(PRESENT) => insertion.needed = true,
+            SetEffect::Saw(ABSENT) => self.place_before_insertion(op, element)?,
+            SetEffect::MayHaveMade(ABSENT) | SetEffect::Nothing => {}
         }
+        Some(())
+    }
+
+    /// Lets `op` take effect at its call, and keeps `element` from being added any earlier.
+    fn place_before_insertion(&mut self, op: u32, element: u32) -> Option<()> {
+        let place = self.linearize_from(op, 0)?;
+        self.insertions[element as usize].not_before = place;
         Some(())
     }
 

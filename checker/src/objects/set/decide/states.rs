@@ -16,55 +16,55 @@ use crate::objects::set::model::{Set, SetInput, SetOutput, SetState};
 use crate::sorting::Sorting;
 use crate::spec::model::Model;
 
-/// Lists the contents that a set may have at the start of a stretch of its history, worked out from
-/// the first whole read in the stretch. `None` if there are too many, or no such read.
+/// Lists the contents that a set may have at the start of a section of its history, working back
+/// from the section's first read of the whole set. `None` if there are too many, or no such read.
 pub(super) fn possible(
     model: &Set,
-    stretch: &Stretch<'_, SetInput, SetOutput>,
+    section: &Stretch<'_, SetInput, SetOutput>,
 ) -> Option<Vec<SetState>> {
-    let (read_returned, read_elements) = stretch.first(|op| match &op.seen {
+    let (read_returned, read_elements) = section.first(|op| match &op.seen {
         Some(SetOutput::Elements(elements)) => Some(elements),
         _ => None,
     })?;
 
     // The read shows the start, except for the elements that may have changed before it.
-    let changed_elements = changed_elements(model, stretch, read_returned);
-    let untouched = read_elements
-        .iter()
-        .filter(|&element| {
-            !changed_elements
-                .iter()
-                .any(|(touched, _)| *touched == element)
-        })
-        .cloned()
-        .collect();
-    let mut states: Vec<Vec<Value>> = vec![untouched];
+    let changed = changed_elements(model, section, read_returned);
+    let mut states = vec![without_changed(read_elements, &changed)];
 
-    // Each of those elements doubles the states, unless its past tells whether it was there.
-    for (element, past) in &changed_elements {
-        if past.was_present() == Some(false) {
-            continue;
-        }
-        let mut with_element = states.clone();
-        for state in &mut with_element {
-            state.push((*element).clone());
-        }
-        if past.was_present() == Some(true) {
-            states = with_element;
-        } else {
-            states.extend(with_element);
+    // For those, consult the earlier history, and keep both possibilities if it does not tell.
+    for (element, past) in &changed {
+        match past.was_present() {
+            Some(false) => continue,
+            Some(true) => states = each_with(&states, element),
+            None => states.extend(each_with(&states, element)),
         }
         if states.len() > MOST_STATES {
             return None;
         }
     }
 
-    Some(
-        states
-            .into_iter()
-            .map(|state| Arc::new(state[..].into()))
-            .collect(),
-    )
+    let sets = states.into_iter().map(|state| Arc::new(state[..].into()));
+    Some(sets.collect())
+}
+
+/// Copies the `elements` that are not among the `changed` ones.
+fn without_changed(elements: &[Value], changed: &[(&Value, ElementPast)]) -> Vec<Value> {
+    let mut unchanged = Vec::new();
+    for element in elements {
+        if !changed.iter().any(|(other, _)| *other == element) {
+            unchanged.push(element.clone());
+        }
+    }
+    unchanged
+}
+
+/// Copies the `states`, and adds `element` to each copy.
+fn each_with(states: &[Vec<Value>], element: &Value) -> Vec<Vec<Value>> {
+    let mut copies = states.to_vec();
+    for state in &mut copies {
+        state.push(element.clone());
+    }
+    copies
 }
 
 /// The updates to an element before the stretch.

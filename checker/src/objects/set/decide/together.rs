@@ -187,30 +187,22 @@ struct SetFrame {
 }
 
 impl<'a> SetSearch<'a> {
-    /// Creates the search of a set with whole reads, before its first event. `outlooks` tracks the
-    /// possible states of each single element, and `shelf` stores arrays over all elements as trees
-    /// that share their equal parts.
+    /// Prepares the search for a legal order of a history in which some reads return the whole set.
     fn new(
         elements: &'a Elements<'a>,
         timeline: &'a Timeline,
         reads: &'a Reads,
-        outlooks: Outlooks,
+        element_states: Outlooks,
     ) -> Self {
-        // Each distinct result of a read becomes a tree of the same shape as the elements' states.
-        let mut shelf = Shelf::new(elements.count());
-        let mut read_trees = Vec::with_capacity(reads.seen.len());
-        for seen in &reads.seen {
-            let presence_bits: Vec<u32> = seen.iter().copied().map(u32::from).collect();
-            let padding = 0;
-            read_trees.push(shelf.row(&presence_bits, padding));
-        }
+        let mut tree_store = Shelf::new(elements.count());
+        let read_trees = store_read_results(reads, &mut tree_store);
 
         SetSearch {
             elements,
             timeline,
             reads,
-            outlooks,
-            shelf,
+            outlooks: element_states,
+            shelf: tree_store,
             read_trees,
             after: FxHashMap::default(),
             agenda: Agenda::default(),
@@ -507,6 +499,19 @@ impl<'a> SetSearch<'a> {
         self.after.insert((height, branch, seen), after);
         after
     }
+}
+
+/// Stores each distinct result of a read as a tree with a bit for each element, so that it has the
+/// same shape as the tree of the elements' states.
+fn store_read_results(reads: &Reads, tree_store: &mut Shelf) -> Vec<Node> {
+    const PADDING: u32 = 0;
+
+    let mut trees = Vec::with_capacity(reads.seen.len());
+    for seen in &reads.seen {
+        let presence_bits: Vec<u32> = seen.iter().copied().map(u32::from).collect();
+        trees.push(tree_store.row(&presence_bits, PADDING));
+    }
+    trees
 }
 
 impl SetFrame {

@@ -13,44 +13,51 @@ use testimony_core::{Function, Outcome, Position, Value};
 use crate::spec::operations::{Recorded, select, unanswered};
 use crate::spec::values::canonical;
 
-/// Shrinks a set's history to the operations since `moment`, and the earlier updates that determine
-/// its possible contents at that moment. O(n).
+/// Shortens a set's history to the operations from `cutoff` on, and the earlier updates that
+/// determine what the set may contain at that time. O(n).
 pub(super) fn since(
     operations: &[Recorded],
-    moment: Position,
-    is_pure: impl Fn(&Recorded) -> bool,
+    cutoff: Position,
+    is_read_only: impl Fn(&Recorded) -> bool,
 ) -> Vec<Recorded> {
-    let was_called = |op: &Recorded| op.called < moment;
-    let had_ended = |op: &Recorded| op.returned.is_some_and(|returned| returned < moment);
-
-    // Later calls stay, and so do the updates that were open at the moment.
+    // Keep the later calls, and the unfinished updates, since they may take effect later.
+    let is_unfinished_update = |op: &Recorded| !ended_before(op, cutoff) && !is_read_only(op);
     let mut keep: Vec<bool> = operations
         .iter()
-        .map(|op| !was_called(op) || (!had_ended(op) && !is_pure(op)))
+        .map(|op| op.called >= cutoff || is_unfinished_update(op))
         .collect();
 
-    // Of the updates that had ended, only the last ones on each element tell its state.
-    let mut last_updates: FxHashMap<Value, Last> = FxHashMap::default();
-    for (index, operation) in operations.iter().enumerate() {
-        if had_ended(operation)
-            && let Some((element, is_present)) = presence_after(operation)
-        {
-            last_updates
-                .entry(element)
-                .or_default()
-                .record(index, operation, is_present);
-        }
-    }
+    // Of the finished updates, only the last ones on each element tell its state.
+    let last_updates = last_updates_before(operations, cutoff);
     for index in last_updates.values().flat_map(Last::places) {
         keep[index] = true;
     }
 
-    // The answers of earlier calls may depend on what was dropped, so they are forgotten.
+    // Erase the answers of earlier calls, because they may depend on what was dropped.
     let mut remaining = select(operations, &keep);
-    for operation in remaining.iter_mut().filter(|op| was_called(op)) {
+    for operation in remaining.iter_mut().filter(|op| op.called < cutoff) {
         operation.outcome = unanswered(&operation.outcome);
     }
     remaining
+}
+
+/// Whether the operation returned before `cutoff`.
+fn ended_before(operation: &Recorded, cutoff: Position) -> bool {
+    operation.returned.is_some_and(|returned| returned < cutoff)
+}
+
+/// For each element, the last add and the last remove that returned before `cutoff`.
+fn last_updates_before(operations: &[Recorded], cutoff: Position) -> FxHashMap<Value, Last> {
+    let mut last_updates: FxHashMap<Value, Last> = FxHashMap::default();
+    for (index, operation) in operations.iter().enumerate() {
+        if ended_before(operation, cutoff)
+            && let Some((element, is_present)) = presence_after(operation)
+        {
+            let last = last_updates.entry(element).or_default();
+            last.record(index, operation, is_present);
+        }
+    }
+    last_updates
 }
 
 /// The element of a completed add or remove, and whether it is present afterwards.

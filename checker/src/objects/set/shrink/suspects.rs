@@ -3,9 +3,9 @@
 //! differ in such a way that neither can have been first.
 
 use rustc_hash::FxHashMap;
-use testimony_core::{Call, Function, Outcome, Position, Value};
+use testimony_core::{Function, Position, Value};
 
-use crate::spec::operations::Recorded;
+use crate::spec::operations::{Recorded, answer};
 use crate::spec::partition::narrow;
 use crate::spec::values::canonical;
 
@@ -74,47 +74,19 @@ struct ElementNumbers {
 }
 
 impl ElementNumbers {
-    /// Classifies an operation on a set by the elements that it concerns. For a single element,
-    /// `found` says whether it was present before, and `makes` whether the operation leaves it
-    /// present. Each is `None` if the operation shows or changes nothing.
+    /// Works out which elements of a set an operation concerns, and what it reveals about them.
     fn subject(&mut self, operation: &Recorded) -> Subject {
-        let Call { f, value, .. } = &operation.input;
-        let answer = match &operation.outcome {
-            Outcome::Completed(answer) => Some(answer),
-            Outcome::Failed | Outcome::Unknown => None,
-        };
-
-        let intended_presence = match f {
-            Function::Add => Some(true),
-            Function::Remove => Some(false),
-            Function::Contains => None,
-            Function::Read => {
-                let read = answer.and_then(|answer| answer.value.as_ref());
-                return read.map_or(Subject::Nothing, |read| Subject::All(self.intern_all(read)));
-            }
-            _ => return Subject::Nothing,
-        };
-        let Some(element) = value else {
-            return Subject::Nothing;
-        };
-
-        let result = answer.and_then(|answer| match answer.result {
-            Some(Value::Bool(result)) => Some(result),
-            _ => None,
-        });
-        let (found, makes) = match (intended_presence, result) {
-            (Some(makes), Some(true)) => (Some(!makes), Some(makes)),
-            // An update that returned `false` found the element as it would have left it.
-            (Some(makes), Some(false)) => (Some(makes), None),
-            (Some(makes), None) => (None, Some(makes)),
-            (None, result) => (result, None),
-        };
-
-        Subject::One(ElementAccess {
-            element: self.intern(element),
-            found,
-            makes,
-        })
+        match operation.input.f {
+            Function::Read => match answer(operation).and_then(|answer| answer.value.as_ref()) {
+                Some(elements) => Subject::All(self.intern_all(elements)),
+                None => Subject::Nothing,
+            },
+            Function::Add | Function::Remove | Function::Contains => match &operation.input.value {
+                Some(element) => Subject::One(element_access(operation, self.intern(element))),
+                None => Subject::Nothing,
+            },
+            _ => Subject::Nothing,
+        }
     }
 
     fn intern(&mut self, element: &Value) -> u32 {
@@ -134,6 +106,36 @@ impl ElementNumbers {
             .iter()
             .map(|element| self.intern(element))
             .collect()
+    }
+}
+
+/// Works out whether an add, a remove or a `contains` found `element` present, and how it left it.
+fn element_access(operation: &Recorded, element: u32) -> ElementAccess {
+    let result = boolean_result(operation);
+    if operation.input.f == Function::Contains {
+        return ElementAccess {
+            element,
+            found: result,
+            makes: None,
+        };
+    }
+
+    // An update returns whether it changed the set. If not, the element was already as intended.
+    let is_add = operation.input.f == Function::Add;
+    let found = result.map(|changed| if changed { !is_add } else { is_add });
+    let may_have_changed = result.unwrap_or(true);
+    ElementAccess {
+        element,
+        found,
+        makes: may_have_changed.then_some(is_add),
+    }
+}
+
+/// The result of an operation that completed with `true` or `false`.
+fn boolean_result(operation: &Recorded) -> Option<bool> {
+    match answer(operation)?.result {
+        Some(Value::Bool(result)) => Some(result),
+        _ => None,
     }
 }
 
@@ -387,7 +389,7 @@ mod tests {
 
     use rand::{Rng, RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;
-    use testimony_core::{Answer, Model, Operation};
+    use testimony_core::{Answer, Call, Model, Operation, Outcome};
     use testimony_history::{ReadOptions, read};
 
     use super::*;

@@ -3,7 +3,7 @@
 use testimony_core::Value;
 
 use super::{NONE, Reads, WholeRead};
-use crate::decide::timeline::{NEVER, Timeline};
+use crate::decide::timeline::{NEVER, Point, Timeline};
 use crate::objects::set::decide::SetOp;
 use crate::objects::set::decide::elements::Elements;
 use crate::objects::set::model::{Set, SetInput, SetOutput};
@@ -65,50 +65,63 @@ impl<'a> Alone<'a> {
         }
     }
 
-    /// Builds an order of all of a set's operations, given when each read of the whole set takes
-    /// effect. Searches each element separately, and merges the results by their linearization
-    /// points.
+    /// Builds a legal order of all of a set's operations, given when each read of the whole set
+    /// takes effect.
     pub(super) fn order(&self, whole_reads: &[WholeRead]) -> SearchAnswer {
         let (event_times, read_times) = moments(self.timeline, whole_reads);
-        let moment_of = |place: u32| event_times.get(place as usize).copied().unwrap_or(NEVER);
-        let mut points: Vec<(u32, u32)> = whole_reads
-            .iter()
-            .zip(&read_times)
-            .map(|(whole_read, &moment)| (moment, whole_read.read))
-            .collect();
+        let mut points = Vec::with_capacity(whole_reads.len());
+        for (whole_read, &time) in whole_reads.iter().zip(&read_times) {
+            points.push(Point {
+                place: time,
+                op: whole_read.read,
+            });
+        }
 
-        // With the whole reads fixed in time, the elements are independent of each other.
-        for (number, element) in (0..).zip(&self.elements) {
-            let spans: Vec<PlaceSpan> = element
-                .members
-                .iter()
-                .map(|&op| PlaceSpan {
-                    op,
-                    from: moment_of(self.timeline.calls[op as usize]),
-                    until: moment_of(self.timeline.returns[op as usize]),
-                })
-                .collect();
-            let reads = self.boundary_reads(number, &spans, whole_reads, &read_times);
-            let (spans, found) = self.search(number, spans, reads);
-            let SearchAnswer::Order(order) = found.answer else {
-                return found.answer;
-            };
-
-            // Each operation gets the earliest moment that keeps the element's order.
-            let mut now = 0;
-            for span in order.into_iter().map(|op| spans[op as usize]) {
-                now = span.from.max(now);
-                let is_whole_read = self.reads.seen(span.op).is_some();
-                if !is_whole_read {
-                    points.push((now, span.op));
-                }
+        // With those reads fixed in time, the elements are independent, so search each alone.
+        for element in 0..narrow(self.elements.len()) {
+            let spans = self.spans_on(element, &event_times);
+            let reads = self.boundary_reads(element, &spans, whole_reads, &read_times);
+            let (sorted_spans, result) = self.search(element, spans, reads);
+            match result.answer {
+                SearchAnswer::Order(order) => self.add_points(&order, &sorted_spans, &mut points),
+                failure => return failure,
             }
         }
 
-        // The sort is stable and the reads were pushed first, so they precede others at their
-        // moment.
-        points.order_by(|&(moment, _)| moment);
-        SearchAnswer::Order(points.into_iter().map(|(_, op)| op).collect())
+        // Merge by time. The sort is stable, so the reads, which were pushed first, win ties.
+        points.order_by(|point| point.place);
+        SearchAnswer::Order(points.into_iter().map(|point| point.op).collect())
+    }
+
+    /// The interval from call to return of each operation on `element`, in `event_times`.
+    fn spans_on(&self, element: u32, event_times: &[u32]) -> Vec<PlaceSpan> {
+        let time_of = |event: u32| event_times.get(event as usize).copied().unwrap_or(NEVER);
+        self.elements[element as usize]
+            .members
+            .iter()
+            .map(|&op| PlaceSpan {
+                op,
+                from: time_of(self.timeline.calls[op as usize]),
+                until: time_of(self.timeline.returns[op as usize]),
+            })
+            .collect()
+    }
+
+    /// Lets each operation on a single element take effect as early as `order` allows.
+    fn add_points(&self, order: &[u32], spans: &[PlaceSpan], points: &mut Vec<Point>) {
+        let mut place = 0;
+        for &index in order {
+            let span = spans[index as usize];
+            place = span.from.max(place);
+            if !self.is_whole_read(span.op) {
+                points.push(Point { place, op: span.op });
+            }
+        }
+    }
+
+    /// Whether `op` returned the whole set.
+    fn is_whole_read(&self, op: u32) -> bool {
+        self.reads.seen(op).is_some()
     }
 
     /// Looks for an element for which there is no order.
@@ -144,11 +157,7 @@ impl<'a> Alone<'a> {
         spans: &[PlaceSpan],
         reads: impl Iterator<Item = PlaceSpan>,
     ) -> Vec<PlaceSpan> {
-        let mut events: Vec<u32> = spans
-            .iter()
-            .flat_map(|span| [span.from, span.until])
-            .collect();
-        events.sort_unstable();
+        let events = sorted_endpoints(spans);
         let mut last_gap = [NONE; 2];
         let is_informative = |read: &PlaceSpan| {
             let after = events.partition_point(|&event| event < read.from);
@@ -161,8 +170,8 @@ impl<'a> Alone<'a> {
         reads.filter(is_informative).collect()
     }
 
-    /// The first and the last of each run of whole reads that agree on an element and have none of
-    /// its events between them.
+    /// Selects the reads of the whole set that matter to one element. Of consecutive reads that
+    /// agree on it, with no call or return of `spans` between them, the first and the last suffice.
     fn boundary_reads(
         &self,
         element: u32,
@@ -170,31 +179,21 @@ impl<'a> Alone<'a> {
         whole_reads: &[WholeRead],
         read_times: &[u32],
     ) -> Vec<PlaceSpan> {
-        let mut events: Vec<u32> = spans
-            .iter()
-            .flat_map(|span| [span.from, span.until])
-            .collect();
-        events.sort_unstable();
-
-        // The reads of one run lie in the same gap between events, and give the same answer.
-        let mut runs = Vec::with_capacity(whole_reads.len());
+        let events = sorted_endpoints(spans);
+        let mut keys = Vec::with_capacity(whole_reads.len());
         for (whole_read, &time) in whole_reads.iter().zip(read_times) {
-            let gap = events.partition_point(|&event| event < time);
-            runs.push((gap, self.saw(whole_read.read, element)));
+            let events_before = events.partition_point(|&event| event < time);
+            keys.push((events_before, self.saw(whole_read.read, element)));
         }
 
-        let mut boundaries = Vec::new();
-        for (at, run) in runs.iter().enumerate() {
-            let is_inner = at > 0 && runs[at - 1] == *run && runs.get(at + 1) == Some(run);
-            if !is_inner {
-                boundaries.push(PlaceSpan {
-                    op: whole_reads[at].read,
-                    from: read_times[at],
-                    until: read_times[at],
-                });
-            }
-        }
-        boundaries
+        (0..keys.len())
+            .filter(|&index| !equals_both_neighbours(&keys, index))
+            .map(|index| PlaceSpan {
+                op: whole_reads[index].read,
+                from: read_times[index],
+                until: read_times[index],
+            })
+            .collect()
     }
 
     fn saw(&self, read: u32, element: u32) -> bool {
@@ -203,16 +202,15 @@ impl<'a> Alone<'a> {
             .is_some_and(|seen| seen[element as usize])
     }
 
-    /// Searches for an order of the operations on one element of a set, together with the `reads`
-    /// of the whole set. A span is an operation with the interval in which it must take effect.
-    /// Also returns the sorted spans, to which the result's numbers refer.
+    /// Searches for a legal order of the operations on one element (`spans`) and the `reads` of the
+    /// whole set. Also returns the merged list, to which the result's indices refer.
     fn search(
         &self,
-        number: u32,
+        element_id: u32,
         mut spans: Vec<PlaceSpan>,
         reads: Vec<PlaceSpan>,
     ) -> (Vec<PlaceSpan>, Found) {
-        let element = &self.elements[number as usize];
+        let element = &self.elements[element_id as usize];
         let Some(value) = element.value else {
             // No operation names this element.
             return (Vec::new(), Found::nothing_to_do());
@@ -220,31 +218,50 @@ impl<'a> Alone<'a> {
 
         spans.extend(reads);
         spans.order_by(|span| span.from);
-        let mut ops: Vec<SetOp> = Vec::with_capacity(spans.len());
-        for span in &spans {
-            // For one element, a whole read only tells whether that element was there.
-            let is_whole_read = self.reads.seen(span.op).is_some();
-            let (input, seen) = if is_whole_read {
-                let was = SetOutput::Was(self.saw(span.op, number));
-                (SetInput::Contains(value.clone()), Some(was))
-            } else {
-                let op = &self.ops[span.op as usize];
-                (op.input.clone(), op.seen.clone())
-            };
-            ops.push(Op {
-                source: span.op,
-                input,
-                seen,
-                called: span.from,
-                returned: (span.until != NEVER).then_some(span.until),
-                after: None,
-            });
-        }
+        let ops: Vec<SetOp> = spans
+            .iter()
+            .map(|&span| self.restrict_to_element(span, element_id, value))
+            .collect();
 
         let initial_element = element.from_start.then(|| value.clone());
-        let found = search(&Set::new(initial_element), &ops, Prunings::ALL, self.limits);
-        (spans, found)
+        let result = search(&Set::new(initial_element), &ops, Prunings::ALL, self.limits);
+        (spans, result)
     }
+
+    /// Restates an operation for one element: a read of the whole set becomes `contains(value)`.
+    fn restrict_to_element(&self, span: PlaceSpan, element_id: u32, value: &Value) -> SetOp {
+        let (input, seen) = if self.is_whole_read(span.op) {
+            let was_present = SetOutput::Was(self.saw(span.op, element_id));
+            (SetInput::Contains(value.clone()), Some(was_present))
+        } else {
+            let op = &self.ops[span.op as usize];
+            (op.input.clone(), op.seen.clone())
+        };
+        Op {
+            source: span.op,
+            input,
+            seen,
+            called: span.from,
+            returned: (span.until != NEVER).then_some(span.until),
+            after: None,
+        }
+    }
+}
+
+/// The starts and the ends of all `spans`, sorted.
+fn sorted_endpoints(spans: &[PlaceSpan]) -> Vec<u32> {
+    let mut times: Vec<u32> = spans
+        .iter()
+        .flat_map(|span| [span.from, span.until])
+        .collect();
+    times.sort_unstable();
+    times
+}
+
+/// Whether the item at `index` lies between two that are equal to it.
+fn equals_both_neighbours<T: PartialEq>(items: &[T], index: usize) -> bool {
+    let item = &items[index];
+    index > 0 && items[index - 1] == *item && items.get(index + 1) == Some(item)
 }
 
 /// Numbers the events and the whole reads on one time scale, and returns the times of each.

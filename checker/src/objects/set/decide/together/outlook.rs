@@ -72,59 +72,79 @@ pub(super) struct Outlooks {
 }
 
 impl Outlooks {
-    /// Records, for each element, which operations on it are open after each of its calls and
-    /// returns, and where the updates that can remove or add it are called. `None` if an element
-    /// has too many open or unknown operations.
+    /// Indexes a set's history by element: when its updates are called, and which operations are
+    /// open after each event. `None` if an element has too many open or unknown operations.
     pub(super) fn new(ops: &[SetOp], elements: &Elements<'_>, timeline: &Timeline) -> Option<Self> {
-        let mut outlooks = Outlooks {
-            known: Interner::new(),
-            open_by_event: vec![vec![OpenAfterEvent::default()]; elements.count()],
-            update_calls: vec![Default::default(); elements.count()],
-            next_outlook_cache: FxHashMap::default(),
-            narrowing_cache: FxHashMap::default(),
-            looked: 0,
-            too_many: false,
-        };
-
-        let mut slots = vec![NONE; ops.len()];
+        let mut index = Self::without_events(elements.count());
+        let mut slot_by_op = vec![NONE; ops.len()];
         for (place, &event) in (0..).zip(&timeline.events) {
             let (Event::Call(op) | Event::Return(op)) = event;
             let Some(element) = elements.element_of(op) else {
                 continue;
             };
+
             let effect = elements::effect(&ops[op as usize]);
-
-            if let Event::Call(_) = event
-                && let SetEffect::Changed(leaves_present)
-                | SetEffect::Made(leaves_present)
-                | SetEffect::MayHaveMade(leaves_present) = effect
-            {
-                let [remove_calls, add_calls] = &mut outlooks.update_calls[element as usize];
-                if leaves_present {
-                    add_calls.push(place);
-                } else {
-                    remove_calls.push(place);
-                }
+            if let Event::Call(_) = event {
+                index.record_call_if_update(element, effect, place);
             }
-
-            // Derive the operations that are open after this event from those before it.
-            let open_by_event = &mut outlooks.open_by_event[element as usize];
-            let mut after_event = open_by_event[open_by_event.len() - 1].clone();
-            after_event.returned = None;
-            match (event, effect) {
-                (_, SetEffect::Nothing | SetEffect::Nonsense) => {}
-                (Event::Call(_), SetEffect::MayHaveMade(leaves_present)) => {
-                    after_event.count_unknown_update(leaves_present)?;
-                }
-                (Event::Call(op), _) => {
-                    let end = timeline.returns[op as usize];
-                    slots[op as usize] = after_event.open_in_free_slot(effect, end)?;
-                }
-                (Event::Return(op), _) => after_event.close(slots[op as usize]),
-            }
-            open_by_event.push(after_event);
+            index.record_open_operations(element, event, effect, timeline, &mut slot_by_op)?;
         }
-        Some(outlooks)
+        Some(index)
+    }
+
+    /// Creates the tables for elements on which nothing has been called yet.
+    fn without_events(element_count: usize) -> Self {
+        Outlooks {
+            known: Interner::new(),
+            open_by_event: vec![vec![OpenAfterEvent::default()]; element_count],
+            update_calls: vec![Default::default(); element_count],
+            next_outlook_cache: FxHashMap::default(),
+            narrowing_cache: FxHashMap::default(),
+            looked: 0,
+            too_many: false,
+        }
+    }
+
+    /// Records the `place` of a call on the timeline, if the call can add or remove `element`.
+    fn record_call_if_update(&mut self, element: u32, effect: SetEffect, place: u32) {
+        if let SetEffect::Changed(is_add)
+        | SetEffect::Made(is_add)
+        | SetEffect::MayHaveMade(is_add) = effect
+        {
+            let [remove_calls, add_calls] = &mut self.update_calls[element as usize];
+            if is_add {
+                add_calls.push(place);
+            } else {
+                remove_calls.push(place);
+            }
+        }
+    }
+
+    /// Records which operations on `element` are open after `event`. `None` if there are too many.
+    fn record_open_operations(
+        &mut self,
+        element: u32,
+        event: Event,
+        effect: SetEffect,
+        timeline: &Timeline,
+        slot_by_op: &mut [u32],
+    ) -> Option<()> {
+        let snapshots = &mut self.open_by_event[element as usize];
+        let mut open = snapshots[snapshots.len() - 1].clone();
+        open.returned = None;
+        match (event, effect) {
+            (_, SetEffect::Nothing | SetEffect::Nonsense) => {}
+            (Event::Call(_), SetEffect::MayHaveMade(is_add)) => {
+                open.count_unknown_update(is_add)?;
+            }
+            (Event::Call(op), _) => {
+                let end = timeline.returns[op as usize];
+                slot_by_op[op as usize] = open.open_in_free_slot(effect, end)?;
+            }
+            (Event::Return(op), _) => open.close(slot_by_op[op as usize]),
+        }
+        snapshots.push(open);
+        Some(())
     }
 
     /// The outlook of an element before all of its events.
