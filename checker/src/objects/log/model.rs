@@ -261,45 +261,24 @@ impl Model for Log {
         )
     }
 
-    /// Returns the log after a call with the answer `seen`, or `None` if that answer is impossible
-    /// in `state`. `seen` is `None` if the outcome is unknown.
+    /// Applies one call to an append-only log, and returns the log afterwards.
+    ///
+    /// Returns `None` if a correct log cannot have given `answer`. A call without an answer, such
+    /// as one that timed out, is always legal.
     fn step(
         &self,
         state: &LogState,
         input: &LogInput,
-        seen: Option<&LogOutput>,
+        answer: Option<&LogOutput>,
     ) -> Option<LogState> {
-        let unchanged_if = |legal: bool| legal.then(|| state.clone());
-        match (input, seen) {
-            (LogInput::Append(element), None | Some(LogOutput::Done)) => {
-                Some(self.representative(state.appended(element.clone())))
-            }
-            (LogInput::Append(element), Some(LogOutput::Offset(offset))) => {
-                if state.length() != *offset {
-                    return None;
-                }
-                Some(self.representative(state.appended(element.clone())))
-            }
-
-            // A read leaves the log as it is. Past the end, it finds null.
-            (LogInput::Read | LogInput::ReadAt(_), None) => Some(state.clone()),
-            (LogInput::Read, Some(LogOutput::Elements(elements))) => {
-                unchanged_if(state.equals(elements))
-            }
-            (LogInput::ReadAt(offset), Some(LogOutput::Element(element))) => {
-                unchanged_if(state.at(*offset).unwrap_or(&Value::Null) == element)
-            }
-
-            // The answer does not fit the kind of call.
-            (LogInput::Append(_), Some(LogOutput::Elements(_) | LogOutput::Element(_)))
-            | (
-                LogInput::Read,
-                Some(LogOutput::Done | LogOutput::Offset(_) | LogOutput::Element(_)),
-            )
-            | (
-                LogInput::ReadAt(_),
-                Some(LogOutput::Done | LogOutput::Offset(_) | LogOutput::Elements(_)),
-            ) => None,
+        if let Some(answer) = answer
+            && !is_correct_answer(state, input, answer)
+        {
+            return None;
+        }
+        match input {
+            LogInput::Append(element) => Some(self.representative(state.appended(element.clone()))),
+            LogInput::Read | LogInput::ReadAt(_) => Some(state.clone()),
         }
     }
 
@@ -333,6 +312,21 @@ impl Model for Log {
             + state.last.as_ref().map_or(0, |node| {
                 32 + size_of::<LogNode>() + owned_bytes(&node.element)
             })
+    }
+}
+
+/// Whether `log` may give `answer` to the call `input`.
+fn is_correct_answer(log: &LogState, input: &LogInput, answer: &LogOutput) -> bool {
+    match (input, answer) {
+        (LogInput::Append(_), LogOutput::Done) => true,
+        (LogInput::Append(_), LogOutput::Offset(offset)) => log.length() == *offset,
+        (LogInput::Read, LogOutput::Elements(elements)) => log.equals(elements),
+        (LogInput::ReadAt(offset), LogOutput::Element(element)) => {
+            // A read past the end finds null.
+            log.at(*offset).unwrap_or(&Value::Null) == element
+        }
+        // The answer does not fit the kind of call.
+        (LogInput::Append(_) | LogInput::Read | LogInput::ReadAt(_), _) => false,
     }
 }
 

@@ -72,84 +72,30 @@ impl MutexAnomaly {
         }
     }
 
-    /// Describes the anomaly in one sentence. `words` gives the phrases for an operation, given its
-    /// number; its `deed` is a phrase such as "p1 acquired the mutex".
+    /// Describes the anomaly in one sentence, such as "p2 released the mutex at 0.200 s, but p2 had
+    /// never acquired it". `words` looks up the phrases that describe an operation.
     fn headline<'a>(self, words: impl Fn(usize) -> Words<'a>) -> String {
-        // Each `Words` holds a single operation, which has the number 0.
-        const OP: usize = 0;
-
         match self {
-            MutexAnomaly::HeldTwice(first, second)
-                if words(first.grant).process(OP) == words(second.grant).process(OP) =>
-            {
-                let first = words(first.grant);
-                let second = words(second.grant);
-                format!(
-                    "{} {}, but already held it: {} had acquired it {} and had not released it",
-                    second.deed(OP),
-                    second.returned(OP),
-                    first.process(OP),
-                    first.returned(OP)
-                )
-            }
-
             MutexAnomaly::HeldTwice(first, second) => {
-                let until = match first.release {
-                    Some(release) => {
-                        format!("did not call release before {}", words(release).began(OP))
-                    }
-                    None => "had not released it".to_owned(),
-                };
-                let first = words(first.grant);
-                let second = words(second.grant);
-                format!(
-                    "{} {}, but {} held it: {2} had acquired it {} and {until}",
-                    second.deed(OP),
-                    second.returned(OP),
-                    first.process(OP),
-                    first.returned(OP)
-                )
+                let first_grant = words(first.grant);
+                let second_grant = words(second.grant);
+                if first_grant.process(ONLY_OP) == second_grant.process(ONLY_OP) {
+                    describe_repeated_acquire(&first_grant, &second_grant)
+                } else {
+                    let first_release = first.release.map(&words);
+                    describe_two_holders(&first_grant, first_release.as_ref(), &second_grant)
+                }
             }
-
             MutexAnomaly::StaleToken(first, second) => {
-                let first = words(first.grant);
-                let second = words(second.grant);
-                format!(
-                    "{}, but {} {}, and tokens must increase",
-                    second.deed_at(OP),
-                    first.deed(OP),
-                    first.returned(OP)
-                )
+                describe_stale_token(&words(first.grant), &words(second.grant))
             }
-
             MutexAnomaly::NotHeld { release, since } => {
-                let release = words(release);
-                let because = match since {
-                    Some(since) => format!(
-                        "already released it {} and not acquired it since",
-                        words(since).returned(OP)
-                    ),
-                    None => "never acquired it".to_owned(),
-                };
-                format!(
-                    "{}, but {} had {because}",
-                    release.deed_at(OP),
-                    release.process(OP)
-                )
+                let previous_release = since.map(&words);
+                describe_release_without_hold(&words(release), previous_release.as_ref())
             }
-
             MutexAnomaly::NotBusy { refusal, since } => {
-                let last_holder = match since {
-                    Some(since) => {
-                        let holder = words(since).process(OP);
-                        format!(": the last holder, {holder}, had released it")
-                    }
-                    None => String::new(),
-                };
-                format!(
-                    "{}, but no process can have held it{last_holder}",
-                    words(refusal).deed_at(OP)
-                )
+                let previous_release = since.map(&words);
+                describe_needless_refusal(&words(refusal), previous_release.as_ref())
             }
         }
     }
@@ -183,6 +129,83 @@ impl MutexAnomaly {
         }
         Some(explanation)
     }
+}
+
+/// The number of the operation in a [`Words`] that describes only one.
+const ONLY_OP: usize = 0;
+
+/// Says that a process acquired the mutex while it already held it.
+fn describe_repeated_acquire(first_grant: &Words<'_>, second_grant: &Words<'_>) -> String {
+    format!(
+        "{} {}, but already held it: {} had acquired it {} and had not released it",
+        second_grant.deed(ONLY_OP),
+        second_grant.returned(ONLY_OP),
+        first_grant.process(ONLY_OP),
+        first_grant.returned(ONLY_OP)
+    )
+}
+
+/// Says that a process acquired the mutex while another one held it.
+fn describe_two_holders(
+    first_grant: &Words<'_>,
+    first_release: Option<&Words<'_>>,
+    second_grant: &Words<'_>,
+) -> String {
+    let holder = first_grant.process(ONLY_OP);
+    let still_held = match first_release {
+        Some(release) => format!("did not call release before {}", release.began(ONLY_OP)),
+        None => "had not released it".to_owned(),
+    };
+    format!(
+        "{} {}, but {holder} held it: {holder} had acquired it {} and {still_held}",
+        second_grant.deed(ONLY_OP),
+        second_grant.returned(ONLY_OP),
+        first_grant.returned(ONLY_OP)
+    )
+}
+
+/// Says that the fencing token of the second grant does not exceed that of the first.
+fn describe_stale_token(first_grant: &Words<'_>, second_grant: &Words<'_>) -> String {
+    format!(
+        "{}, but {} {}, and tokens must increase",
+        second_grant.deed_at(ONLY_OP),
+        first_grant.deed(ONLY_OP),
+        first_grant.returned(ONLY_OP)
+    )
+}
+
+/// Says that a process released the mutex although it did not hold it.
+fn describe_release_without_hold(
+    release: &Words<'_>,
+    previous_release: Option<&Words<'_>>,
+) -> String {
+    let reason = match previous_release {
+        Some(previous) => format!(
+            "already released it {} and not acquired it since",
+            previous.returned(ONLY_OP)
+        ),
+        None => "never acquired it".to_owned(),
+    };
+    format!(
+        "{}, but {} had {reason}",
+        release.deed_at(ONLY_OP),
+        release.process(ONLY_OP)
+    )
+}
+
+/// Says that an acquire was refused although the mutex was free.
+fn describe_needless_refusal(refusal: &Words<'_>, previous_release: Option<&Words<'_>>) -> String {
+    let last_holder = match previous_release {
+        Some(release) => {
+            let holder = release.process(ONLY_OP);
+            format!(": the last holder, {holder}, had released it")
+        }
+        None => String::new(),
+    };
+    format!(
+        "{}, but no process can have held it{last_holder}",
+        refusal.deed_at(ONLY_OP)
+    )
 }
 
 #[cfg(test)]

@@ -56,60 +56,61 @@ impl Model for Mutex {
         MutexState::default()
     }
 
-    /// Returns the mutex's state after a call with the answer `seen`, or `None` if that answer is
-    /// impossible in `state`. If `seen` is `None`, the outcome is unknown, and the call succeeds if
-    /// it can.
+    /// Applies one call to the mutex, and returns its state afterwards. Returns `None` if a correct
+    /// mutex cannot have given `answer`.
     #[inline]
     fn step(
         &self,
         state: &MutexState,
         input: &MutexInput,
-        seen: Option<&MutexOutput>,
+        answer: Option<&MutexOutput>,
     ) -> Option<MutexState> {
-        let held_by = |process, token| MutexState {
-            holder: Some(process),
-            token,
-        };
-
-        match (*input, seen) {
-            (MutexInput::Acquire { process }, None) => Some(if state.holder.is_none() {
-                held_by(process, state.token)
-            } else {
-                *state
-            }),
-            (MutexInput::Acquire { process }, Some(MutexOutput::Granted(token))) => {
-                // A fencing token must exceed all earlier ones.
-                let is_token_valid = token.is_none() || *token > state.token;
-                if state.holder.is_some() || !is_token_valid {
-                    return None;
-                }
-                Some(held_by(process, token.or(state.token)))
-            }
-            (MutexInput::Acquire { .. }, Some(MutexOutput::Refused)) => {
-                state.holder.is_some().then_some(*state)
-            }
-
-            (MutexInput::Release { process }, None | Some(MutexOutput::Released)) => {
-                if state.holder == Some(process) {
-                    Some(MutexState {
-                        holder: None,
-                        token: state.token,
-                    })
-                } else if seen.is_none() {
-                    // Only the holder can release, so this call of unknown outcome did nothing.
-                    Some(*state)
-                } else {
-                    None
-                }
-            }
-
-            // The answer does not fit the kind of call.
-            (MutexInput::Acquire { .. } | MutexInput::Release { .. }, Some(_)) => None,
+        // A call without an answer succeeds if it can, and otherwise changes nothing.
+        match *input {
+            MutexInput::Acquire { process } => match answer {
+                None => state.acquired_by(process, None).or(Some(*state)),
+                Some(MutexOutput::Granted(token)) => state.acquired_by(process, *token),
+                Some(MutexOutput::Refused) if state.holder.is_some() => Some(*state),
+                Some(MutexOutput::Refused | MutexOutput::Released) => None,
+            },
+            MutexInput::Release { process } => match answer {
+                None => state.released_by(process).or(Some(*state)),
+                Some(MutexOutput::Released) => state.released_by(process),
+                Some(MutexOutput::Granted(_) | MutexOutput::Refused) => None,
+            },
         }
     }
 
     fn is_pure(&self, _input: &MutexInput, seen: Option<&MutexOutput>) -> bool {
         seen == Some(&MutexOutput::Refused)
+    }
+}
+
+impl MutexState {
+    /// The state after `process` has acquired the mutex. Returns `None` if the mutex is held, or
+    /// if the fencing token does not exceed all earlier ones.
+    #[inline]
+    fn acquired_by(self, process: u64, token: Option<i64>) -> Option<Self> {
+        let is_token_stale = token.is_some() && token <= self.token;
+        if self.holder.is_some() || is_token_stale {
+            return None;
+        }
+        Some(MutexState {
+            holder: Some(process),
+            token: token.or(self.token),
+        })
+    }
+
+    /// The state after `process` has released the mutex, or `None` if it is not the holder.
+    #[inline]
+    fn released_by(self, process: u64) -> Option<Self> {
+        if self.holder != Some(process) {
+            return None;
+        }
+        Some(MutexState {
+            holder: None,
+            token: self.token,
+        })
     }
 }
 

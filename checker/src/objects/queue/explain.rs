@@ -17,117 +17,157 @@ use crate::spec::values::canonical;
 const OTHER_TURNS: &str =
     "What was enqueued before these values was dequeued before them, and what came later, later.";
 
-/// Explains a queue's counterexample by a dequeue whose answer is impossible, and the operations on
-/// the values that make it so. `None` if it shows no such anomaly.
-pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
-    let operations = links_as_positions(scene.operations);
-    let anomaly = anomaly(scene.initial_elements(), &operations)?;
-    let dequeue = scene.index_of(&operations[anomaly.dequeue as usize])?;
+/// Explains to the user why a correct FIFO queue cannot have produced `history`, for example:
+/// "p2 dequeued 2 from the queue at 0.400 s, but 1 was ahead of it".
+///
+/// Returns `None` if no single dequeue can be blamed.
+pub(super) fn explain(history: &Scene<'_>) -> Option<Explanation> {
+    let operations = links_as_positions(history.operations);
+    let blamed = find_impossible_dequeue(history, &operations)?;
+    let headline = write_headline(history, &operations, &blamed)?;
+    let evidence = collect_evidence(history, &blamed);
+    let mut explanation = history.explanation(headline, &evidence);
 
-    // These dequeues of unknown outcome may have taken a value before the blamed one.
-    let mut unknown_dequeues = scene.possible_calls(&Function::Dequeue);
-    unknown_dequeues.retain(|&op| scene.answer(op).is_none() && !scene.precedes(dequeue, op));
-
-    // An excerpt is a counterexample that lacks some operations on its values.
-    let is_excerpt = is_excerpt(scene);
-    let because = describe_cause(
-        scene,
-        &operations,
-        &anomaly,
-        is_excerpt,
-        !unknown_dequeues.is_empty(),
-    )?;
-    let elements = anomaly.elements(scene.initial_elements(), &operations);
-    let later_dequeue_clause = if anomaly.cause == Cause::Surplus || is_excerpt {
-        String::new()
-    } else {
-        describe_later_dequeue(scene, dequeue, &elements).unwrap_or_default()
-    };
-    let headline = format!(
-        "{}, {because}{later_dequeue_clause}",
-        scene.describe_with_time(dequeue)
-    );
-
-    let mut involved: Vec<usize> = elements
-        .iter()
-        .flat_map(|value| operations_on(scene, value))
-        .chain([dequeue])
-        .collect();
-    if anomaly.values.len() > 1 {
-        involved.extend(unknown_dequeues);
+    // If a value jumped the queue, show the two operations that must each precede the other.
+    if blamed.anomaly.cause == Cause::Overtook {
+        let overtaken_value = &blamed.involved_values[0];
+        let late =
+            operations_on(history, overtaken_value).find(|&op| history.precedes(blamed.op, op));
+        explanation.cycle = late.and_then(|late| history.cycle(blamed.op, late));
     }
 
-    let mut explanation = scene.explanation(headline, &involved);
-    if anomaly.cause == Cause::Overtook {
-        let late = operations_on(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
-        explanation.cycle = late.and_then(|late| scene.cycle(dequeue, late));
-    }
-    if is_excerpt && explanation.sentences.len() > 1 && anomaly.cause != Cause::NotEmpty {
-        explanation.sentences.insert(0, OTHER_TURNS.to_owned());
-    }
+    add_note_on_omitted_operations(&mut explanation, &blamed);
     Some(explanation)
 }
 
-/// Writes the second half of the headline, which says why the blamed dequeue is impossible: "but 3
-/// was ahead of it". `has_unknown_dequeue` says that a dequeue of unknown outcome may have come
-/// before it.
-fn describe_cause(
+/// A dequeue whose answer is impossible, with the facts that explain why.
+struct BlamedDequeue {
+    /// The dequeue's index in the counterexample.
+    op: usize,
+    anomaly: QueueAnomaly,
+    involved_values: Vec<Value>,
+    /// The dequeues of unknown outcome that may have taken a value before this one.
+    unknown_dequeues: Vec<usize>,
+    /// Whether the counterexample lacks some operations on its values.
+    is_excerpt: bool,
+}
+
+/// Finds a dequeue whose answer no order of `operations` explains.
+fn find_impossible_dequeue(scene: &Scene<'_>, operations: &[Recorded]) -> Option<BlamedDequeue> {
+    let anomaly = anomaly(scene.initial_elements(), operations)?;
+    let dequeue = scene.index_of(&operations[anomaly.dequeue as usize])?;
+    let mut unknown_dequeues = scene.possible_calls(&Function::Dequeue);
+    unknown_dequeues.retain(|&op| scene.answer(op).is_none() && !scene.precedes(dequeue, op));
+    Some(BlamedDequeue {
+        op: dequeue,
+        involved_values: anomaly.elements(scene.initial_elements(), operations),
+        anomaly,
+        unknown_dequeues,
+        is_excerpt: is_excerpt(scene),
+    })
+}
+
+/// Says what the blamed dequeue returned, and why that is impossible.
+fn write_headline(
     scene: &Scene<'_>,
     operations: &[Recorded],
-    anomaly: &QueueAnomaly,
-    is_excerpt: bool,
-    has_unknown_dequeue: bool,
+    blamed: &BlamedDequeue,
 ) -> Option<String> {
-    let dequeue = scene.index_of(&operations[anomaly.dequeue as usize])?;
+    let why_impossible = if blamed.is_excerpt {
+        describe_cause_in_excerpt(scene, blamed)?
+    } else if blamed.anomaly.cause == Cause::Surplus {
+        describe_surplus(scene, blamed.op)?
+    } else {
+        let cause = describe_values_ahead(scene, operations, blamed)?;
+        let proof = describe_later_dequeue(scene, blamed.op, &blamed.involved_values);
+        format!("{cause}{}", proof.unwrap_or_default())
+    };
+    let what_happened = scene.describe_with_time(blamed.op);
+    Some(format!("{what_happened}, {why_impossible}"))
+}
 
-    // An excerpt lacks operations on its values, so its sentence does not say how they entered.
-    if is_excerpt {
-        return Some(match anomaly.cause {
-            Cause::Surplus => why_not_its_turn(
-                scene,
-                transferred_value(&scene.operations[dequeue])?,
-                dequeue,
-            ),
-            Cause::NotEmpty => "but in every order of the others a value was inside".to_owned(),
-            _ => "but in every order of the others it was the turn of another value".to_owned(),
-        });
+/// Lists the operations that show the blamed dequeue to be impossible.
+fn collect_evidence(scene: &Scene<'_>, blamed: &BlamedDequeue) -> Vec<usize> {
+    let mut evidence = Vec::new();
+    for value in &blamed.involved_values {
+        evidence.extend(operations_on(scene, value));
     }
+    evidence.push(blamed.op);
 
-    let values = anomaly
-        .values
-        .iter()
-        .filter_map(|entry| entry.value(scene.initial_elements(), operations))
-        .map(short)
-        .collect::<Vec<_>>()
-        .join(", ");
-    let because = match (anomaly.cause, &anomaly.values[..]) {
-        (Cause::Surplus, _) => describe_surplus(scene, dequeue)?,
-        (Cause::Overtook, &[ahead]) => format!(
-            "but {values} was ahead of it: {}, {NOT_DEQUEUED_CLAUSE}",
-            describe_arrival(scene, operations, ahead)?
-        ),
-        (Cause::NotEmpty, &[inside]) => {
-            format!(
-                "but {values} was inside: {}, {NOT_DEQUEUED_CLAUSE}",
-                describe_arrival(scene, operations, inside)?
-            )
+    // If several values were ahead, the user may suspect that dequeues of unknown outcome took
+    // them. List those too, to show that there were not enough.
+    if blamed.anomaly.values.len() > 1 {
+        evidence.extend_from_slice(&blamed.unknown_dequeues);
+    }
+    evidence
+}
+
+/// Says why the omitted operations do not matter, if an excerpt argues by the order of values.
+fn add_note_on_omitted_operations(explanation: &mut Explanation, blamed: &BlamedDequeue) {
+    let is_about_order = blamed.anomaly.cause != Cause::NotEmpty;
+    if blamed.is_excerpt && is_about_order && explanation.sentences.len() > 1 {
+        explanation.sentences.insert(0, OTHER_TURNS.to_owned());
+    }
+}
+
+/// Says why the blamed dequeue is impossible, but not how the values entered the queue, because an
+/// excerpt lacks some operations on them.
+fn describe_cause_in_excerpt(scene: &Scene<'_>, blamed: &BlamedDequeue) -> Option<String> {
+    Some(match blamed.anomaly.cause {
+        Cause::Surplus => {
+            let value = transferred_value(&scene.operations[blamed.op])?;
+            why_not_its_turn(scene, value, blamed.op)
         }
-        (Cause::NotEmpty, _) => format!(
-            "but at every moment until {} one of {values} was inside{}",
-            scene.words.ended(dequeue),
-            if has_unknown_dequeue {
-                ": too few dequeues can have taken them"
-            } else {
-                ""
-            }
-        ),
-        (_, lost) => format!(
+        Cause::NotEmpty => "but in every order of the others a value was inside".to_owned(),
+        _ => "but in every order of the others it was the turn of another value".to_owned(),
+    })
+}
+
+/// Says which values should have left the queue before the blamed dequeue, for example: "but 3 was
+/// ahead of it".
+fn describe_values_ahead(
+    scene: &Scene<'_>,
+    operations: &[Recorded],
+    blamed: &BlamedDequeue,
+) -> Option<String> {
+    let ahead = &blamed.anomaly.values;
+    let values = list_values(scene, operations, ahead);
+    Some(match blamed.anomaly.cause {
+        Cause::Overtook if ahead.len() == 1 => {
+            let arrival = describe_arrival(scene, operations, ahead[0])?;
+            format!("but {values} was ahead of it: {arrival}, {NOT_DEQUEUED_CLAUSE}")
+        }
+        Cause::NotEmpty if ahead.len() == 1 => {
+            let arrival = describe_arrival(scene, operations, ahead[0])?;
+            format!("but {values} was inside: {arrival}, {NOT_DEQUEUED_CLAUSE}")
+        }
+        Cause::NotEmpty => describe_never_empty(scene, blamed, &values),
+        _ => format!(
             "but {values} had to leave the queue by then, \
              and other dequeues can have taken at most {} of them",
-            lost.len() - 1
+            ahead.len() - 1
         ),
-    };
-    Some(because)
+    })
+}
+
+/// Lists the values of `arrivals`, as in "1, 2".
+fn list_values(scene: &Scene<'_>, operations: &[Recorded], arrivals: &[Arrival]) -> String {
+    arrivals
+        .iter()
+        .filter_map(|arrival| arrival.value(scene.initial_elements(), operations))
+        .map(short)
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+/// Says that the queue held at least one of `values` throughout the blamed dequeue.
+fn describe_never_empty(scene: &Scene<'_>, blamed: &BlamedDequeue, values: &str) -> String {
+    let end_time = scene.words.ended(blamed.op);
+    let mut clause = format!("but at every moment until {end_time} one of {values} was inside");
+    if !blamed.unknown_dequeues.is_empty() {
+        clause.push_str(": too few dequeues can have taken them");
+    }
+    clause
 }
 
 /// A clause that says how a value came into the queue.
@@ -176,42 +216,51 @@ fn operations_on(scene: &Scene<'_>, value: &Value) -> impl Iterator<Item = usize
         .filter(move |&op| transferred_value(&scene.operations[op]).map(canonical) == value)
 }
 
-/// Writes the clause that says why no copy was left of the value that `dequeue` returned: it was
-/// never enqueued in time, or other dequeues took all copies.
+/// Says why the queue had no copy of the value that `dequeue` returned: it was not enqueued in
+/// time, or other dequeues took all copies.
 fn describe_surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
     let value = transferred_value(&scene.operations[dequeue])?;
 
-    // Operations that began after the dequeue had returned can neither supply nor take its copy.
-    let (later, others): (Vec<usize>, Vec<usize>) = operations_on(scene, value)
-        .filter(|&op| op != dequeue)
-        .partition(|&op| scene.precedes(dequeue, op));
-    let is_enqueue = |op: &usize| scene.operations[*op].input.f == Function::Enqueue;
-    let (enqueues, dequeues): (Vec<usize>, Vec<usize>) = others.into_iter().partition(is_enqueue);
-
+    // Ignore what began after the dequeue had returned, since it cannot supply or take its copy.
+    let (enqueues, other_dequeues): (Vec<usize>, Vec<usize>) = operations_on(scene, value)
+        .filter(|&op| op != dequeue && !scene.precedes(dequeue, op))
+        .partition(|&op| is_enqueue(scene, op));
     let copies = enqueues.len() + scene.initial_copies(value);
-    Some(match (copies, &dequeues[..]) {
-        (0, _) => {
-            let when = match later.into_iter().find(is_enqueue) {
-                Some(enqueue) => {
-                    let began = scene.words.began(enqueue);
-                    let ended = scene.words.ended(dequeue);
-                    format!("before {began}, and the dequeue returned at {ended}")
-                }
-                None => scene.words.by_then().to_owned(),
-            };
-            format!("but no process can have enqueued {} {when}", short(value))
-        }
-        (1, &[other]) => format!(
+
+    if copies == 0 {
+        return Some(describe_missing_enqueue(scene, dequeue, value));
+    }
+    Some(match other_dequeues[..] {
+        [other] if copies == 1 => format!(
             "but {} dequeued it too {}, and it had been in the queue only once",
             scene.words.process(other),
             scene.words.returned(other)
         ),
         _ => format!(
             "but other dequeues took it {}, and it had been in the queue at most {}",
-            times(dequeues.len()),
+            times(other_dequeues.len()),
             times(copies)
         ),
     })
+}
+
+/// Says that `value` was enqueued only after `dequeue` had returned it, or not at all.
+fn describe_missing_enqueue(scene: &Scene<'_>, dequeue: usize, value: &Value) -> String {
+    let late_enqueue = operations_on(scene, value)
+        .find(|&op| is_enqueue(scene, op) && scene.precedes(dequeue, op));
+    let when = match late_enqueue {
+        Some(enqueue) => {
+            let began = scene.words.began(enqueue);
+            let ended = scene.words.ended(dequeue);
+            format!("before {began}, and the dequeue returned at {ended}")
+        }
+        None => scene.words.by_then().to_owned(),
+    };
+    format!("but no process can have enqueued {} {when}", short(value))
+}
+
+fn is_enqueue(scene: &Scene<'_>, op: usize) -> bool {
+    scene.operations[op].input.f == Function::Enqueue
 }
 
 /// Whether a copy of `value` can have been anywhere in the queue for the dequeue `op`.

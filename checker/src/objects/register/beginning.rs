@@ -26,50 +26,58 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     from_found(operations, may_have_found).into()
 }
 
-/// Guesses the initial value of a register or a map's key. The first operation to return that
-/// reveals or overwrites the value bounds the search: only operations called by then can have seen
-/// the initial value. Their adds and appends are undone in every combination.
+/// Guesses what a register or a map's key held before the recording began. For example, if a read
+/// saw 7 during an add of 2, the guesses include 7 and 5.
 fn from_found(operations: &[&Recorded], observed_value: fn(&Recorded) -> Option<Value>) -> Guesses {
-    let end = operations
-        .iter()
-        .find(|op| answer(op).is_some() && (value_found(op).is_some() || changes_cell(op)))
-        .and_then(|op| op.returned)
-        .unwrap_or(Position::MAX);
-    let early_operations = || operations.iter().filter(|op| op.called <= end);
-    let observed: Vec<Value> = early_operations()
-        .filter_map(|op| observed_value(op))
-        .collect();
+    // Ignore what was called after the value had been revealed or overwritten: it tells no more.
+    let cutoff = when_revealed_or_overwritten(operations).unwrap_or(Position::MAX);
+    let early_operations = || operations.iter().copied().filter(|op| op.called <= cutoff);
+    let observed: Vec<Value> = early_operations().filter_map(observed_value).collect();
 
-    // An observed number may include any subset of the adds.
-    let possible_sums = subset_sums(early_operations().filter_map(|op| added(op)));
-    let mut initial_numbers = Vec::new();
-    for value in &observed {
-        if let Value::Int(number) = value {
-            for sum in &possible_sums {
-                initial_numbers.push(Value::Int(number.saturating_sub(*sum)));
-            }
-        }
-    }
-
-    // An observed text may end with any of the appends.
-    let appended = sorted_once(early_operations().filter_map(|op| appended(op)));
-    let mut values = strip_appended_suffixes(observed, &appended);
+    // An observed value may include any of the adds and appends, so undo every combination.
+    let possible_sums = subset_sums(early_operations().filter_map(added));
+    let initial_numbers = subtract_each_sum(&observed, &possible_sums);
+    let suffixes = sorted_once(early_operations().filter_map(appended));
+    let mut values = strip_appended_suffixes(observed, &suffixes);
     values.extend(initial_numbers);
 
-    // Placeholders stand for an initial value that no answer reveals.
+    // Add placeholders, because the initial value may be one that no answer reveals.
     values.push(Value::str(PLACEHOLDER));
-    if possible_sums.len() > 1 {
+    let has_adds = possible_sums.len() > 1;
+    if has_adds {
         values.push(Value::Int(SOME_NUMBER));
     }
 
-    let was_empty = early_operations().any(|op| {
-        let seen = answer(op).and_then(|answer| answer.value.as_ref());
-        op.input.f == Function::Read && seen == Some(&Value::Null)
-    });
     Guesses {
-        was_empty,
+        was_empty: early_operations().any(is_read_of_null),
         ..Guesses::all(values)
     }
+}
+
+/// The return of the first completed operation that reveals or overwrites the register's value.
+fn when_revealed_or_overwritten(operations: &[&Recorded]) -> Option<Position> {
+    let mut completed = operations.iter().filter(|op| answer(op).is_some());
+    let first = completed.find(|op| value_found(op).is_some() || changes_cell(op))?;
+    first.returned
+}
+
+/// Subtracts each of `sums` from each number among `values`.
+fn subtract_each_sum(values: &[Value], sums: &[i64]) -> Vec<Value> {
+    let mut differences = Vec::new();
+    for value in values {
+        if let Value::Int(number) = value {
+            for sum in sums {
+                differences.push(Value::Int(number.saturating_sub(*sum)));
+            }
+        }
+    }
+    differences
+}
+
+/// Whether `op` is a read that found no value.
+fn is_read_of_null(op: &Recorded) -> bool {
+    let seen = answer(op).and_then(|answer| answer.value.as_ref());
+    op.input.f == Function::Read && seen == Some(&Value::Null)
 }
 
 /// The subset sums of these numbers. A list longer than [`MOST_GUESSES`] means that there are too

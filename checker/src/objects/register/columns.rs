@@ -14,11 +14,10 @@ use crate::decide::keys::Keys;
 use crate::parallel;
 use crate::spec::partition::narrow;
 
-/// Builds the zones of all registers in parallel. `initial` is the value that registers start with,
-/// or `None` if that value occurs nowhere in the history. O(n).
+/// Computes the zone of each value of each register: the time between the first return and the last
+/// call of the operations that wrote or saw it. O(n).
 ///
-/// The zone of a value lies between the first return and the last call of the operations that wrote
-/// or saw it. A register that is not covered is left to other algorithms.
+/// `initial` is the value that registers start with, or `None` if it occurs nowhere in the history.
 pub(crate) fn zones(
     history: &CompactHistory,
     keys: &Keys,
@@ -26,32 +25,35 @@ pub(crate) fn zones(
     threads: usize,
 ) -> Zones {
     let mut zones = Zones::new(keys.len(), history.values().len(), history.len());
+    exclude_keys_with_links(&mut zones, history, keys);
 
-    // Zones know only positions, so a key with links is left to the other algorithms.
+    // Each thread adds a chunk of the rows, and returns those that must be added sequentially.
+    let feeder = ZoneFeeder {
+        history,
+        keys,
+        initial: initial.map_or(INITIAL, |value| narrow(value.at())),
+    };
+    let chunks = zones.stretches(&cuts(history, threads));
+    let remaining_rows = parallel::side_by_side(chunks, |chunk| feeder.feed_stretch(chunk));
+
+    for row in remaining_rows.into_iter().flatten() {
+        // Stop early if the only register has to be left to another algorithm anyway.
+        if keys.len() == 1 && zones.is_not_covered(0) {
+            break;
+        }
+        feeder.feed_row(row, &mut zones);
+    }
+    zones
+}
+
+/// Leaves each key with an `after` link to the other algorithms, because zones know only times.
+fn exclude_keys_with_links(zones: &mut Zones, history: &CompactHistory, keys: &Keys) {
     for &(later, _) in history.links() {
         let row = &history.rows()[later as usize];
         if row.fate != Fate::Failed {
             zones.mark_not_covered(keys.number(row.key));
         }
     }
-
-    // Each thread adds a stretch of the rows, and returns those that must be added sequentially.
-    let feeder = ZoneFeeder {
-        history,
-        keys,
-        initial: initial.map_or(INITIAL, |value| narrow(value.at())),
-    };
-    let stretches = zones.stretches(&cuts(history, threads));
-    let remaining_rows = parallel::side_by_side(stretches, |stretch| feeder.feed_stretch(stretch));
-
-    for number in remaining_rows.into_iter().flatten() {
-        // Stop early if the only register turns out not to be covered.
-        if keys.len() == 1 && zones.is_not_covered(0) {
-            break;
-        }
-        feeder.feed_row(number, &mut zones);
-    }
-    zones
 }
 
 /// Whether the first rows already show that zones do not cover the history's only register, which

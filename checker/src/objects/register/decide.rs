@@ -16,6 +16,8 @@ mod unnoticed;
 mod writers;
 mod zones;
 
+use std::sync::Arc;
+
 use rustc_hash::FxHashSet;
 use testimony_core::Value;
 
@@ -72,9 +74,9 @@ impl Hints<Cell> for CellHints {
 
     /// Makes a register's history cheaper to search, without changing its verdict. Drops the
     /// operations of unknown outcome that cannot matter, gives deadlines to those that must have
-    /// happened, and merges values that no answer tells apart. `impossible` in the result names an
-    /// operation that no order explains, if one is noticed.
+    /// happened, and merges values that no answer tells apart.
     fn simplify(&self, model: &Cell, ops: &[CellOp], budget: &Budget) -> Simplified<Cell> {
+        // The steps below cannot handle increments, so express those as compare-and-sets.
         let Some(rewritten) = adds_as_swaps(model.initial(), ops) else {
             return Simplified::to(ops.to_vec());
         };
@@ -83,35 +85,17 @@ impl Hints<Cell> for CellHints {
         let mut ops = rewritten.into_owned();
         for _ in 0..ROUNDS {
             let length_before = ops.len();
-            ops = without_unneeded(model.initial(), ops);
-            let impossible = match require_observed_writers(model.initial(), &mut ops) {
-                // Two values that were written once cannot both have been there at the same time.
-                Ok(observations) => zones::conflict(&ops, &observations),
-                Err(Unwritten { reader }) => Some(reader),
-            };
-            ops = without_unnoticed(model.initial(), ops);
-
-            if impossible.is_some() {
-                return Simplified {
-                    impossible,
-                    ..Simplified::to(ops)
-                };
+            let simplified = simplify_once(model.initial(), ops);
+            if simplified.impossible.is_some() {
+                return simplified;
             }
+            ops = simplified.ops;
             if ops.len() == length_before || budget.stopped() {
                 break;
             }
         }
 
-        // Values that no remaining operation tells apart share one representative.
-        let abstraction = abstraction(&ops);
-        for op in &mut ops {
-            abstract_operation(op, &abstraction);
-        }
-        Simplified {
-            model: Some(model.with_abstraction(abstraction)),
-            ops,
-            impossible: None,
-        }
+        merge_equivalent_values(model, ops)
     }
 
     fn abstracted(&self, model: &Cell, ops: &[CellOp]) -> Option<Cell> {
@@ -131,6 +115,34 @@ impl Hints<Cell> for CellHints {
         stretch: &Stretch<'_, CellInput, CellOutput>,
     ) -> Option<Vec<Value>> {
         states::possible(model, &stretch.ops)
+    }
+}
+
+/// Runs one round of simplifications. `impossible` in the result names an operation that no order
+/// explains, if one is noticed.
+fn simplify_once(initial: &Value, ops: Vec<CellOp>) -> Simplified<Cell> {
+    let mut ops = without_unneeded(initial, ops);
+    let impossible = match require_observed_writers(initial, &mut ops) {
+        // Two values that were written once cannot both have been there at the same time.
+        Ok(observations) => zones::conflict(&ops, &observations),
+        Err(Unwritten { reader }) => Some(reader),
+    };
+    Simplified {
+        impossible,
+        ..Simplified::to(without_unnoticed(initial, ops))
+    }
+}
+
+/// Replaces the values that no operation tells apart by one representative.
+fn merge_equivalent_values(model: &Cell, mut ops: Vec<CellOp>) -> Simplified<Cell> {
+    let abstraction = abstraction(&ops);
+    for op in &mut ops {
+        abstract_operation(op, &abstraction);
+    }
+    Simplified {
+        model: Some(model.with_abstraction(abstraction)),
+        ops,
+        impossible: None,
     }
 }
 
@@ -160,43 +172,53 @@ fn appends(ops: &[CellOp]) -> bool {
         .any(|op| matches!(op.input, CellInput::Append(_)))
 }
 
-/// Lets the search treat all values that no operation mentions as one state, since no answer tells
-/// them apart. They are represented by an unused number, or by an unused letter if they are texts
-/// and there are appends.
+/// Chooses placeholders for the values that no operation returns or compares with. No answer tells
+/// those values apart, so the search can treat them as one state.
 fn abstraction(ops: &[CellOp]) -> RegisterAbstraction {
     let mentioned = mentioned(ops);
-    let texts_matter = appends(ops);
+    let placeholder = unused_number(&mentioned);
+    let mut abstraction = RegisterAbstraction {
+        mentioned,
+        texts: Vec::new(),
+        some_text: placeholder.clone(),
+        something: placeholder,
+    };
+
+    // Appends can extend a text, so texts need a placeholder that cannot grow into a mentioned one.
+    if appends(ops) {
+        abstraction.texts = sorted_texts(&abstraction.mentioned);
+        abstraction.some_text = unused_letter(&abstraction.texts);
+    }
+    abstraction
+}
+
+/// A number that is not among `values`.
+fn unused_number(values: &FxHashSet<Value>) -> Value {
+    (i64::MIN..)
+        .map(Value::Int)
+        .find(|number| !values.contains(number))
+        .expect("a partition mentions fewer values than there are numbers")
+}
+
+/// The texts among `values`, in ascending order.
+fn sorted_texts(values: &FxHashSet<Value>) -> Vec<Arc<str>> {
     let mut texts = Vec::new();
-    if texts_matter {
-        for value in &mentioned {
-            if let Value::Str(text) = value {
-                texts.push(text.clone());
-            }
+    for value in values {
+        if let Value::Str(text) = value {
+            texts.push(text.clone());
         }
     }
     texts.sort();
+    texts
+}
 
-    let unused_number = (i64::MIN..)
-        .map(Value::Int)
-        .find(|value| !mentioned.contains(value))
-        .expect("a partition mentions fewer values than there are numbers");
-
-    // A text that begins with an unused letter cannot grow into a mentioned one.
-    let unused_text = if texts_matter {
-        let unused = ('\u{e000}'..=char::MAX)
-            .find(|&letter| !texts.iter().any(|text| text.contains(letter)))
-            .expect("few letters are used");
-        Value::str(&unused.to_string())
-    } else {
-        unused_number.clone()
-    };
-
-    RegisterAbstraction {
-        mentioned,
-        texts,
-        some_text: unused_text,
-        something: unused_number,
-    }
+/// A text of one letter that occurs in none of `texts`.
+fn unused_letter(texts: &[Arc<str>]) -> Value {
+    const FIRST_PRIVATE_USE: char = '\u{e000}';
+    let letter = (FIRST_PRIVATE_USE..=char::MAX)
+        .find(|&letter| !texts.iter().any(|text| text.contains(letter)))
+        .expect("few letters are used");
+    Value::str(&letter.to_string())
 }
 
 /// Replaces the value that an operation writes by its representative, so that equivalent operations

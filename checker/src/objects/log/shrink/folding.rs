@@ -52,42 +52,24 @@ struct DroppablePrefix<'a> {
 }
 
 impl<'a> FoldedLog<'a> {
-    /// Shrinks a counterexample by dropping the appends of a prefix on which all reads agree, and
-    /// rewrites the other operations for the shorter log. `None` if no append can be dropped.
+    /// Shortens a counterexample by cutting off the start of the log on which all reads agree. For
+    /// example, reads of `[1, 2, 3]` and `[1, 2, 4]` become reads of `[3]` and `[4]`.
+    ///
+    /// Returns `None` if nothing can be cut off.
     fn without_prefix(&self) -> Option<Folded<Call, Answer>> {
         let prefix = self.droppable_prefix()?;
-
-        // Drop an append for each element of the beginning, until one has no append left.
-        let mut droppable_appends = self.droppable_appends(&prefix);
         let mut keep = vec![true; self.operations.len()];
-        let mut dropped = 0;
-        while dropped < prefix.length {
-            let element = prefix.seen.map(|seen| canonical(&seen[dropped]));
-            let Some(append) = droppable_appends.get_mut(&element).and_then(Vec::pop) else {
-                break;
-            };
-            keep[append] = false;
-            dropped += 1;
-        }
-        if dropped == 0 {
+        let dropped_count = self.drop_appends_of(&prefix, &mut keep);
+        if dropped_count == 0 {
             return None;
         }
 
+        // The log is shorter now, so rewrite the other operations to match it.
         let mut operations = self.operations.to_vec();
-        for (operation, keep) in operations.iter_mut().zip(&mut keep) {
-            let is_still_valid = self.shift_offsets(operation, dropped);
-            if !is_still_valid {
-                *keep = false;
-            }
-        }
-
-        // A remaining append may move to a later offset, so links to appends no longer hold.
-        for operation in &mut operations {
-            if let Some(before) = operation.after
-                && is_append(&self.operations[before as usize])
-            {
-                operation.after = None;
-            }
+        for (index, operation) in operations.iter_mut().enumerate() {
+            let is_still_valid = self.shift_offsets(operation, dropped_count);
+            keep[index] &= is_still_valid;
+            self.remove_link_to_append(operation);
         }
 
         Some(Folded {
@@ -98,44 +80,86 @@ impl<'a> FoldedLog<'a> {
         })
     }
 
+    /// Clears `keep` for one append per element of `prefix`, until an element has no append left.
+    /// Returns the number of dropped appends.
+    fn drop_appends_of(&self, prefix: &DroppablePrefix<'_>, keep: &mut [bool]) -> usize {
+        let mut appends_by_element = self.droppable_appends(prefix);
+        for index in 0..prefix.length {
+            let element = prefix.seen.map(|seen| canonical(&seen[index]));
+            match appends_by_element.get_mut(&element).and_then(Vec::pop) {
+                Some(append) => keep[append] = false,
+                None => return index,
+            }
+        }
+        prefix.length
+    }
+
+    /// Frees `operation` from having to follow an append, which may move to a later offset.
+    fn remove_link_to_append(&self, operation: &mut Recorded) {
+        if let Some(predecessor) = operation.after
+            && is_append(&self.operations[predecessor as usize])
+        {
+            operation.after = None;
+        }
+    }
+
     /// Finds the part of the log that a counterexample can do without: the longest prefix on which
     /// all whole reads agree, and which ends before any offset that an append returned. The initial
-    /// elements do not count. `None` if it cannot be determined.
+    /// elements do not count. Returns `None` if it cannot be determined.
     fn droppable_prefix(&self) -> Option<DroppablePrefix<'a>> {
-        let reads = || {
-            self.operations
-                .iter()
-                .filter_map(|op| Some((whole(op)?, op.returned?)))
-        };
-
-        // A null in the log cannot be told from the answer to a read past its end.
-        let appends_null = self
-            .operations
-            .iter()
-            .any(|op| is_append(op) && op.input.value == Some(Value::Null));
-        if appends_null || reads().any(|(seen, _)| seen.contains(&Value::Null)) {
+        // Give up on a null element, because a read past the end of the log returns null too.
+        if self.has_null_element() {
             return None;
         }
 
         let lowest_offset = self.lowest_appended_offset();
-
-        let Some(first_read_return) = reads().map(|(_, returned)| returned).min() else {
+        let Some(first_read_return) = self.first_return_of_whole_read() else {
             let (offset, returned) = lowest_offset?;
             return self.unread_prefix(offset, returned);
         };
 
-        let (shortest, _) = reads().min_by_key(|(seen, _)| seen.len())?;
-        let mut end = reads()
-            .map(|(other, _)| common_prefix_length(shortest, other))
-            .min()?;
-        if let Some((offset, _)) = lowest_offset {
-            end = end.min(offset);
-        }
+        let agreed_elements = self.common_prefix_of_whole_reads()?;
+        let end = match lowest_offset {
+            Some((offset, _)) => agreed_elements.len().min(offset),
+            None => agreed_elements.len(),
+        };
+        let droppable_elements = agreed_elements.get(self.initial_length..end)?;
         Some(DroppablePrefix {
-            seen: Some(shortest.get(self.initial_length..)?),
-            length: end.checked_sub(self.initial_length)?,
+            seen: Some(droppable_elements),
+            length: droppable_elements.len(),
             appended_by: first_read_return,
         })
+    }
+
+    /// The elements that each completed read of the whole log returned.
+    fn whole_reads(&self) -> impl Iterator<Item = &'a [Value]> {
+        self.operations
+            .iter()
+            .filter(|op| op.returned.is_some())
+            .filter_map(whole)
+    }
+
+    /// Whether a null was appended, or is among the elements of a whole read.
+    fn has_null_element(&self) -> bool {
+        let appends_null = |op: &Recorded| is_append(op) && op.input.value == Some(Value::Null);
+        self.operations.iter().any(appends_null)
+            || self.whole_reads().any(|read| read.contains(&Value::Null))
+    }
+
+    /// When the first read of the whole log returned, if there is one.
+    fn first_return_of_whole_read(&self) -> Option<Position> {
+        let reads = self.operations.iter().filter(|op| whole(op).is_some());
+        reads.filter_map(|op| op.returned).min()
+    }
+
+    /// The elements with which every read of the whole log begins, if there is such a read.
+    fn common_prefix_of_whole_reads(&self) -> Option<&'a [Value]> {
+        let shortest = self.whole_reads().min_by_key(|read| read.len())?;
+        let length = self
+            .whole_reads()
+            .map(|read| common_prefix_length(shortest, read))
+            .min()?;
+        Some(&shortest[..length])
     }
 
     /// The lowest offset that an append returned, and when it did.

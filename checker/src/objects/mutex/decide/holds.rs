@@ -107,71 +107,95 @@ impl<'a> Holds<'a> {
         all
     }
 
-    /// Takes the next operation in call order. A grant begins a hold, and the next release by its
-    /// process ends it. A second grant, or a release without a hold, is noted as a suspected
-    /// anomaly. `unknown_acquire` receives the first acquire of unknown outcome that may have been
-    /// granted.
+    /// Records the next operation in call order. A grant begins a hold, and the next release by its
+    /// process ends it. `unknown_acquire` receives the first acquire of unknown outcome that may
+    /// have been granted.
     fn add(&mut self, number: u32, unknown_acquire: &mut Option<Hold>) {
+        self.note_overlap_within_process(number);
+
         let op = &self.ops[number as usize];
-        let call = self.timeline.calls[number as usize];
-        let end = self.timeline.returns[number as usize];
-
-        // The algorithm covers an overlap within one process only after an unknown outcome.
-        let process = self.processes.entry(process(op)).or_default();
-        let previous = process.last.replace(number);
-        if let Some(previous) = previous
-            && self.timeline.returns[previous as usize] > call
-            && op.after != Some(previous)
-        {
-            process.overlaps_from.get_or_insert(call);
-            if self.timeline.returns[previous as usize] != NEVER {
-                self.is_covered = false;
-            }
-        }
-
-        let new_hold = |token| Hold {
-            grant: number,
-            release: None,
-            token,
-            grant_called: call,
-            grant_returned: end,
-            release_called: NEVER,
-            release_returned: NEVER,
-        };
         match (op.input, op.seen) {
             (MutexInput::Acquire { .. }, Some(MutexOutput::Granted(token))) => {
-                if let Some(open_hold) = process.open_hold {
-                    self.suspected.push(MutexAnomaly::HeldTwice(
-                        self.holds[open_hold].operations(),
-                        new_hold(token).operations(),
-                    ));
-                }
-                process.open_hold = Some(self.holds.len());
-                self.holds.push(new_hold(token));
+                self.begin_hold(number, token);
             }
             (MutexInput::Acquire { .. }, Some(MutexOutput::Refused)) => self.refused.push(number),
-            // A process that holds the mutex can only have been refused.
             (MutexInput::Acquire { .. }, None) => {
-                if process.open_hold.is_none() {
-                    unknown_acquire.get_or_insert(new_hold(None));
+                // A process that holds the mutex can only have been refused.
+                let open_hold = self.process_of(number).open_hold.take();
+                if open_hold.is_none() {
+                    unknown_acquire.get_or_insert(self.new_hold(number, None));
                 }
-                process.open_hold = None;
             }
             (MutexInput::Release { .. }, None | Some(MutexOutput::Released)) => {
-                let release = number as usize;
-                let since = process.last_release.replace(release);
-                if let Some(open_hold) = process.open_hold.take() {
-                    let hold = &mut self.holds[open_hold];
-                    hold.release = Some(number);
-                    hold.release_called = call;
-                    hold.release_returned = end;
-                } else if op.seen.is_some() {
-                    self.suspected
-                        .push(MutexAnomaly::NotHeld { release, since });
-                }
+                self.end_hold(number)
             }
             // The answer does not fit the kind of call.
             (_, Some(_)) => self.is_covered = false,
+        }
+    }
+
+    /// The state of the process that called the operation `number`.
+    fn process_of(&mut self, number: u32) -> &mut Process {
+        let id = process(&self.ops[number as usize]);
+        self.processes.entry(id).or_default()
+    }
+
+    /// Makes `number` the last operation of its process, and notes if it overlaps the one before.
+    fn note_overlap_within_process(&mut self, number: u32) {
+        let Some(previous) = self.process_of(number).last.replace(number) else {
+            return;
+        };
+        let called = self.timeline.calls[number as usize];
+        let previous_returned = self.timeline.returns[previous as usize];
+        if previous_returned <= called || self.ops[number as usize].after == Some(previous) {
+            return;
+        }
+
+        self.process_of(number).overlaps_from.get_or_insert(called);
+        // The algorithm covers such an overlap only after an unknown outcome.
+        if previous_returned != NEVER {
+            self.is_covered = false;
+        }
+    }
+
+    /// A hold that begins with `grant`, and has not been released.
+    fn new_hold(&self, grant: u32, token: Option<i64>) -> Hold {
+        Hold {
+            grant,
+            release: None,
+            token,
+            grant_called: self.timeline.calls[grant as usize],
+            grant_returned: self.timeline.returns[grant as usize],
+            release_called: NEVER,
+            release_returned: NEVER,
+        }
+    }
+
+    /// Records a grant. It is a suspected anomaly if its process already holds the mutex.
+    fn begin_hold(&mut self, grant: u32, token: Option<i64>) {
+        let hold = self.new_hold(grant, token);
+        let index = self.holds.len();
+        if let Some(open_hold) = self.process_of(grant).open_hold.replace(index) {
+            let first = self.holds[open_hold].operations();
+            self.suspected
+                .push(MutexAnomaly::HeldTwice(first, hold.operations()));
+        }
+        self.holds.push(hold);
+    }
+
+    /// Records a release. It is a suspected anomaly if it succeeded without a hold.
+    fn end_hold(&mut self, number: u32) {
+        let release = number as usize;
+        let process = self.process_of(number);
+        let since = process.last_release.replace(release);
+        if let Some(open_hold) = process.open_hold.take() {
+            let hold = &mut self.holds[open_hold];
+            hold.release = Some(number);
+            hold.release_called = self.timeline.calls[release];
+            hold.release_returned = self.timeline.returns[release];
+        } else if self.ops[release].seen.is_some() {
+            self.suspected
+                .push(MutexAnomaly::NotHeld { release, since });
         }
     }
 

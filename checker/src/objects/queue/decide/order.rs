@@ -1,5 +1,7 @@
 //! An order for a queue in which the sweep found no contradiction.
 
+use std::collections::VecDeque;
+
 use super::sweep::{Empty, Passage};
 use crate::sorting::Sorting;
 
@@ -35,67 +37,104 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
     Some(order)
 }
 
-/// Sorts values topologically into an order in which they can pass through the queue. Each has an
-/// interval for its enqueue and one for its dequeue. The function repeatedly takes a value that no
-/// remaining one has to precede, and returns `None` if there is none.
+/// Sorts values into an order in which they can pass through a FIFO queue, given the time intervals
+/// of their enqueues and dequeues. Returns `None` if there is no such order.
 fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
-    let sorted = |key: fn(&Passage) -> u32| {
-        let mut numbers: Vec<usize> = (0..values.len()).collect();
-        numbers.order_by(|&number| key(values[number]));
-        numbers
-    };
-    let by_enqueue_start = sorted(|value| value.enqueue_from);
-    let by_enqueue_deadline = sorted(|value| value.enqueue_until);
-    let by_dequeue_start = sorted(|value| value.dequeue_from);
-    let by_dequeue_deadline = sorted(|value| value.dequeue_until);
-
-    // Each sorted list has a cursor: the next value that can begin, or the first that is due.
-    let mut next_enqueue = 0;
-    let mut next_dequeue = 0;
-    let mut due_enqueue = 0;
-    let mut due_dequeue = 0;
-
-    let mut conditions_met = vec![0_u8; values.len()];
+    let mut enqueues = IntervalSweep::new(
+        values,
+        |value| value.enqueue_from,
+        |value| value.enqueue_until,
+    );
+    let mut dequeues = IntervalSweep::new(
+        values,
+        |value| value.dequeue_from,
+        |value| value.dequeue_until,
+    );
+    let mut ready = ReadyValues::new(values.len());
     let mut is_ordered = vec![false; values.len()];
-    let mut ready_values = Vec::with_capacity(values.len());
     let mut order = Vec::with_capacity(values.len());
+
+    // Sort topologically: a value may go next if no other has to precede it at either end.
     while order.len() < values.len() {
-        while is_ordered[by_enqueue_deadline[due_enqueue]] {
-            due_enqueue += 1;
-        }
-        while is_ordered[by_dequeue_deadline[due_dequeue]] {
-            due_dequeue += 1;
-        }
-
-        // A value may go next if its enqueue and its dequeue can both begin by the earliest
-        // deadlines of the remaining values.
-        let enqueue_deadline = values[by_enqueue_deadline[due_enqueue]].enqueue_until;
-        let dequeue_deadline = values[by_dequeue_deadline[due_dequeue]].dequeue_until;
-        while let Some(&value) = by_enqueue_start.get(next_enqueue)
-            && values[value].enqueue_from <= enqueue_deadline
-        {
-            count_met_condition(value, &mut conditions_met, &mut ready_values);
-            next_enqueue += 1;
-        }
-        while let Some(&value) = by_dequeue_start.get(next_dequeue)
-            && values[value].dequeue_from <= dequeue_deadline
-        {
-            count_met_condition(value, &mut conditions_met, &mut ready_values);
-            next_dequeue += 1;
-        }
-
-        let first = ready_values.pop()?;
-        is_ordered[first] = true;
-        order.push(values[first]);
+        enqueues.unblock_values(&is_ordered, &mut ready);
+        dequeues.unblock_values(&is_ordered, &mut ready);
+        let next = ready.stack.pop()?;
+        is_ordered[next] = true;
+        order.push(values[next]);
     }
     Some(order)
 }
 
-/// A value is ready when it may be both enqueued and dequeued next.
-fn count_met_condition(value: usize, ready: &mut [u8], queue: &mut Vec<usize>) {
-    ready[value] += 1;
-    if ready[value] == 2 {
-        queue.push(value);
+/// Goes through the time intervals at one end of the queue: the enqueues, or the dequeues.
+struct IntervalSweep<'a> {
+    values: &'a [&'a Passage],
+    start: fn(&Passage) -> u32,
+    deadline: fn(&Passage) -> u32,
+    /// The indices of the values that may still have to wait for another, sorted by start.
+    blocked: VecDeque<usize>,
+    /// The indices of the values, sorted by deadline. Ordered ones are removed from the front.
+    by_deadline: VecDeque<usize>,
+}
+
+impl<'a> IntervalSweep<'a> {
+    fn new(
+        values: &'a [&'a Passage],
+        start: fn(&Passage) -> u32,
+        deadline: fn(&Passage) -> u32,
+    ) -> Self {
+        IntervalSweep {
+            values,
+            start,
+            deadline,
+            blocked: sorted_indices(values, start),
+            by_deadline: sorted_indices(values, deadline),
+        }
+    }
+
+    /// Unblocks each value whose interval begins by the earliest deadline of the unordered values,
+    /// of which there must be at least one.
+    fn unblock_values(&mut self, is_ordered: &[bool], ready: &mut ReadyValues) {
+        while is_ordered[self.by_deadline[0]] {
+            self.by_deadline.pop_front();
+        }
+        let earliest_deadline = (self.deadline)(self.values[self.by_deadline[0]]);
+
+        while let Some(&index) = self.blocked.front()
+            && (self.start)(self.values[index]) <= earliest_deadline
+        {
+            self.blocked.pop_front();
+            ready.unblock_one_end(index);
+        }
+    }
+}
+
+/// The indices of `values`, sorted by `key`.
+fn sorted_indices(values: &[&Passage], key: fn(&Passage) -> u32) -> VecDeque<usize> {
+    let mut indices: Vec<usize> = (0..values.len()).collect();
+    indices.order_by(|&index| key(values[index]));
+    indices.into()
+}
+
+/// Collects the indices of the values that may be both enqueued and dequeued next.
+struct ReadyValues {
+    has_unblocked_end: Vec<bool>,
+    stack: Vec<usize>,
+}
+
+impl ReadyValues {
+    fn new(value_count: usize) -> Self {
+        ReadyValues {
+            has_unblocked_end: vec![false; value_count],
+            stack: Vec::with_capacity(value_count),
+        }
+    }
+
+    /// Notes that a value may go next at one end of the queue. The second end makes it ready.
+    fn unblock_one_end(&mut self, index: usize) {
+        if self.has_unblocked_end[index] {
+            self.stack.push(index);
+        }
+        self.has_unblocked_end[index] = true;
     }
 }
 

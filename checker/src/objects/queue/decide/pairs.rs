@@ -105,10 +105,10 @@ impl PairSearch<'_> {
     fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
         self.visit(PairState::start(self.lanes), None);
 
-        let mut turns = 0;
+        let mut iterations = 0;
         while let Some(node) = self.agenda.next() {
-            turns += 1;
-            if let Some(reason) = limits.exhausted(self.steps, turns, || self.bytes()) {
+            iterations += 1;
+            if let Some(reason) = limits.exhausted(self.steps, iterations, || self.bytes()) {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
 
@@ -117,28 +117,35 @@ impl PairSearch<'_> {
                 let order = self.order(timeline, node);
                 return self.found(SearchAnswer::Order(order));
             }
+
+            // Remember how far the search came, to locate the violation if there is no order.
             self.furthest = self.furthest.max(state.returns_next(self.lanes));
-
-            let moves = match self.selection {
-                MoveSelection::Pruned => state.moves(self.lanes),
-                MoveSelection::Exhaustive => state.every_move(self.lanes),
-            };
-            for next_move in moves {
-                let mut state = self.nodes[node as usize].state.clone();
-                state.apply(next_move, self.lanes, &mut |_| {});
-                self.steps += 1;
-
-                // The search that confirms a counterexample does not rely on this pruning.
-                let before = &self.nodes[node as usize].state;
-                if self.selection == MoveSelection::Exhaustive
-                    || state.has_enough_values(before, next_move, self.lanes)
-                {
-                    self.visit(state, Some((node, next_move)));
-                }
-            }
+            self.visit_successors(node);
         }
 
         self.found(SearchAnswer::NoOrder)
+    }
+
+    /// Queues the states that are one move away from `node`.
+    fn visit_successors(&mut self, node: u32) {
+        let state = &self.nodes[node as usize].state;
+        let moves = match self.selection {
+            MoveSelection::Pruned => state.moves(self.lanes),
+            MoveSelection::Exhaustive => state.every_move(self.lanes),
+        };
+        for next_move in moves {
+            let before = &self.nodes[node as usize].state;
+            let mut after = before.clone();
+            after.apply(next_move, self.lanes, &mut |_| {});
+            self.steps += 1;
+
+            // The search that confirms a counterexample does not rely on this pruning.
+            if self.selection == MoveSelection::Exhaustive
+                || after.has_enough_values(before, next_move, self.lanes)
+            {
+                self.visit(after, Some((node, next_move)));
+            }
+        }
     }
 
     /// Queues a state for expansion, unless it has been visited.

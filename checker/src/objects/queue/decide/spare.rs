@@ -16,44 +16,61 @@ use super::sweep::{Empty, EventPlaces, Passage, next_not_above_zero};
 use crate::decide::timeline::NEVER;
 use crate::objects::queue::anomaly::{Cause, QueueAnomaly};
 
-/// Gives a dequeue of unknown outcome to each value that must have left the queue although no
-/// answer names it, because a later value was dequeued or the queue was found empty. Fails if too
-/// few were called in time. `unknown_dequeues` is in call order.
+/// Accounts for the values that must have left the queue although no answer names them, by giving
+/// each a dequeue of unknown outcome. Fails if too few such dequeues were called in time.
+///
+/// `unknown_dequeues` must be in call order.
 pub(super) fn assign_unknown_dequeues(
     values: &mut [Passage],
     unknown_dequeues: &[u32],
     emptied: &[Empty],
     places: &EventPlaces,
 ) -> Result<(), QueueAnomaly> {
-    let mut empty_places: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
-    empty_places.sort_unstable();
-    let mut due_values = due_values(values, &empty_places);
-    due_values.sort_unstable();
+    // The best assignment gives the earliest dequeue to the value that must leave first.
+    let missing_values = due_values_by_deadline(values, emptied);
 
-    // The value that must leave first gets the dequeue that was called first. There are enough
-    // exactly if each was called in time.
-    let first_late = due_values.iter().enumerate().position(|(index, due)| {
-        let called = unknown_dequeues
-            .get(index)
-            .map_or(NEVER, |&op| places.calls[op as usize]);
-        due.deadline < called
-    });
-    if let Some(late) = first_late
-        && let Some(anomaly) = lost_values_anomaly(values, &due_values[..=late])
+    // So if that assignment misses a deadline, every other does too.
+    if let Some(late) = first_missed_deadline(&missing_values, unknown_dequeues, places)
+        && let Some(anomaly) = lost_values_anomaly(values, &missing_values[..=late])
     {
         return Err(anomaly);
     }
 
-    for (DueValue { deadline, number }, &dequeue) in due_values.into_iter().zip(unknown_dequeues) {
+    for (missing, &dequeue) in missing_values.iter().zip(unknown_dequeues) {
         let with_dequeue = Passage {
             dequeue: Some(dequeue),
             dequeue_from: places.calls[dequeue as usize],
-            dequeue_until: deadline,
-            ..values[number]
+            dequeue_until: missing.deadline,
+            ..values[missing.number]
         };
-        values[number] = with_dequeue.tightened();
+        values[missing.number] = with_dequeue.tightened();
     }
     Ok(())
+}
+
+/// The values that unknown dequeues must have taken, because a later value was dequeued or the
+/// queue was found empty. The most urgent comes first.
+fn due_values_by_deadline(values: &[Passage], emptied: &[Empty]) -> Vec<DueValue> {
+    let mut empty_places: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
+    empty_places.sort_unstable();
+    let mut due = due_values(values, &empty_places);
+    due.sort_unstable();
+    due
+}
+
+/// Pairs values and dequeues by index, and finds the first value whose dequeue is late or absent.
+fn first_missed_deadline(
+    due: &[DueValue],
+    dequeues: &[u32],
+    places: &EventPlaces,
+) -> Option<usize> {
+    (0..due.len()).find(|&index| {
+        let called = match dequeues.get(index) {
+            Some(&dequeue) => places.calls[dequeue as usize],
+            None => NEVER,
+        };
+        due[index].deadline < called
+    })
 }
 
 /// Describes that too few dequeues can have taken the values `due` by the last one's deadline.

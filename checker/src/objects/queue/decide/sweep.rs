@@ -121,46 +121,56 @@ fn numbers(ops: &[QueueOp], which: impl Fn(&QueueOp) -> bool) -> Vec<u32> {
         .collect()
 }
 
-/// Collects the enqueue and dequeue intervals of the values that certainly entered the queue,
-/// except those in `repeated`. The caller has ruled out [`Cause::Surplus`].
+/// Works out when each value can have entered and left the queue. Skips the values in `repeated`,
+/// and those that may never have entered.
+///
+/// The caller must have checked that no value is dequeued more often than it is enqueued.
 fn passages(
     initial: &[Value],
     ops: &[QueueOp],
     repeated: &FxHashSet<&Value>,
     places: &EventPlaces,
 ) -> Vec<Passage> {
-    let mut dequeue_by_value: FxHashMap<&Value, u32> = FxHashMap::default();
+    let dequeue_by_value = index_dequeues_by_value(ops);
+    let mut passages = Vec::new();
+
+    // Initial values have no enqueue, so let them enter at the times 0, 1, 2 and so on.
+    for (value, time) in initial.iter().zip(0..) {
+        if !repeated.contains(value) {
+            let enqueue = None;
+            let dequeue = dequeue_by_value.get(value).copied();
+            passages.push(Passage::new(enqueue, time, time, dequeue, places).tightened());
+        }
+    }
+
+    for (index, op) in ops.iter().enumerate() {
+        let QueueInput::Enqueue(value) = &op.input else {
+            continue;
+        };
+        let enqueue = Some(narrow(index));
+        let called = places.calls[index];
+        let returned = places.returns[index];
+        let dequeue = dequeue_by_value.get(value).copied();
+
+        // An enqueue that never returned may have failed, unless its value came out again.
+        let has_entered = returned != NEVER || dequeue.is_some();
+        if has_entered && !repeated.contains(value) {
+            passages.push(Passage::new(enqueue, called, returned, dequeue, places).tightened());
+        }
+    }
+    passages
+}
+
+/// Maps each dequeued value to the number of the last operation that returned it.
+fn index_dequeues_by_value(ops: &[QueueOp]) -> FxHashMap<&Value, u32> {
+    let mut dequeue_by_value = FxHashMap::default();
     dequeue_by_value.reserve(ops.len() / 2);
     for (number, op) in (0..).zip(ops) {
         if let Some(QueueOutput::Value(value)) = &op.seen {
             dequeue_by_value.insert(value, number);
         }
     }
-
-    // An enqueue of unknown outcome certainly happened only if a dequeue took its value.
-    let mut passages = Vec::new();
-    let mut add_passage = |value, enqueue, from, until| {
-        let dequeue = dequeue_by_value.get(value).copied();
-        let has_entered = dequeue.is_some() || until != NEVER;
-        if has_entered && !repeated.contains(value) {
-            passages.push(Passage::new(enqueue, from, until, dequeue, places).tightened());
-        }
-    };
-
-    for (value, place) in initial.iter().zip(0..) {
-        add_passage(value, None, place, place);
-    }
-    for (number, op) in ops.iter().enumerate() {
-        if let QueueInput::Enqueue(value) = &op.input {
-            add_passage(
-                value,
-                Some(narrow(number)),
-                places.calls[number],
-                places.returns[number],
-            );
-        }
-    }
-    passages
+    dequeue_by_value
 }
 
 impl Passage {

@@ -19,11 +19,8 @@ use crate::decide::hints::PartitionResult;
 use crate::objects::queue::model::{QueueInput, QueueOutput};
 use crate::sorting::Sorting;
 
-/// Judges a queue in which every value is enqueued once, and all links are between dequeues.
-/// O(n log n).
-///
-/// A link orders two dequeues whose times overlap, as those of one drain do. The enqueues of their
-/// values must then have the same order, so both form chains.
+/// Checks a queue's history in which some overlapping dequeues are known to have happened in a
+/// fixed order, as those of one drain are. Each value must be enqueued only once. O(n log n).
 pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
     let Some(dequeue_chains) = linked_dequeue_chains(ops) else {
         return PartitionResult::NotCovered;
@@ -31,37 +28,58 @@ pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResul
     if !repeated(initial, ops).is_empty() {
         return PartitionResult::NotCovered;
     }
+
+    // The queue is FIFO, so the values of a chain must have been enqueued in the same order.
     let Some(enqueue_chains) = matching_enqueue_chains(initial, ops, &dequeue_chains) else {
         return PartitionResult::Contradiction;
     };
+    let chains = dequeue_chains.iter().chain(&enqueue_chains);
 
-    // Replace the links by narrower intervals, at both ends of the queue.
-    let mut unlinked: Vec<QueueOp> = ops.to_vec();
+    // The ordinary algorithm knows only time intervals, so express the chains by those.
+    let Some(unlinked) = replace_links_by_intervals(ops, chains.clone()) else {
+        return PartitionResult::Contradiction;
+    };
+    let mut result = judge(initial, &unlinked);
+
+    // Its order may swap two operations of a chain, which can safely be swapped back.
+    if let PartitionResult::Order(order) = &mut result {
+        restore_original_numbers(order, &unlinked);
+        restore_chain_order(chains, order, ops.len());
+    }
+    result
+}
+
+/// Copies `ops` without their links, with intervals narrowed to fit `chains`, and sorted by call.
+/// Each copy's `source` is its index in `ops`. Returns `None` if an interval becomes empty.
+fn replace_links_by_intervals<'a>(
+    ops: &[QueueOp],
+    chains: impl Iterator<Item = &'a Vec<u32>>,
+) -> Option<Vec<QueueOp>> {
+    let mut unlinked = ops.to_vec();
     for (number, op) in (0..).zip(&mut unlinked) {
         op.source = number;
         op.after = None;
     }
-    let chains = || dequeue_chains.iter().chain(&enqueue_chains);
-    for chain in chains() {
+    for chain in chains {
         narrow_intervals(chain, &mut unlinked);
     }
-    if unlinked
-        .iter()
-        .any(|op| op.returned.is_some_and(|returned| returned < op.called))
-    {
-        return PartitionResult::Contradiction;
+    if unlinked.iter().any(returns_before_call) {
+        return None;
     }
-
-    // An order without the links may swap two operations of a chain, which can be swapped back.
     unlinked.order_by(|op| op.called);
-    let mut judged = judge(initial, &unlinked);
-    if let PartitionResult::Order(order) = &mut judged {
-        for op in order.iter_mut() {
-            *op = unlinked[*op as usize].source;
-        }
-        restore_chain_order(chains(), order, ops.len());
+    Some(unlinked)
+}
+
+/// Whether the interval of `op` is empty.
+fn returns_before_call(op: &QueueOp) -> bool {
+    op.returned.is_some_and(|returned| returned < op.called)
+}
+
+/// Replaces each index into `copies` by the number of the operation that was copied.
+fn restore_original_numbers(order: &mut [u32], copies: &[QueueOp]) {
+    for op in order {
+        *op = copies[*op as usize].source;
     }
-    judged
 }
 
 /// The chains of dequeues that `after` links join. `None` if other operations are linked.

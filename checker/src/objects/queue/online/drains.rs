@@ -119,9 +119,8 @@ impl Drained {
         }
     }
 
-    /// Forwards a drain, which takes all elements at once, as one dequeue for each element. They
-    /// end at once if the drain's return is the next event. Otherwise they stay open, and their
-    /// tickets are returned.
+    /// Forwards a drain, which takes all elements of a queue at once, as one dequeue per element.
+    /// Returns the tickets of the dequeues that have yet to end.
     fn drain(
         &mut self,
         number: u64,
@@ -140,37 +139,68 @@ impl Drained {
             }
         };
 
-        let immediate_return = match self.held.front() {
+        // If no other event came during the drain, each dequeue can end before the next begins.
+        match self.next_event_if_end_of(number) {
+            Some(end) => {
+                self.forward_ended_dequeues(process, &dequeue, predecessors, answer, end);
+                Vec::new()
+            }
+            None => self.forward_open_dequeues(process, &dequeue, predecessors, answer),
+        }
+    }
+
+    /// The next held event, if it is the end of the held call `number`.
+    fn next_event_if_end_of(&self, number: u64) -> Option<Origin> {
+        match self.held.front() {
             Some(HeldReport::End { ticket, event, .. }) if ticket.is_held_as(number) => {
                 Some(*event)
             }
             _ => None,
-        };
+        }
+    }
 
-        // Each dequeue follows the one before: that one has ended, or else a link orders the two.
-        let mut predecessors = predecessors.to_vec();
-        let mut open_dequeues = Vec::new();
+    /// Forwards the call and the end of a dequeue for each element in a drain's answer.
+    fn forward_ended_dequeues(
+        &mut self,
+        process: u64,
+        dequeue: &Call,
+        mut predecessors: &[Ticket],
+        answer: &Answer,
+        end: Origin,
+    ) {
         for element in elements(answer.value.as_ref()) {
-            let ticket = self.forward_call(process, &dequeue, &predecessors);
-            predecessors.clear();
-            match immediate_return {
-                Some(event) => {
-                    self.forward_end(ticket, &dequeue, &dequeued_outcome(element), event);
-                }
-                None => {
-                    predecessors.push(ticket);
-                    open_dequeues.push(ticket);
-                }
-            }
+            let ticket = self.forward_call(process, dequeue, predecessors);
+            self.forward_end(ticket, dequeue, &dequeued_outcome(element), end);
+            // The next dequeue begins after this one has ended, so it needs no link.
+            predecessors = &[];
+        }
+    }
+
+    /// Forwards the call of a dequeue for each element in a drain's answer, each linked to the one
+    /// before, and returns their tickets.
+    fn forward_open_dequeues(
+        &mut self,
+        process: u64,
+        dequeue: &Call,
+        predecessors: &[Ticket],
+        answer: &Answer,
+    ) -> Vec<Ticket> {
+        let mut tickets: Vec<Ticket> = Vec::new();
+        for _ in elements(answer.value.as_ref()) {
+            let ticket = match tickets.last() {
+                Some(&previous) => self.forward_call(process, dequeue, &[previous]),
+                None => self.forward_call(process, dequeue, predecessors),
+            };
+            tickets.push(ticket);
         }
 
         // Following overlapping drains would take every interleaving, so judge the key as a whole.
-        if open_dequeues.len() > 1
-            && let Some(last) = open_dequeues.last()
+        if tickets.len() > 1
+            && let Some(last) = tickets.last()
         {
             self.queues.judge_whole(last.key);
         }
-        open_dequeues
+        tickets
     }
 
     /// Forwards a drain of unknown outcome as one unknown dequeue for each possible element.
@@ -209,8 +239,7 @@ impl Drained {
         ticket
     }
 
-    /// Passes the end of an operation on. If its call was held back, `ticket` is only a placeholder
-    /// for the calls that were forwarded later, and all of those end.
+    /// Forwards the end of an operation to the wrapped checker.
     fn forward_end(
         &mut self,
         ticket: Ticket,
@@ -222,26 +251,33 @@ impl Drained {
             return self.forward_known_end(ticket, call, outcome, event);
         }
 
-        // A held call got its real tickets when it was forwarded, a drain one for each element.
-        let tickets = self.forwarded.remove(&ticket.op).unwrap_or_default();
-        match outcome {
-            Outcome::Completed(answer) if call.f.is_drain() => {
-                let dequeue = dequeue(call);
-                let dequeues: Vec<_> = tickets
-                    .into_iter()
-                    .zip(elements(answer.value.as_ref()))
-                    .collect();
-                // End the last dequeue first, so that no check sees an open one linked to an ended
-                // one.
-                for (ticket, element) in dequeues.into_iter().rev() {
-                    self.forward_known_end(ticket, &dequeue, &dequeued_outcome(element), event);
-                }
+        // The ticket of a held call is a placeholder, so look up those that it got when forwarded.
+        let real_tickets = self.forwarded.remove(&ticket.op).unwrap_or_default();
+        if let Outcome::Completed(answer) = outcome
+            && call.f.is_drain()
+        {
+            self.end_dequeues_of_drain(real_tickets, call, answer, event);
+        } else {
+            for real_ticket in real_tickets {
+                self.forward_known_end(real_ticket, call, outcome, event);
             }
-            _ => {
-                for ticket in tickets {
-                    self.forward_known_end(ticket, call, outcome, event);
-                }
-            }
+        }
+    }
+
+    /// Ends the dequeues that stand for a drain, each with one element of the drain's answer.
+    fn end_dequeues_of_drain(
+        &mut self,
+        tickets: Vec<Ticket>,
+        drain: &Call,
+        answer: &Answer,
+        event: Origin,
+    ) {
+        let dequeue = dequeue(drain);
+        let drained_elements = elements(answer.value.as_ref());
+        let dequeues: Vec<_> = tickets.into_iter().zip(drained_elements).collect();
+        // End the last dequeue first, so that no check sees an open one linked to an ended one.
+        for (ticket, element) in dequeues.into_iter().rev() {
+            self.forward_known_end(ticket, &dequeue, &dequeued_outcome(element), event);
         }
     }
 

@@ -26,56 +26,75 @@ struct Update {
     by: u32,
 }
 
-/// Lists the stale answers of a key, in the order of their calls. An answer is stale if an update
-/// had replaced its version, and had ended, before the call. O(n log n).
+/// Lists the stale reads of one key: those that returned a version which had already been
+/// overwritten when the read began. They are in call order. O(n log n).
 pub(super) fn stale_reads(key: &KeyVersions, findings: &Findings<'_>) -> Vec<Stale> {
-    let mut updates = updates(key);
-    let next_update_of_client = if findings.has_clock_error {
-        next_update_of_client(key, &updates, findings.history)
-    } else {
-        FxHashMap::default()
-    };
-    updates.sort_unstable_by_key(|update| (update.start, update.end, update.version));
-    let first_to_end_from = earliest_from(&updates);
-
+    let overwrites = OverwriteIndex::new(key, findings);
     let mut stale = Vec::new();
-    let mut read_windows = Vec::new();
-    for access in &key.accesses {
-        let Some(version) = key.seen(access) else {
-            continue;
-        };
+    let mut windows = Vec::new();
 
-        // Of the updates that surely came after the version, find the one that ended first.
-        let present_at = key.versions[version as usize].known_written_at;
-        // This excludes the version's own update, which was called before the version was present.
-        let first_later_update = updates.partition_point(|update| update.start <= present_at);
-        let replacers = first_to_end_from
-            .get(first_later_update)
-            .into_iter()
-            .chain(next_update_of_client.get(&version));
-        let Some(replacer) = replacers.min_by_key(|update| update.end) else {
-            continue;
-        };
-
-        if replacer.end < access.start {
-            read_windows.push(ReadWindow {
-                present_at,
-                called: access.start,
-            });
+    for read in &key.accesses {
+        if let Some(version) = key.seen(read)
+            && let Some(overwrite) = overwrites.earliest_overwrite_of(version, key)
+            && overwrite.end < read.start
+        {
             stale.push(Stale {
-                read: access.source,
-                by: key.accesses[replacer.by as usize].source,
-                lag: access.start.abs_diff(replacer.end),
-                versions: 0,
+                read: read.source,
+                by: key.accesses[overwrite.by as usize].source,
+                lag: read.start.abs_diff(overwrite.end),
+                versions: 1, // The read missed at least this overwrite.
+            });
+            windows.push(ReadWindow {
+                present_at: key.versions[version as usize].known_written_at,
+                called: read.start,
             });
         }
     }
 
-    // One sweep counts the missed versions of all reads. Each missed at least its replacer.
-    for (stale, newer) in stale.iter_mut().zip(newer_versions(key, &read_windows)) {
-        stale.versions = newer.max(1);
+    // Count the missed versions of all reads together, because that takes only one sweep.
+    for (read, missed) in stale.iter_mut().zip(newer_versions(key, &windows)) {
+        read.versions = read.versions.max(missed);
     }
     stale
+}
+
+/// The updates of a key, arranged for finding out by when a version had been overwritten.
+struct OverwriteIndex {
+    by_start: Vec<Update>,
+    /// For each index of `by_start`, the update that ends first from there on.
+    first_to_end_from: Vec<Update>,
+    /// For each version, an update that only the order of a client's calls shows to be later.
+    next_update_of_client: FxHashMap<u32, Update>,
+}
+
+impl OverwriteIndex {
+    fn new(key: &KeyVersions, findings: &Findings<'_>) -> Self {
+        let mut updates = updates(key);
+        let next_update_of_client = if findings.has_clock_error {
+            next_update_of_client(key, &updates, findings.history)
+        } else {
+            FxHashMap::default()
+        };
+        updates.sort_unstable_by_key(|update| (update.start, update.end, update.version));
+        OverwriteIndex {
+            first_to_end_from: earliest_from(&updates),
+            by_start: updates,
+            next_update_of_client,
+        }
+    }
+
+    /// Of the updates that surely came after `version`, the one that ended first.
+    fn earliest_overwrite_of(&self, version: u32, key: &KeyVersions) -> Option<&Update> {
+        let present_at = key.versions[version as usize].known_written_at;
+        // This excludes the version's own update, which was called before the version was present.
+        let first_later = self
+            .by_start
+            .partition_point(|update| update.start <= present_at);
+        let later_by_clock = self.first_to_end_from.get(first_later);
+        let later_by_client = self.next_update_of_client.get(&version);
+        let candidates = later_by_clock.into_iter().chain(later_by_client);
+        candidates.min_by_key(|update| update.end)
+    }
 }
 
 /// The updates that surely took effect and changed the value.
@@ -140,46 +159,67 @@ struct ReadWindow {
     called: Moment,
 }
 
-/// Counts for each stale read how many versions it missed: the updates that were called and surely
-/// took effect within its window, from when its version was present to its own call. It sweeps over
-/// the windows' ends, with a Fenwick tree over the updates' calls.
-fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
-    if queries.is_empty() {
+/// Counts how many versions each stale read missed: the updates that both began and ended within
+/// the read's window of time.
+fn newer_versions(key: &KeyVersions, windows: &[ReadWindow]) -> Vec<u64> {
+    if windows.is_empty() {
         return Vec::new();
     }
 
-    // The first version is the initial value, which no update made.
-    let mut updates_by_effect: Vec<(Moment, Moment)> = key
-        .versions
-        .iter()
-        .skip(1)
-        .filter(|version| version.known_written_at < NEVER && version.changes)
-        .map(|version| (version.known_written_at, version.start))
-        .collect();
-    updates_by_effect.sort_unstable();
-    let mut starts: Vec<Moment> = updates_by_effect.iter().map(|&(_, start)| start).collect();
-    starts.sort_unstable();
-    let mut queries_by_end: Vec<usize> = (0..queries.len()).collect();
-    queries_by_end.sort_unstable_by_key(|&query| queries[query].called);
+    // Go through the windows by their ends, so that each update is added to the counter only once.
+    let mut indices_by_end: Vec<usize> = (0..windows.len()).collect();
+    indices_by_end.sort_unstable_by_key(|&index| windows[index].called);
 
-    let mut counts = vec![0; queries.len()];
-    let mut tree = Fenwick::new(starts.len());
-    let mut updates_in_tree = 0;
-    for query in queries_by_end {
-        let ReadWindow { present_at, called } = queries[query];
-        while let Some(&(known_written_at, update_start)) = updates_by_effect.get(updates_in_tree)
-            && known_written_at < called
-        {
-            tree.add(starts.partition_point(|&start| start < update_start));
-            updates_in_tree += 1;
-        }
-
-        // The tree holds the updates that took effect by the window's end. Those that were called
-        // before its start do not count.
-        let called_too_early = tree.sum(starts.partition_point(|&start| start <= present_at));
-        counts[query] = updates_in_tree as u64 - called_too_early;
+    let mut counter = UpdateCounter::new(updates(key));
+    let mut counts = vec![0; windows.len()];
+    for index in indices_by_end {
+        let window = windows[index];
+        counter.add_updates_ended_before(window.called);
+        counts[index] = counter.count_started_after(window.present_at);
     }
     counts
+}
+
+/// Takes in updates in the order of their ends, and counts them by their starts in O(log n).
+struct UpdateCounter {
+    by_end: Vec<Update>,
+    added_count: usize,
+    sorted_starts: Vec<Moment>,
+    /// Counts the added updates at each index of `sorted_starts`.
+    tree: Fenwick,
+}
+
+impl UpdateCounter {
+    fn new(mut updates: Vec<Update>) -> Self {
+        updates.sort_unstable_by_key(|update| update.end);
+        let mut sorted_starts: Vec<Moment> = updates.iter().map(|update| update.start).collect();
+        sorted_starts.sort_unstable();
+        UpdateCounter {
+            tree: Fenwick::new(updates.len()),
+            by_end: updates,
+            added_count: 0,
+            sorted_starts,
+        }
+    }
+
+    /// Adds the remaining updates that ended before `time`.
+    fn add_updates_ended_before(&mut self, time: Moment) {
+        while let Some(update) = self.by_end.get(self.added_count)
+            && update.end < time
+        {
+            let rank = self
+                .sorted_starts
+                .partition_point(|&start| start < update.start);
+            self.tree.add(rank);
+            self.added_count += 1;
+        }
+    }
+
+    /// How many of the added updates started after `time`.
+    fn count_started_after(&self, time: Moment) -> u64 {
+        let first_later = self.sorted_starts.partition_point(|&start| start <= time);
+        self.added_count as u64 - self.tree.sum(first_later)
+    }
 }
 
 /// A Fenwick tree (1994): counts insertions by position, with prefix sums in O(log n).

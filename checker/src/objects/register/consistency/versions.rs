@@ -86,33 +86,22 @@ impl KeyVersions {
     ) -> Self {
         // Index all updates first, since an answer can show one that was called after it.
         let mut writers = VersionWriters::new(initial);
-        let mut accesses = Vec::with_capacity(numbers.len());
-        for &source in numbers {
-            let operation = &history.operations()[source as usize];
-            let (start, end) = spans[source as usize];
-            let access = narrow(accesses.len());
-            accesses.push(RegisterEffect {
-                source,
-                start,
-                end,
-                observation: VersionObservation::Nothing,
-                made: writers.add(operation, access, start, end),
-            });
+        let mut accesses = writers.add_all(history, numbers, spans);
+
+        // Resolve completed operations first, because one without an answer can only refer to texts
+        // that they have shown.
+        for completed in accesses.iter_mut().filter(|access| access.end.is_some()) {
+            writers.resolve_observation(completed, history);
+        }
+        for unanswered in accesses.iter_mut().filter(|access| access.end.is_none()) {
+            writers.resolve_observation(unanswered, history);
         }
 
-        // Resolve completed operations first. An unknown one observed nothing, so it can only refer
-        // to texts that they have shown.
-        for access in accesses.iter_mut().filter(|access| access.end.is_some()) {
-            writers.resolve_observation(access, history);
-        }
-        for access in accesses.iter_mut().filter(|access| access.end.is_none()) {
-            writers.resolve_observation(access, history);
-        }
-
+        let has_appends = !writers.writers_by_suffix.is_empty();
         let mut versions = KeyVersions {
             accesses,
             versions: writers.versions,
-            grows: !writers.writers_by_suffix.is_empty(),
+            grows: has_appends,
         };
         versions.compute_write_deadlines();
         versions
@@ -281,8 +270,8 @@ impl VersionWriters {
         writers
     }
 
-    /// Registers the version that an update writes, and returns its number. `None` if `op` writes
-    /// nothing. `access` is the operation's index among those of its key.
+    /// Registers the version that an update writes, and returns its number. Returns `None` if `op`
+    /// writes nothing. `access` is the operation's index among those of its key.
     fn add(
         &mut self,
         op: &KeyedCellOp,
@@ -290,39 +279,66 @@ impl VersionWriters {
         start: Moment,
         end: Option<Moment>,
     ) -> Option<u32> {
-        let made = made(op)?;
+        let written = made(op)?;
         let version = narrow(self.versions.len());
+        match written {
+            Made::Value(value) => self.index_write(value, version),
+            Made::Suffix(suffix) => self.index_append(suffix, version),
+        }
 
-        // A value or suffix that is written a second time no longer identifies its update.
-        let changes = match made {
-            Made::Value(value) => {
-                self.writers_by_value
-                    .entry(value.clone())
-                    .and_modify(|writer| *writer = VersionWriter::Several)
-                    .or_insert(VersionWriter::One(version));
-                true
-            }
-            Made::Suffix(text) => {
-                self.writers_by_suffix
-                    .entry(text.clone())
-                    .and_modify(|writer| *writer = VersionWriter::Several)
-                    .or_insert(VersionWriter::One(version));
-                if let Err(at) = self.suffix_lengths.binary_search(&text.len()) {
-                    self.suffix_lengths.insert(at, text.len());
-                }
-                !text.is_empty()
-            }
-        };
-
+        let is_empty_append = matches!(written, Made::Suffix(suffix) if suffix.is_empty());
         self.versions.push(Version {
             start,
             known_written_at: end.unwrap_or(NEVER),
             proved_by: access,
             before: None,
             happened: end.is_some(),
-            changes,
+            changes: !is_empty_append,
         });
         Some(version)
+    }
+
+    /// Notes that `version` wrote `value`. A value that is written twice identifies no update.
+    fn index_write(&mut self, value: &Value, version: u32) {
+        self.writers_by_value
+            .entry(value.clone())
+            .and_modify(|writer| *writer = VersionWriter::Several)
+            .or_insert(VersionWriter::One(version));
+    }
+
+    /// Notes that `version` appended `suffix`. One that is appended twice identifies no update.
+    fn index_append(&mut self, suffix: &Arc<str>, version: u32) {
+        self.writers_by_suffix
+            .entry(suffix.clone())
+            .and_modify(|writer| *writer = VersionWriter::Several)
+            .or_insert(VersionWriter::One(version));
+        if let Err(index) = self.suffix_lengths.binary_search(&suffix.len()) {
+            self.suffix_lengths.insert(index, suffix.len());
+        }
+    }
+
+    /// Registers the versions that the operations `numbers` write. Returns a record of each
+    /// operation, in which its observation is still to be filled in.
+    fn add_all(
+        &mut self,
+        history: &Decoded<Cell>,
+        numbers: &[u32],
+        spans: &[Span],
+    ) -> Vec<RegisterEffect> {
+        let mut accesses = Vec::with_capacity(numbers.len());
+        for &source in numbers {
+            let operation = &history.operations()[source as usize];
+            let (start, end) = spans[source as usize];
+            let made = self.add(operation, narrow(accesses.len()), start, end);
+            accesses.push(RegisterEffect {
+                source,
+                start,
+                end,
+                observation: VersionObservation::Nothing,
+                made,
+            });
+        }
+        accesses
     }
 
     /// Records which version an operation observed. If the operation also wrote one, that version
@@ -413,9 +429,10 @@ impl VersionWriters {
         VersionObservation::Version(version)
     }
 
-    /// Strips one append after the other from the end of `text`, and links each version to the one
-    /// that it extended. The append `version` wrote the part from `suffix_start` on. Stops at a
-    /// write, at an append that was linked before, or where the predecessor is ambiguous.
+    /// Recovers the order of the appends that built `text`, from the last one backwards. For
+    /// example, `"abc"` shows that the append of `"c"` followed that of `"b"`.
+    ///
+    /// `version` is the last append, which wrote `text[suffix_start..]`.
     fn link_earlier_appends(
         &mut self,
         mut version: u32,
@@ -423,30 +440,35 @@ impl VersionWriters {
         mut suffix_start: usize,
     ) {
         loop {
-            let earlier_text: Arc<str> = text.get(..suffix_start).unwrap_or_default().into();
+            let prefix: Arc<str> = text.get(..suffix_start).unwrap_or_default().into();
             self.text_after_append.insert(version, text);
 
-            let source = self.source_of_prefix(&earlier_text);
-            let VersionWriter::One(predecessor) = source.writer else {
+            let source = self.source_of_prefix(&prefix);
+            let Some(predecessor) = self.unambiguous_writer(&source, &prefix) else {
                 return;
             };
-            let Some(earlier_suffix_start) = source.suffix_start else {
-                // The predecessor wrote the whole earlier text.
-                self.versions[version as usize].before = Some(predecessor);
-                return;
-            };
-            if let Some(known_text) = self.text_after_append.get(&predecessor) {
-                // An append takes effect once, so it cannot have led to two texts.
-                if *known_text == earlier_text {
-                    self.versions[version as usize].before = Some(predecessor);
-                }
-                return;
-            }
-
             self.versions[version as usize].before = Some(predecessor);
+
+            // Go on only if the predecessor is an append too, and has not been linked yet.
+            let is_linked = self.text_after_append.contains_key(&predecessor);
+            match source.suffix_start {
+                Some(earlier_start) if !is_linked => suffix_start = earlier_start,
+                _ => return,
+            }
             version = predecessor;
-            text = earlier_text;
-            suffix_start = earlier_suffix_start;
+            text = prefix;
+        }
+    }
+
+    /// The only update that can have made `text`, which comes from `source`.
+    fn unambiguous_writer(&self, source: &ValueSource, text: &Arc<str>) -> Option<u32> {
+        let VersionWriter::One(writer) = source.writer else {
+            return None;
+        };
+        match self.text_after_append.get(&writer) {
+            // An append takes effect once, so it cannot have led to two texts.
+            Some(known_text) if known_text != text => None,
+            _ => Some(writer),
         }
     }
 

@@ -165,45 +165,53 @@ impl<'a> Builder<'a> {
         Ok(timeline)
     }
 
-    /// Classifies an operation, and records the values that it sees and writes. One that writes or
-    /// sees a particular value belongs to that value's block: the operations that must stand
-    /// together in every order.
+    /// Classifies the operation `number`, and records the values that it sees and writes.
     fn role(&mut self, number: usize) -> Result<BlockRole, NoBlocks> {
         let ops = self.ops;
-        let role = match (&ops[number].input, &ops[number].seen) {
-            (CellInput::Read, Some(CellOutput::Value(value))) => self.record_read(number, value),
-            (CellInput::Contains, Some(CellOutput::Was(true))) => BlockRole::SawSomething,
-            (CellInput::Contains | CellInput::Remove, Some(CellOutput::Was(false))) => {
-                BlockRole::SawNothing
-            }
-
-            // An absent value is null, so a write of null is a removal.
-            (CellInput::Remove, Some(CellOutput::Was(true))) => BlockRole::Removes { found: true },
-            (CellInput::Remove, Some(CellOutput::Done) | None)
-            | (CellInput::Write(Value::Null), Some(CellOutput::Done) | None) => {
-                BlockRole::Removes { found: false }
-            }
-            (CellInput::Write(value), Some(CellOutput::Done) | None) => {
-                self.value_written[number] = self.intern(value);
-                BlockRole::OfBlock
-            }
-
-            // A compare-and-set that did not match is a read of the value that it reports.
-            (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(Some(actual)))) => {
-                if actual == old {
-                    return Err(NoBlocks::Contradiction);
+        let answer = ops[number].seen.as_ref();
+        match &ops[number].input {
+            CellInput::Read => match answer {
+                Some(CellOutput::Value(value)) => Ok(self.record_read(number, value)),
+                None => Ok(BlockRole::Dropped),
+                _ => Err(NoBlocks::NotCovered),
+            },
+            CellInput::Write(value) => match answer {
+                Some(CellOutput::Done) | None => Ok(self.record_write(number, value)),
+                _ => Err(NoBlocks::NotCovered),
+            },
+            CellInput::Cas(old, new) => match answer {
+                Some(CellOutput::Swapped) | None => self.record_swap(number, old, new),
+                Some(CellOutput::NotSwapped(Some(actual))) => {
+                    self.record_mismatch(number, old, actual)
                 }
-                self.record_read(number, actual)
-            }
-            (CellInput::Cas(old, new), Some(CellOutput::Swapped) | None) => {
-                self.record_swap(number, old, new)?
-            }
+                _ => Err(NoBlocks::NotCovered),
+            },
+            CellInput::Contains => role_of_contains(answer),
+            CellInput::Remove => role_of_remove(answer),
+            CellInput::Append(_) | CellInput::Add(_) => Err(NoBlocks::NotCovered),
+        }
+    }
 
-            (CellInput::Contains, Some(CellOutput::Done)) => BlockRole::Blind,
-            (CellInput::Read | CellInput::Contains, None) => BlockRole::Dropped,
-            _ => return Err(NoBlocks::NotCovered),
-        };
-        Ok(role)
+    /// Records a write. An absent value is null, so a write of null is a removal.
+    fn record_write(&mut self, number: usize, value: &'a Value) -> BlockRole {
+        if *value == Value::Null {
+            return BlockRole::Removes { found: false };
+        }
+        self.value_written[number] = self.intern(value);
+        BlockRole::OfBlock
+    }
+
+    /// Records a compare-and-set that did not match, as a read of the value that it reports.
+    fn record_mismatch(
+        &mut self,
+        number: usize,
+        expected: &Value,
+        actual: &'a Value,
+    ) -> Result<BlockRole, NoBlocks> {
+        if actual == expected {
+            return Err(NoBlocks::Contradiction);
+        }
+        Ok(self.record_read(number, actual))
     }
 
     fn record_read(&mut self, number: usize, value: &'a Value) -> BlockRole {
@@ -245,10 +253,29 @@ impl<'a> Builder<'a> {
         Ok(BlockRole::OfBlock)
     }
 
-    /// Records the writer of each value, and for each observed value the one that a
-    /// compare-and-set replaced it with. Fails if an observed value has no writer or
-    /// several, or was replaced twice.
+    /// Traces each observed value back to its writer, and to the value that it replaced by
+    /// compare-and-set. Fails if an observed value has no writer or several, or was replaced twice.
     fn link(&mut self) -> Result<(), NoBlocks> {
+        self.record_writers();
+
+        let mut to_trace: Vec<u32> = (0..narrow(self.facts.len()))
+            .filter(|&value| self.facts[value as usize].seen)
+            .collect();
+        let mut result = Ok(());
+        while let Some(value) = to_trace.pop() {
+            if self.facts[value as usize].has_several_writers {
+                return Err(NoBlocks::NotCovered);
+            }
+            // Go on after a contradiction: it counts only if no observed value has several writers.
+            if let Err(contradiction) = self.trace_origin(value, &mut to_trace) {
+                result = Err(contradiction);
+            }
+        }
+        result
+    }
+
+    /// Records which operation wrote each value, and whether there are several.
+    fn record_writers(&mut self) {
         for (number, &value) in self.value_written.iter().enumerate() {
             if value == NONE {
                 continue;
@@ -259,38 +286,30 @@ impl<'a> Builder<'a> {
             }
             facts.writer = narrow(number);
         }
+    }
 
-        // An observed value proves its write. If that is a swap, its old value was present too.
-        let mut to_trace: Vec<u32> = (0..narrow(self.facts.len()))
-            .filter(|&value| self.facts[value as usize].seen)
-            .collect();
-        let mut contradiction = false;
-        while let Some(value) = to_trace.pop() {
-            let facts = self.facts[value as usize];
-            if facts.has_several_writers {
-                return Err(NoBlocks::NotCovered);
-            }
-            if facts.writer == NONE {
-                // Only the initial value needs no writer.
-                contradiction |= value != INITIAL;
-                continue;
-            }
-            if facts.replaces != NONE {
-                // A value is there only once, so only one swap can replace it.
-                let replaced = &mut self.facts[facts.replaces as usize];
-                contradiction |= replaced.replaced_by != NONE;
-                replaced.replaced_by = value;
-                if !replaced.seen {
-                    replaced.seen = true;
-                    to_trace.push(facts.replaces);
-                }
-            }
-        }
-
-        // A contradiction counts only now that no observed value has several writers.
-        if contradiction {
+    /// Checks that an observed value was written, and links it to the value that it replaced.
+    fn trace_origin(&mut self, value: u32, to_trace: &mut Vec<u32>) -> Result<(), NoBlocks> {
+        let facts = self.facts[value as usize];
+        if facts.writer == NONE && value != INITIAL {
             return Err(NoBlocks::Contradiction);
         }
+        if facts.replaces == NONE {
+            return Ok(());
+        }
+
+        // The swap has happened, so its old value was present too, and must be traced in turn.
+        let replaced = &mut self.facts[facts.replaces as usize];
+        if !replaced.seen {
+            replaced.seen = true;
+            to_trace.push(facts.replaces);
+        }
+
+        // A value is there only once, so only one swap can replace it.
+        if replaced.replaced_by != NONE {
+            return Err(NoBlocks::Contradiction);
+        }
+        replaced.replaced_by = value;
         Ok(())
     }
 
@@ -375,9 +394,8 @@ impl<'a> Builder<'a> {
         readers
     }
 
-    /// Extends the last block, a run of operations that stand together in every order. Adds the
-    /// writer and readers of `first_value`, and then those of each value that follows it by
-    /// compare-and-set. Returns the number of values, or fails if real time forbids this order.
+    /// Extends the last block by the operations on `first_value`, and on each value that follows it
+    /// by compare-and-set. Returns the number of values, or fails if real time forbids this order.
     fn chain(
         &mut self,
         first_value: usize,
@@ -387,28 +405,39 @@ impl<'a> Builder<'a> {
         let mut value = narrow(first_value);
         let mut chain_length = 0;
         while value != NONE {
-            let facts = self.facts[value as usize];
-            let last_call_in_block = self.blocks.last().map_or(0, |block| block.last_call);
-            let mut writer_call = 0;
-            let mut first_return = NEVER;
-            if facts.writer != NONE {
-                writer_call = timeline.calls[facts.writer as usize];
-                first_return = timeline.returns[facts.writer as usize];
-                self.add_to_last_block(facts.writer, timeline);
-            }
-            for &reader in self.readers_of(value, readers) {
-                first_return = first_return.min(timeline.returns[reader as usize]);
-                self.add_to_last_block(reader, timeline);
-            }
-
-            // No operation on this value may return before the value can have been written.
-            if first_return < last_call_in_block.max(writer_call) {
-                return Err(NoBlocks::Contradiction);
-            }
-            value = facts.replaced_by;
+            self.add_writer_and_readers(value, readers, timeline)?;
+            value = self.facts[value as usize].replaced_by;
             chain_length += 1;
         }
         Ok(chain_length)
+    }
+
+    /// Adds the operations on `value` to the last block. Fails if one of them returned before the
+    /// value can have been written.
+    fn add_writer_and_readers(
+        &mut self,
+        value: u32,
+        readers: &[u32],
+        timeline: &Timeline,
+    ) -> Result<(), NoBlocks> {
+        let writer = self.facts[value as usize].writer;
+        let mut first_return = NEVER;
+        if writer != NONE {
+            first_return = timeline.returns[writer as usize];
+            self.add_to_last_block(writer, timeline);
+        }
+
+        // The write takes effect after its own call, and after all earlier operations of the block.
+        let earliest_write = self.blocks.last().map_or(0, |block| block.last_call);
+
+        for &reader in self.readers_of(value, readers) {
+            first_return = first_return.min(timeline.returns[reader as usize]);
+            self.add_to_last_block(reader, timeline);
+        }
+        if first_return < earliest_write {
+            return Err(NoBlocks::Contradiction);
+        }
+        Ok(())
     }
 
     /// The part of `readers`, which is sorted by value, that saw `value`.
@@ -418,5 +447,26 @@ impl<'a> Builder<'a> {
             Some(next) => &readers[start..next.start as usize],
             None => &readers[start..],
         }
+    }
+}
+
+/// Classifies a `contains` by its answer.
+fn role_of_contains(answer: Option<&CellOutput>) -> Result<BlockRole, NoBlocks> {
+    match answer {
+        Some(CellOutput::Was(true)) => Ok(BlockRole::SawSomething),
+        Some(CellOutput::Was(false)) => Ok(BlockRole::SawNothing),
+        Some(CellOutput::Done) => Ok(BlockRole::Blind),
+        None => Ok(BlockRole::Dropped),
+        _ => Err(NoBlocks::NotCovered),
+    }
+}
+
+/// Classifies a `remove` by its answer.
+fn role_of_remove(answer: Option<&CellOutput>) -> Result<BlockRole, NoBlocks> {
+    match answer {
+        Some(CellOutput::Was(true)) => Ok(BlockRole::Removes { found: true }),
+        Some(CellOutput::Was(false)) => Ok(BlockRole::SawNothing),
+        Some(CellOutput::Done) | None => Ok(BlockRole::Removes { found: false }),
+        _ => Err(NoBlocks::NotCovered),
     }
 }

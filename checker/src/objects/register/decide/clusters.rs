@@ -37,45 +37,66 @@ impl Times for Operations<'_> {
     }
 }
 
-/// Feeds the operations of one cell to the zone algorithm, which decides a register in linear time
-/// if each value is written once. The cell is its only register, number 0. `None` if an operation
-/// is not covered, or a value is written twice.
+/// Converts the operations of one register into input for the zone algorithm, which checks them in
+/// linear time. Returns `None` if it cannot handle an operation, or if a value is written twice.
 fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
-    let times = Operations(ops);
-    let mut values: FxHashMap<&Value, u32> = FxHashMap::default();
-    values.insert(initial, INITIAL);
+    const REGISTER_COUNT: u32 = 1;
+    const MOST_VALUES_PER_OP: usize = 2;
 
-    // Each operation names at most two values.
-    let mut zones = Zones::new(1, 2 * ops.len(), ops.len());
+    let times = Operations(ops);
+    let mut value_ids = ZoneValueIds::new(initial);
+    let mut zones = Zones::new(REGISTER_COUNT, MOST_VALUES_PER_OP * ops.len(), ops.len());
     for (number, op) in (0..).zip(ops) {
-        let (saw, made) = match role(op) {
+        let mut row = row_without_values(&times, number);
+        match role(op) {
             ClusterRole::Other => return None,
             ClusterRole::Bystander => continue,
-            ClusterRole::Reader(value) => (Some(value), None),
-            ClusterRole::Writer(value) => (None, Some(value)),
-            ClusterRole::Both(old, new) => (Some(old), Some(new)),
-        };
-
-        // The initial value has an id of its own, and the others count from 0.
-        let mut id = |value: Option<_>| {
-            let next = narrow(values.len() - 1);
-            value.map_or(NONE, |value| *values.entry(value).or_insert(next))
-        };
-        let row = ZoneRow {
-            called: times.called(number),
-            returned: times.returned(number),
-            register: 0,
-            saw: id(saw),
-            made: id(made),
-        };
+            ClusterRole::Reader(value) => row.saw = value_ids.intern(value),
+            ClusterRole::Writer(value) => row.made = value_ids.intern(value),
+            ClusterRole::Both(old, new) => {
+                row.saw = value_ids.intern(old);
+                row.made = value_ids.intern(new);
+            }
+        }
         zones.add_row(number, row);
 
-        // A second write of a value marks the register as not covered.
-        if zones.is_not_covered(0) {
+        // Give up at once if that was the second write of a value.
+        if zones.is_not_covered(ONLY_REGISTER) {
             return None;
         }
     }
     Some(zones)
+}
+
+/// The number under which the zone algorithm knows the cell.
+const ONLY_REGISTER: u32 = 0;
+
+/// A row with the times of the operation `number`, which neither reads nor writes yet.
+fn row_without_values(times: &Operations<'_>, number: u32) -> ZoneRow {
+    ZoneRow {
+        called: times.called(number),
+        returned: times.returned(number),
+        register: ONLY_REGISTER,
+        saw: NONE,
+        made: NONE,
+    }
+}
+
+/// The ids of a cell's values. The initial value has [`INITIAL`], and the others count from 0.
+struct ZoneValueIds<'a>(FxHashMap<&'a Value, u32>);
+
+impl<'a> ZoneValueIds<'a> {
+    fn new(initial: &'a Value) -> Self {
+        let mut ids = FxHashMap::default();
+        ids.insert(initial, INITIAL);
+        ZoneValueIds(ids)
+    }
+
+    /// The id of `value`, which gets the next free one if it is new.
+    fn intern(&mut self, value: &'a Value) -> u32 {
+        let next = narrow(self.0.len() - 1);
+        *self.0.entry(value).or_insert(next)
+    }
 }
 
 /// Whether an operation reads a value, writes one, or both.

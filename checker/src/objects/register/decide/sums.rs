@@ -13,44 +13,51 @@ use testimony_core::Value;
 use super::{CellOp, adds};
 use crate::objects::register::model::{CellInput, CellOutput};
 
-/// The operations with each increment as a compare-and-set; `None` if one cannot be rewritten.
-///
-/// An add of 2 that returned 7 becomes a successful swap of 5 for 7.
+/// Rewrites each increment as a compare-and-set. For example, an add of 2 that returned 7 becomes
+/// a successful swap of 5 for 7. Returns `None` if the value before some increment is unknown.
 pub(super) fn adds_as_swaps<'a>(initial: &Value, ops: &'a [CellOp]) -> Option<Cow<'a, [CellOp]>> {
     if !adds(ops) {
         return Some(Cow::Borrowed(ops));
     }
 
-    // An add whose sum equals its amount found zero or nothing. The history tells which only if
-    // one of the two never occurs.
-    let can_be = |value: &Value| initial == value || ops.iter().any(|op| may_make(op, value));
-    let zero_or_nothing = match (can_be(&Value::Null), can_be(&Value::Int(0))) {
-        (true, true) => None,
-        (false, _) => Some(Value::Int(0)),
-        (true, false) => Some(Value::Null),
-    };
-
+    let zero = value_counted_as_zero(initial, ops);
     let mut rewritten = Vec::new();
     for op in ops {
-        let CellInput::Add(amount) = op.input else {
-            rewritten.push(op.clone());
-            continue;
-        };
-        let Some(CellOutput::Value(Value::Int(sum))) = op.seen else {
-            return None;
-        };
-
-        let old = match sum.checked_sub(amount)? {
-            0 => zero_or_nothing.clone()?,
-            old => Value::Int(old),
-        };
-        rewritten.push(CellOp {
-            input: CellInput::Cas(old, Value::Int(sum)),
-            seen: Some(CellOutput::Swapped),
-            ..op.clone()
+        rewritten.push(match op.input {
+            CellInput::Add(amount) => add_as_swap(op, amount, zero.as_ref())?,
+            _ => op.clone(),
         });
     }
     Some(Cow::Owned(rewritten))
+}
+
+/// What an add found if its sum equals its amount: 0, or null for an absent value. Returns `None`
+/// if both can occur, since the history then does not tell which.
+fn value_counted_as_zero(initial: &Value, ops: &[CellOp]) -> Option<Value> {
+    let can_occur = |value: &Value| initial == value || ops.iter().any(|op| may_make(op, value));
+    if !can_occur(&Value::Null) {
+        Some(Value::Int(0))
+    } else if !can_occur(&Value::Int(0)) {
+        Some(Value::Null)
+    } else {
+        None
+    }
+}
+
+/// Rewrites an add of `amount` as a compare-and-set, if its answer reveals the value before it.
+fn add_as_swap(add: &CellOp, amount: i64, zero: Option<&Value>) -> Option<CellOp> {
+    let Some(CellOutput::Value(Value::Int(sum))) = add.seen else {
+        return None;
+    };
+    let old = match sum.checked_sub(amount)? {
+        0 => zero?.clone(),
+        number => Value::Int(number),
+    };
+    Some(CellOp {
+        input: CellInput::Cas(old, Value::Int(sum)),
+        seen: Some(CellOutput::Swapped),
+        ..*add
+    })
 }
 
 /// Whether an operation may leave a value.

@@ -29,31 +29,15 @@ const UNREACHED: i64 = -2;
 /// appended `"b"`, and a read saw `"ab"`, then the append swaps 0 for 1, and the read sees 1.
 pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<CellOp>> {
     let mut speller = Speller::default();
-
     let writers = index_updates(initial, ops, &mut speller)?;
 
-    // Split each text that was read into a write and appends. That shows the state which the read
-    // found, and which each of those appends found.
+    // Go through the reads first, because only they reveal which state each append found.
     let mut found_states = vec![None; ops.len()];
     for (number, op) in ops.iter().enumerate() {
-        let Some(CellOutput::Value(value)) = &op.seen else {
-            continue;
-        };
-        let read_text = text(value)?;
-        found_states[number] = Some(match speller.spell(read_text) {
-            Spelling::Impossible => UNREACHED,
-            Spelling::Several => return None,
-            Spelling::Only(written_length, appends) => {
-                let write = writers[&read_text[..written_length]]?;
-                // An append treats an absent value as the empty text, but a read tells the two
-                // apart.
-                if appends.is_empty() && write.value != value {
-                    UNREACHED
-                } else {
-                    follow_appends(write.state, &appends, &mut found_states)
-                }
-            }
-        });
+        if let Some(CellOutput::Value(value)) = &op.seen {
+            let state = trace_read(value, &writers, &mut speller, &mut found_states)?;
+            found_states[number] = Some(state);
+        }
     }
 
     let mut rewritten = Vec::with_capacity(ops.len());
@@ -63,6 +47,32 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
     Some(rewritten)
 }
 
+/// Splits a text that was read into a write and appends, and notes the state that each append
+/// found. Returns the state that the read found, or `None` if that cannot be determined.
+fn trace_read<'a>(
+    value: &'a Value,
+    writers: &TextWriters<'a>,
+    speller: &mut Speller,
+    found_states: &mut [Option<i64>],
+) -> Option<i64> {
+    let read_text = text(value)?;
+    match speller.spell(read_text) {
+        Spelling::Impossible => Some(UNREACHED),
+        Spelling::Several => None,
+        Spelling::Only(written_length, appends) => {
+            let write = writers[&read_text[..written_length]]?;
+            // An append treats an absent value as the empty text, but a read tells the two apart.
+            if appends.is_empty() && write.value != value {
+                return Some(UNREACHED);
+            }
+            Some(follow_appends(write.state, &appends, found_states))
+        }
+    }
+}
+
+/// The write of each written text, or `None` for a text that was written several times.
+type TextWriters<'a> = FxHashMap<&'a [u8], Option<TextWrite<'a>>>;
+
 /// The only write of a text, or the initial value.
 #[derive(Clone, Copy)]
 struct TextWrite<'a> {
@@ -70,35 +80,23 @@ struct TextWrite<'a> {
     value: &'a Value,
 }
 
-/// Tells `speller` the written and the appended texts, and returns the write of each written text,
-/// or `None` for one with several. Fails unless there are only reads, writes and appends of texts.
+/// Indexes the writes by their texts, and registers all written and appended texts with `speller`.
+/// Returns `None` unless there are only reads, writes and appends of texts.
 fn index_updates<'a>(
     initial: &'a Value,
     ops: &'a [CellOp],
     speller: &mut Speller,
-) -> Option<FxHashMap<&'a [u8], Option<TextWrite<'a>>>> {
-    let mut writers = FxHashMap::default();
-    writers.insert(
-        text(initial)?,
-        Some(TextWrite {
-            state: FIRST,
-            value: initial,
-        }),
-    );
+) -> Option<TextWriters<'a>> {
+    let mut writers = TextWriters::default();
+    index_write(&mut writers, initial, FIRST)?;
     for (number, op) in (0_u32..).zip(ops) {
         match (&op.input, &op.seen) {
             (CellInput::Read, None | Some(CellOutput::Value(_))) => {}
             (CellInput::Write(value), None | Some(CellOutput::Done)) => {
-                writers
-                    .entry(text(value)?)
-                    .and_modify(|writer| *writer = None)
-                    .or_insert(Some(TextWrite {
-                        state: number.into(),
-                        value,
-                    }));
+                index_write(&mut writers, value, number.into())?;
             }
-            (CellInput::Append(more), None | Some(CellOutput::Done)) if !more.is_empty() => {
-                speller.may_append(more.as_bytes(), number);
+            (CellInput::Append(suffix), None | Some(CellOutput::Done)) if !suffix.is_empty() => {
+                speller.may_append(suffix.as_bytes(), number);
             }
             _ => return None,
         }
@@ -107,6 +105,15 @@ fn index_updates<'a>(
         speller.may_begin(written);
     }
     Some(writers)
+}
+
+/// Notes that a write of `value` made `state`. Returns `None` if `value` is neither text nor null.
+fn index_write<'a>(writers: &mut TextWriters<'a>, value: &'a Value, state: i64) -> Option<()> {
+    writers
+        .entry(text(value)?)
+        .and_modify(|writer| *writer = None)
+        .or_insert(Some(TextWrite { state, value }));
+    Some(())
 }
 
 /// Notes in `found` that `appends` followed `state` one after the other, and returns the last

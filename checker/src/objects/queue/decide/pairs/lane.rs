@@ -69,49 +69,62 @@ pub(super) struct DequeueReturn {
 }
 
 impl Lanes {
-    /// Sorts a queue's operations into separate lists (lanes) of enqueues and dequeues, with values
-    /// replaced by numbers. A place is the rank of a call or a return in time.
+    /// Splits a queue's operations into lists of enqueues and dequeues. Values are replaced by
+    /// numbers, which are cheaper to compare.
     pub(super) fn new(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Self {
         let mut lanes = Lanes {
             initial_length: narrow(initial.len()),
             ..Lanes::default()
         };
-        let mut value_numbers: FxHashMap<&Value, u32> = FxHashMap::default();
+        let mut value_numbers = FxHashMap::default();
+        lanes.add_initial_values(initial, &mut value_numbers);
+        lanes.add_operations(ops, timeline, &mut value_numbers);
+        lanes.build_indexes();
+        lanes
+    }
 
-        // Each initial value is enqueued at a place of its own, before all events.
+    /// Adds an enqueue for each initial value, at the places 0, 1, 2 and so on of the timeline.
+    fn add_initial_values<'v>(
+        &mut self,
+        initial: &'v [Value],
+        value_numbers: &mut FxHashMap<&'v Value, u32>,
+    ) {
         for (place, value) in (0..).zip(initial) {
-            let value = lanes.number(&mut value_numbers, value);
-            lanes.enqueues.push(LaneOp {
+            let value_number = self.number(value_numbers, value);
+            self.enqueues.push(LaneOp {
                 op: NONE,
-                value,
+                value: value_number,
                 call: place,
                 end: place,
             });
         }
+    }
 
-        // The places of the events come after those of the initial values.
-        for (number, op) in ops.iter().enumerate() {
-            let end = match timeline.returns[number] {
+    /// Adds the operations, shifted on the timeline so that they follow the initial values.
+    fn add_operations<'v>(
+        &mut self,
+        ops: &'v [QueueOp],
+        timeline: &Timeline,
+        value_numbers: &mut FxHashMap<&'v Value, u32>,
+    ) {
+        for (index, op) in ops.iter().enumerate() {
+            let call = timeline.calls[index] + self.initial_length;
+            let end = match timeline.returns[index] {
                 NEVER => NEVER,
-                end => end + lanes.initial_length,
+                end => end + self.initial_length,
             };
-            let value = match (&op.input, &op.seen) {
-                (QueueInput::Enqueue(value), _) | (_, Some(QueueOutput::Value(value))) => {
-                    lanes.number(&mut value_numbers, value)
-                }
-                _ => EMPTY,
+            let value = match enqueued_or_dequeued_value(op) {
+                Some(value) => self.number(value_numbers, value),
+                None => EMPTY,
             };
             let operation = LaneOp {
-                op: narrow(number),
+                op: narrow(index),
                 value,
-                call: timeline.calls[number] + lanes.initial_length,
+                call,
                 end,
             };
-            lanes.add(operation, op.input == QueueInput::Dequeue);
+            self.add(operation, op.input == QueueInput::Dequeue);
         }
-
-        lanes.build_indexes();
-        lanes
     }
 
     /// How many enqueues of `value` were called by `place`, including those of unknown outcome.
@@ -196,6 +209,14 @@ impl Lanes {
                 dequeue.least_surplus = surplus;
             }
         }
+    }
+}
+
+/// The value that `op` put into the queue, or is known to have taken from it.
+fn enqueued_or_dequeued_value(op: &QueueOp) -> Option<&Value> {
+    match (&op.input, &op.seen) {
+        (QueueInput::Enqueue(value), _) | (_, Some(QueueOutput::Value(value))) => Some(value),
+        _ => None,
     }
 }
 

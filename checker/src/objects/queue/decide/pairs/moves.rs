@@ -237,37 +237,39 @@ impl PairState {
     /// returned it. If not, the search can abandon this state. Enqueues of unknown outcome count as
     /// copies too.
     fn has_enough(&self, value: u32, lanes: &Lanes) -> bool {
-        let operations = &lanes.values[value as usize];
         let enqueued = self.enqueued_copies(value, lanes);
-        let dequeued = self
-            .dequeues
-            .count_happened(&operations.dequeues, &lanes.dequeues, value);
+        let dequeued = self.dequeued_copies(value, lanes);
         // The search pairs every enqueue with a dequeue, so unknown dequeues took the difference.
         let lost_copies = enqueued as i64 - dequeued as i64;
 
-        // Go through the value's dequeues by their returns. `passed_dequeues` counts those that
-        // have happened, which includes all that returned before the point of the last dequeue.
-        let mut passed_dequeues = operations
-            .ends
-            .partition_point(|dequeue| dequeue.end < self.last_dequeue_point);
+        // Skip the dequeues that returned before the last one took effect, since all have happened.
+        let by_return = &lanes.values[value as usize].ends;
+        let skipped = by_return.partition_point(|dequeue| dequeue.end < self.last_dequeue_point);
+
+        let mut happened_so_far = skipped;
         let mut needed_copies = enqueued;
-        for dequeue in &operations.ends[passed_dequeues..] {
-            // Past all dequeues that have happened, the precomputed surplus covers the rest.
-            if passed_dequeues == dequeued {
+        for dequeue in &by_return[skipped..] {
+            if happened_so_far == dequeued {
+                // None of the rest has happened, so their precomputed surplus gives the answer.
                 return dequeue.least_surplus >= lost_copies;
             }
             if self.dequeues.has_happened(dequeue.at) {
-                passed_dequeues += 1;
-                continue;
-            }
-
-            // This dequeue needs one more copy, besides all that are used up.
-            needed_copies += 1;
-            if lanes.enqueues_called_by(value, dequeue.end) < needed_copies {
-                return false;
+                happened_so_far += 1;
+            } else {
+                needed_copies += 1;
+                if lanes.enqueues_called_by(value, dequeue.end) < needed_copies {
+                    return false;
+                }
             }
         }
         true
+    }
+
+    /// How many of the dequeues that returned `value` have happened.
+    fn dequeued_copies(&self, value: u32, lanes: &Lanes) -> usize {
+        let completed = &lanes.values[value as usize].dequeues;
+        self.dequeues
+            .count_happened(completed, &lanes.dequeues, value)
     }
 
     /// How many enqueues of `value` have happened, including those of unknown outcome.
@@ -293,61 +295,26 @@ impl PairState {
         moves
     }
 
-    /// Appends the possible next moves of a queue's search. A move pairs a dequeue with an enqueue
-    /// of the value that it returned.
+    /// Appends to `moves` the ways to pair a dequeue with an enqueue of the value that it returned.
     ///
     /// Other values may be ahead in the queue. So each round of the loop lets a dequeue of unknown
     /// outcome remove one more of them, and lists the pairs that this makes possible.
     fn list_pairs(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
-        let mut next_dequeues = self
+        let mut dequeues = self
             .dequeues
             .undominated(&lanes.dequeues, self.last_dequeue_point);
-        next_dequeues.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
+        dequeues.retain(|&index| lanes.dequeues[index as usize].value != EMPTY);
 
-        // After a removal, only those enqueues are paired that could not be next before it.
-        let mut state = self.clone();
-        let mut removals = 0;
-        let mut first_new_enqueue = 0;
-        let mut last_removed_end = None;
-        while !next_dequeues.is_empty() {
-            let next_enqueues = state
-                .enqueues
-                .undominated(&lanes.enqueues, state.last_enqueue_point);
-            for &dequeue in &next_dequeues {
-                let value = lanes.dequeues[dequeue as usize].value;
-                let enqueues = state.matching_enqueues(
-                    value,
-                    &next_enqueues,
-                    first_new_enqueue,
-                    last_removed_end,
-                    lanes,
-                );
-                for from in enqueues {
-                    // The pair must leave each waiting dequeue time to happen.
-                    if state.dequeue_point(dequeue, from, lanes) <= deadline {
-                        moves.push(DequeueMove {
-                            removals,
-                            dequeue,
-                            from,
-                        });
-                    }
-                }
-            }
+        let mut round = RemovalRound::first(self.clone());
+        while !dequeues.is_empty() {
+            round.list_new_pairs(&dequeues, deadline, lanes, moves);
 
-            // Let an unknown dequeue remove one more value, so that further enqueues can be next.
-            first_new_enqueue = state.enqueues.called;
-            let Some(removed) = state.remove_by_unknown_dequeue(lanes, &mut |_| {}) else {
+            let Some(removed_value) = round.remove_next_value(deadline, lanes) else {
                 break;
             };
-            if state.last_dequeue_point > deadline {
-                break;
-            }
-
-            // A dequeue that wants the removed value could have taken it itself.
-            next_dequeues.retain(|&at| lanes.dequeues[at as usize].value != removed.value);
-            removals += 1;
-            last_removed_end = Some(removed.end);
+            // Drop the dequeues that want the removed value, since they could have taken it.
+            dequeues.retain(|&index| lanes.dequeues[index as usize].value != removed_value);
         }
     }
 
@@ -424,6 +391,79 @@ impl PairState {
                 });
             }
         }
+    }
+}
+
+/// A state of the search after dequeues of unknown outcome have removed some values.
+struct RemovalRound {
+    state: PairState,
+    removals: u32,
+    /// The index of the first enqueue that could not be next before the last removal.
+    first_new_enqueue: u32,
+    /// When the enqueue of the last removed value returned.
+    last_removed_end: Option<u32>,
+}
+
+impl RemovalRound {
+    /// The round in which no value has been removed yet.
+    fn first(state: PairState) -> Self {
+        RemovalRound {
+            state,
+            removals: 0,
+            first_new_enqueue: 0,
+            last_removed_end: None,
+        }
+    }
+
+    /// Pairs `dequeues` with the enqueues that could not be next in an earlier round. A pair must
+    /// take effect by `deadline`, to leave each waiting dequeue time to happen.
+    fn list_new_pairs(
+        &self,
+        dequeues: &[u32],
+        deadline: u32,
+        lanes: &Lanes,
+        moves: &mut Vec<DequeueMove>,
+    ) {
+        let state = &self.state;
+        let enqueues = state
+            .enqueues
+            .undominated(&lanes.enqueues, state.last_enqueue_point);
+        for &dequeue in dequeues {
+            for from in self.new_enqueues_for(dequeue, &enqueues, lanes) {
+                if state.dequeue_point(dequeue, from, lanes) <= deadline {
+                    moves.push(DequeueMove {
+                        removals: self.removals,
+                        dequeue,
+                        from,
+                    });
+                }
+            }
+        }
+    }
+
+    /// The enqueues that can supply `dequeue` in this round, but could not in an earlier one.
+    fn new_enqueues_for(&self, dequeue: u32, candidates: &[u32], lanes: &Lanes) -> Vec<From> {
+        let value = lanes.dequeues[dequeue as usize].value;
+        self.state.matching_enqueues(
+            value,
+            candidates,
+            self.first_new_enqueue,
+            self.last_removed_end,
+            lanes,
+        )
+    }
+
+    /// Lets a dequeue of unknown outcome remove one more value, and returns that value. Returns
+    /// `None` if none can do so by `deadline`.
+    fn remove_next_value(&mut self, deadline: u32, lanes: &Lanes) -> Option<u32> {
+        self.first_new_enqueue = self.state.enqueues.called;
+        let removed = self.state.remove_by_unknown_dequeue(lanes, &mut |_| {})?;
+        if self.state.last_dequeue_point > deadline {
+            return None;
+        }
+        self.removals += 1;
+        self.last_removed_end = Some(removed.end);
+        Some(removed.value)
     }
 }
 

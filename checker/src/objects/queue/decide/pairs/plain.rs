@@ -9,45 +9,49 @@ use super::moves::{DequeueMove, From, PairState};
 
 impl PairState {
     /// Lists, without pruning, each dequeue that can come next together with each enqueue that can
-    /// supply it. A spare is an enqueue of unknown outcome. A move is left out only if a waiting
-    /// operation could then no longer happen before its return.
+    /// supply it. A move is left out only if a waiting operation could then no longer happen before
+    /// its return.
     pub(super) fn every_move(&self, lanes: &Lanes) -> Vec<DequeueMove> {
         let mut moves = Vec::new();
-        let mut push_move = |dequeue, from| {
-            moves.push(DequeueMove {
-                removals: 0,
-                dequeue,
-                from,
-            });
-        };
-
-        // A completed dequeue can be paired with any enqueue of its value.
         for &dequeue in &self.dequeues.waiting {
-            let value = lanes.dequeues[dequeue as usize].value;
-            if value == EMPTY {
-                push_move(dequeue, From::Nowhere);
-                continue;
-            }
-            for &enqueue in &self.enqueues.waiting {
-                if lanes.enqueues[enqueue as usize].value == value {
-                    push_move(dequeue, From::Lane(enqueue));
-                }
-            }
-            if self.has_spare(value, lanes) {
-                push_move(dequeue, From::Spare);
+            self.list_moves_of_completed_dequeue(dequeue, lanes, &mut moves);
+        }
+        self.list_moves_of_unknown_dequeue(lanes, &mut moves);
+        moves.retain(|next| self.is_in_time(*next, lanes));
+        moves
+    }
+
+    /// Pairs `dequeue` with each available enqueue of the value that it returned.
+    fn list_moves_of_completed_dequeue(
+        &self,
+        dequeue: u32,
+        lanes: &Lanes,
+        moves: &mut Vec<DequeueMove>,
+    ) {
+        let value = lanes.dequeues[dequeue as usize].value;
+        if value == EMPTY {
+            moves.push(direct_move(dequeue, From::Nowhere));
+            return;
+        }
+        for &enqueue in &self.enqueues.waiting {
+            if lanes.enqueues[enqueue as usize].value == value {
+                moves.push(direct_move(dequeue, From::Lane(enqueue)));
             }
         }
+        if self.has_spare(value, lanes) {
+            moves.push(direct_move(dequeue, From::Spare));
+        }
+    }
 
-        // A dequeue of unknown outcome can take any value.
+    /// Pairs the next dequeue of unknown outcome, if one is left, with each waiting enqueue, since
+    /// it can have taken any value.
+    fn list_moves_of_unknown_dequeue(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let has_unknown_dequeue = self.first_unused(0, lanes.unknown_dequeues.len()).is_some();
         if has_unknown_dequeue {
             for &enqueue in &self.enqueues.waiting {
-                push_move(NONE, From::Lane(enqueue));
+                moves.push(direct_move(NONE, From::Lane(enqueue)));
             }
         }
-
-        moves.retain(|next| self.is_in_time(*next, lanes));
-        moves
     }
 
     /// Whether `value` has an unused enqueue of unknown outcome.
@@ -62,5 +66,14 @@ impl PairState {
         after.apply(next, lanes, &mut |_| {});
         after.last_enqueue_point <= self.enqueues.deadline(&lanes.enqueues)
             && after.last_dequeue_point <= self.dequeues.deadline(&lanes.dequeues)
+    }
+}
+
+/// The move that pairs `dequeue` with an enqueue, without removing other values first.
+fn direct_move(dequeue: u32, from: From) -> DequeueMove {
+    DequeueMove {
+        removals: 0,
+        dequeue,
+        from,
     }
 }
