@@ -91,8 +91,7 @@ impl<M: Follow> Key<M> {
         numbers.called(op)
     }
 
-    /// Checks the outcome of the operation `op`, which ends with `event`. The fast path
-    /// judges it if it can. Otherwise the key goes over to the search for good.
+    /// Checks whether the key's history is still legal now that the operation `op` has ended.
     pub(super) fn end(
         &mut self,
         machine: &mut Machine<M>,
@@ -101,31 +100,53 @@ impl<M: Follow> Key<M> {
         event: EndEvent,
         limits: &StreamLimits,
     ) {
-        let mut needs_confirming = false;
-        if let Key::Fast(fast) = self {
-            match fast.end(op, &outcome) {
-                Judged::Legal => {
-                    if let Err(reason) = fast.trim(limits.window) {
-                        self.give_up(reason, event.id);
-                    }
-                    return;
-                }
-                Judged::Illegal => needs_confirming = true,
-                Judged::NotCovered => {}
-            }
+        // Try the fast path first, because the general search costs far more.
+        let fast_verdict = match self {
+            Key::Fast(fast_path) => fast_path.end(op, &outcome),
+            Key::BySearch(..) => Judged::NotCovered,
+        };
+        if matches!(fast_verdict, Judged::Legal) {
+            self.trim_fast_path(limits, event.id);
+            return;
         }
 
-        // The search takes over what the fast path does not cover, or calls illegal.
-        let (watch, numbers) = self.switch_to_search(event.id - 1);
+        // Otherwise use the search, for this event and all later ones.
+        let search = self.end_by_search(machine, op, outcome, event, limits);
+
+        // Double-check a violation, so that a bug in the fast path raises no false alarm.
+        if matches!(fast_verdict, Judged::Illegal) {
+            confirm(search, machine, event, limits);
+        }
+    }
+
+    /// Keeps the fast path's memory within the limits, and gives the key up if that fails.
+    fn trim_fast_path(&mut self, limits: &StreamLimits, last_event: EventId) {
+        if let Key::Fast(fast_path) = self
+            && let Err(reason) = fast_path.trim(limits.window)
+        {
+            self.give_up(reason, last_event);
+        }
+    }
+
+    /// Passes an operation's outcome to the search, which is started if need be, and returned.
+    fn end_by_search(
+        &mut self,
+        machine: &mut Machine<M>,
+        op: u64,
+        outcome: Outcome<M::Output>,
+        event: EndEvent,
+        limits: &StreamLimits,
+    ) -> &mut Watch<M> {
+        let previous_event = event.id - 1;
+        let (search, numbers) = self.switch_to_search(previous_event);
         match numbers.end(op) {
-            Number::Watched(op) => watch.end(machine, op, outcome, event, limits),
+            Number::Watched(number) => search.end(machine, number, outcome, event, limits),
             // An operation that is known to have taken effect cannot fail.
-            Number::Done
-                if matches!(outcome, Outcome::Failed) && *watch.status() == WatchState::Fine =>
-            {
-                watch.mark_illegal(event);
+            Number::Done => {
+                if matches!(outcome, Outcome::Failed) && *search.status() == WatchState::Fine {
+                    search.mark_illegal(event);
+                }
             }
-            Number::Done => {}
             // The operation hung until it was forgotten, so its outcome cannot be checked.
             Number::Forgotten => {
                 if !matches!(outcome, Outcome::Unknown) {
@@ -133,10 +154,7 @@ impl<M: Follow> Key<M> {
                 }
             }
         }
-
-        if needs_confirming {
-            confirm(watch, machine, event, limits);
-        }
+        search
     }
 
     /// Finds out whether everything so far is legal.

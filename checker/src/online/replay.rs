@@ -30,44 +30,55 @@ struct ReplayEvent {
     number: u32,
 }
 
-/// The end of the shortest illegal prefix of operations, if a stream finds one before it gives up.
-/// O(n log n) time, and that of the search for each event.
+/// Finds the position at which a recorded history first became illegal, by replaying it through
+/// the online checker. Returns `None` if that finds no violation before it ends or gives up.
+///
+/// Takes O(n log n) time, plus that of the search for each event.
 pub(crate) fn first_illegal(
-    watcher: &dyn Fn(StreamLimits) -> Box<dyn Watched>,
+    make_checker: &dyn Fn(StreamLimits) -> Box<dyn Watched>,
     operations: &[Operation<Call, Answer>],
     budget: &Budget,
 ) -> Option<Position> {
-    let mut stream = Stream::of(watcher(LIMITS));
+    let mut checker = Stream::of(make_checker(LIMITS));
     let mut tickets: Vec<Ticket> = Vec::with_capacity(operations.len());
 
-    for events in events(operations).chunks(AT_ONCE) {
-        for event in events {
-            let number = event.number as usize;
-            let op = &operations[number];
-            if event.is_end {
-                let origin = Origin {
-                    index: u64::from(event.position),
-                    ..Origin::default()
-                };
-                stream.end(tickets[number], &op.input, &op.outcome, origin);
-            } else {
-                let after = op
-                    .after
-                    .filter(|&before| is_completed(&operations[before as usize]))
-                    .map(|before| tickets[before as usize]);
-                tickets.push(stream.call(op.process, &op.input, after.as_slice()));
-            }
+    for batch in events(operations).chunks(AT_ONCE) {
+        for &event in batch {
+            replay_event(&mut checker, event, operations, &mut tickets);
         }
-
-        if stream.violation().is_some() || budget.stopped() {
+        if checker.violation().is_some() || budget.stopped() {
             break;
         }
     }
 
-    // The stream's check may lag behind the events that it was given.
-    stream.catch_up();
-    let violation = stream.violation()?;
+    // The checker buffers events, so let it finish them before asking for its result.
+    checker.catch_up();
+    let violation = checker.violation()?;
     Position::try_from(violation.event.index).ok()
+}
+
+/// Feeds one event to the checker. `tickets` collects the checker's handle for each operation.
+fn replay_event(
+    checker: &mut Stream,
+    event: ReplayEvent,
+    operations: &[Operation<Call, Answer>],
+    tickets: &mut Vec<Ticket>,
+) {
+    let number = event.number as usize;
+    let op = &operations[number];
+    if event.is_end {
+        let origin = Origin {
+            index: u64::from(event.position),
+            ..Origin::default()
+        };
+        checker.end(tickets[number], &op.input, &op.outcome, origin);
+    } else {
+        let predecessor = op
+            .after
+            .filter(|&before| is_completed(&operations[before as usize]))
+            .map(|before| tickets[before as usize]);
+        tickets.push(checker.call(op.process, &op.input, predecessor.as_slice()));
+    }
 }
 
 fn is_completed(op: &Operation<Call, Answer>) -> bool {

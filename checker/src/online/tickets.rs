@@ -10,30 +10,27 @@ use super::{Stream, Ticket};
 pub struct Tickets(FxHashMap<u64, Ticket>);
 
 impl Tickets {
-    /// Drains the calls and outcomes in `paired` into the stream, and returns how many operations
-    /// completed.
-    ///
-    /// The stream gives each call a ticket, by which its end and later calls refer to it.
+    /// Feeds a batch of events to the online checker `stream`, and leaves `paired` empty. Returns
+    /// how many operations completed successfully.
     pub fn tell(&mut self, stream: &mut Stream, paired: &mut Vec<Paired>) -> u64 {
-        let Tickets(open_tickets) = self;
-        let mut completed = 0;
-        let mut ended = Vec::new();
+        let Tickets(tickets) = self;
+        let mut completed_count = 0;
+        let mut ended_operations = Vec::new();
+
         for event in paired.drain(..) {
             match event {
+                // An operation starts. Keep its ticket, the handle by which the checker knows it.
                 Paired::Call {
                     operation,
                     process,
                     call,
-                    after,
+                    after: predecessors,
                     ..
                 } => {
-                    let after: Vec<Ticket> = after
-                        .iter()
-                        .filter_map(|earlier| open_tickets.get(earlier).copied())
-                        .collect();
-                    let ticket = stream.call(process, &call, &after);
-                    open_tickets.insert(operation, ticket);
+                    let ticket = stream.call(process, &call, &look_up_all(tickets, &predecessors));
+                    tickets.insert(operation, ticket);
                 }
+                // An operation ends. Report its outcome under the same ticket.
                 Paired::End {
                     operation,
                     call,
@@ -41,22 +38,29 @@ impl Tickets {
                     origin,
                 } => {
                     if matches!(outcome, Outcome::Completed(_)) {
-                        completed += 1;
+                        completed_count += 1;
                     }
-                    if let Some(&ticket) = open_tickets.get(&operation) {
+                    if let Some(&ticket) = tickets.get(&operation) {
                         stream.end(ticket, &call, &outcome, origin);
-                        ended.push(operation);
+                        ended_operations.push(operation);
                     }
                 }
             }
         }
 
-        // Drop the tickets of ended operations. Calls rank before ends of the same time, so no
-        // later call links to them.
-        for operation in ended {
-            open_tickets.remove(&operation);
+        // Free the used tickets. No later batch refers to them, because at equal timestamps calls
+        // are sorted before ends.
+        for operation in ended_operations {
+            tickets.remove(&operation);
         }
-
-        completed
+        completed_count
     }
+}
+
+/// Returns the tickets of those `operations` that still have one.
+fn look_up_all(tickets: &FxHashMap<u64, Ticket>, operations: &[u64]) -> Vec<Ticket> {
+    operations
+        .iter()
+        .filter_map(|operation| tickets.get(operation).copied())
+        .collect()
 }

@@ -117,13 +117,13 @@ struct Tracked<I, O> {
 /// Why a frontier cannot go on: it has become empty, or it has exceeded a limit.
 #[derive(Clone, Copy)]
 enum Trouble {
-    NoOrder,
-    TooMany,
+    Illegal,
+    LimitExceeded,
 }
 
 impl From<TooMany> for Trouble {
     fn from(_: TooMany) -> Self {
-        Trouble::TooMany
+        Trouble::LimitExceeded
     }
 }
 
@@ -199,8 +199,8 @@ impl<M: Follow> Watch<M> {
         op
     }
 
-    /// Records the outcome of the operation `op`, and lets the search go on as far as outcomes are
-    /// known. Does nothing once the key is illegal or given up.
+    /// Records the outcome of the operation `op`, and continues the search for a legal order. Does
+    /// nothing once the search has found a violation or given up.
     pub(super) fn end(
         &mut self,
         machine: &mut Machine<M>,
@@ -213,38 +213,33 @@ impl<M: Follow> Watch<M> {
             return;
         }
 
-        let is_unknown = matches!(outcome, Outcome::Unknown);
-        let Some(tracked) = self.tracked_mut(op).filter(|op| op.is_open()) else {
-            // The operation hung for so long that it was taken as unknown. Its answer can no longer
-            // be checked.
-            if !is_unknown {
+        let Some(operation) = self.tracked_mut(op).filter(|tracked| tracked.is_open()) else {
+            // The operation hung until it was abandoned, so its answer can no longer be checked.
+            if !matches!(outcome, Outcome::Unknown) {
                 self.missed_late_answer = true;
             }
             return;
         };
+        let end = operation.finish(op, outcome, event);
+        self.events.push_back(end);
 
-        let EndEvent { id: at, origin } = event;
-        tracked.ended = at;
-        tracked.fate = match outcome {
-            Outcome::Completed(output) => Fate::Completed(output),
-            Outcome::Failed => Fate::Failed,
-            Outcome::Unknown => Fate::Unknown,
-        };
-        self.events.push_back(HeldEvent::End {
-            op,
-            at,
-            origin,
-            completed: matches!(self.tracked(op), Some(op) if op.is_completed()),
-        });
+        // The search stops at the oldest open operation, so also check the events that pile up.
         self.advance_settled_frontier(machine, limits);
+        self.check_backlog_if_due(machine, limits);
+    }
 
-        // The settled frontier lags behind open operations, so the whole prefix is checked whenever
-        // the events held have doubled.
+    /// Checks all buffered events if their number has doubled since the last such check.
+    fn check_backlog_if_due(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
         if self.events.len() >= self.next_check_at {
             self.catch_up(machine, limits);
             self.abandon_hanging_operations(machine, limits);
-            self.next_check_at = MIN_EVENTS_PER_CHECK.max(self.events.len() * 2);
+            self.schedule_next_check();
         }
+    }
+
+    /// Schedules a check of all buffered events for when their number has doubled.
+    fn schedule_next_check(&mut self) {
+        self.next_check_at = MIN_EVENTS_PER_CHECK.max(self.events.len() * 2);
     }
 
     fn tracked_mut(&mut self, op: u64) -> Option<&mut Tracked<M::Input, M::Output>> {
@@ -306,14 +301,12 @@ impl<M: Follow> Watch<M> {
             HeldEvent::End { .. } => {}
         }
         if frontier.is_dead() {
-            return Err(Trouble::NoOrder);
+            return Err(Trouble::Illegal);
         }
         Ok(())
     }
 
-    /// Enters the call of `op` into the frontier, with only what was known at the event `known_at`.
-    /// An operation that had completed by then must take effect, one that had failed cannot, and
-    /// any other may.
+    /// Adds the operation `op` to the search, using only what was known at the event `known_at`.
     fn play_call(
         &self,
         machine: &mut Machine<M>,
@@ -322,26 +315,18 @@ impl<M: Follow> Watch<M> {
         tracked: &Tracked<M::Input, M::Output>,
         known_at: EventId,
     ) {
-        let mut place = Place {
-            op,
-            since: tracked.since,
-            until: EventId::MAX,
-        };
-
+        let has_ended = tracked.ended <= known_at;
         match &tracked.fate {
-            Fate::Failed if tracked.ended <= known_at => {}
-            Fate::Completed(output) if tracked.ended <= known_at => {
-                place.until = tracked.ended;
-                let label = machine.label_at(&tracked.input, place, Some(output));
-                let link = Link {
-                    op,
-                    after: tracked.after,
-                    before_another: tracked.before_another,
-                };
-                frontier.call(machine, link, label, tracked.ended);
+            // A failed operation had no effect, so leave it out.
+            Fate::Failed if has_ended => {}
+            // A completed operation must take effect, with the recorded output.
+            Fate::Completed(output) if has_ended => {
+                let label = machine.label_at(&tracked.input, tracked.interval(op), Some(output));
+                frontier.call(machine, tracked.process_order(op), label, tracked.ended);
             }
+            // Any other operation may take effect at any later time, or never.
             Fate::Open | Fate::Unknown | Fate::Failed | Fate::Completed(_) => {
-                let label = machine.label_at(&tracked.input, place, None);
+                let label = machine.label_at(&tracked.input, tracked.endless_interval(op), None);
                 frontier.call_optional(machine, tracked.after, label);
             }
         }
@@ -428,53 +413,67 @@ impl<M: Follow> Watch<M> {
     /// Ends the search: finds the first illegal event if the frontier is empty, and else gives up.
     fn stop(&mut self, machine: &mut Machine<M>, trouble: Trouble, limits: &StreamLimits) {
         self.status = match trouble {
-            Trouble::TooMany => WatchState::GivenUp(Reason::Steps),
-            Trouble::NoOrder => self.first_illegal(machine, limits),
+            Trouble::LimitExceeded => WatchState::GivenUp(Reason::Steps),
+            Trouble::Illegal => self.first_illegal(machine, limits),
         };
         self.forget();
     }
 
-    /// Finds the event that made the history illegal, once the search has run out of
-    /// configurations. It replays prefixes of the held events from the checkpoint, and gives the
-    /// key up if that exceeds a limit or finds them all legal.
+    /// Finds the event at which the history first became illegal, by binary search.
+    ///
+    /// Called after a violation has been detected somewhere in the buffered events.
     fn first_illegal(&self, machine: &mut Machine<M>, limits: &StreamLimits) -> WatchState {
-        let ends: Vec<(EventId, Origin)> = self
-            .events
-            .iter()
-            .filter_map(|event| match event {
-                HeldEvent::End { at, origin, .. } if *at > self.legal_until => Some((*at, *origin)),
-                HeldEvent::End { .. } | HeldEvent::Call(_) => None,
-            })
-            .collect();
+        // Starting an operation is always legal, so only the end of one can be at fault.
+        let suspects: Vec<EndEvent> = self.unverified_operation_ends();
+        let Some(last_suspect) = suspects.last() else {
+            return WatchState::GivenUp(violation_not_reproduced());
+        };
 
-        // Bisect over the indices of `ends`. The longest prefix is probed first, to confirm that
-        // there is a violation.
-        let mut legal_below = 0;
-        let mut illegal_from = ends.len();
-        let mut is_confirmed = false;
-        while legal_below < illegal_from {
-            let middle = if is_confirmed {
-                legal_below + (illegal_from - legal_below) / 2
-            } else {
-                ends.len() - 1
-            };
-            let (prefix_end, _) = ends[middle];
-            match self.check_prefix(machine, self.checkpoint.clone(), 0, prefix_end, limits) {
-                Err(Trouble::TooMany) => return WatchState::GivenUp(Reason::Steps),
-                Err(Trouble::NoOrder) => {
-                    illegal_from = middle;
-                    is_confirmed = true;
-                }
-                Ok(()) => legal_below = middle + 1,
+        // Make sure that a full replay reproduces the violation. If not, the checker has a bug.
+        match self.replay_up_to(last_suspect.id, machine, limits) {
+            Ok(()) => return WatchState::GivenUp(violation_not_reproduced()),
+            Err(Trouble::Illegal) => {}
+            Err(Trouble::LimitExceeded) => return WatchState::GivenUp(Reason::Steps),
+        }
+
+        // An illegal history stays illegal as it grows, which makes a binary search possible.
+        // The culprit is always in `low..=high`.
+        let mut low = 0;
+        let mut high = suspects.len() - 1;
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match self.replay_up_to(suspects[middle].id, machine, limits) {
+                Ok(()) => low = middle + 1,
+                Err(Trouble::Illegal) => high = middle,
+                Err(Trouble::LimitExceeded) => return WatchState::GivenUp(Reason::Steps),
             }
         }
 
-        match ends.get(illegal_from) {
-            Some(&(at, origin)) => WatchState::Illegal(at, origin),
-            None => WatchState::GivenUp(Reason::EvidenceFailed(
-                "a violation was not confirmed from the last checkpoint".to_owned(),
-            )),
+        let culprit = suspects[low];
+        WatchState::Illegal(culprit.id, culprit.origin)
+    }
+
+    /// Lists the buffered ends of operations that are not yet known to be legal.
+    fn unverified_operation_ends(&self) -> Vec<EndEvent> {
+        let mut ends = Vec::new();
+        for &event in &self.events {
+            if let HeldEvent::End { at, origin, .. } = event
+                && at > self.legal_until
+            {
+                ends.push(EndEvent { id: at, origin });
+            }
         }
+        ends
+    }
+
+    /// Checks the buffered events from the checkpoint up to and including `last_event`.
+    fn replay_up_to(
+        &self,
+        last_event: EventId,
+        machine: &mut Machine<M>,
+        limits: &StreamLimits,
+    ) -> Result<(), Trouble> {
+        self.check_prefix(machine, self.checkpoint.clone(), 0, last_event, limits)
     }
 
     /// Marks the key as illegal from `event` on without a search, because the caller has proved
@@ -510,6 +509,11 @@ impl<M: Follow> Watch<M> {
     }
 }
 
+/// The reason to give up when a replay does not show the violation that the search found.
+fn violation_not_reproduced() -> Reason {
+    Reason::EvidenceFailed("a violation was not confirmed from the last checkpoint".to_owned())
+}
+
 impl<I, O> Tracked<I, O> {
     fn is_open(&self) -> bool {
         matches!(self.fate, Fate::Open)
@@ -517,5 +521,47 @@ impl<I, O> Tracked<I, O> {
 
     fn is_completed(&self) -> bool {
         matches!(self.fate, Fate::Completed(_))
+    }
+
+    /// Stores the outcome of this operation, whose number is `op`, and returns the event to buffer.
+    fn finish(&mut self, op: u64, outcome: Outcome<O>, event: EndEvent) -> HeldEvent {
+        self.ended = event.id;
+        self.fate = match outcome {
+            Outcome::Completed(output) => Fate::Completed(output),
+            Outcome::Failed => Fate::Failed,
+            Outcome::Unknown => Fate::Unknown,
+        };
+        HeldEvent::End {
+            op,
+            at: event.id,
+            origin: event.origin,
+            completed: self.is_completed(),
+        }
+    }
+
+    /// The interval of this operation, whose number is `op`, from its call to its end.
+    fn interval(&self, op: u64) -> Place {
+        Place {
+            op,
+            since: self.since,
+            until: self.ended,
+        }
+    }
+
+    /// The interval of this operation, whose number is `op`, as if it never ended.
+    fn endless_interval(&self, op: u64) -> Place {
+        Place {
+            until: EventId::MAX,
+            ..self.interval(op)
+        }
+    }
+
+    /// How this operation, whose number is `op`, is ordered among the calls of its process.
+    fn process_order(&self, op: u64) -> Link {
+        Link {
+            op,
+            after: self.after,
+            before_another: self.before_another,
+        }
     }
 }

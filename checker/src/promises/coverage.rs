@@ -72,40 +72,47 @@ pub(super) fn count_testing_operations(
     occasions
 }
 
-/// Says why the `parts` of a history could not have broken a promise about sessions, as when no
-/// process reads a key twice under monotonic reads. `None` if one of them tests the promise, or if
-/// the promise is not about sessions.
+/// Explains why the `parts` of a history could never have violated a session guarantee, for
+/// example "no process reads a key twice" for monotonic reads.
+///
+/// Returns `None` if they could have, or if `promise` is not about sessions.
 pub(super) fn why_untested<H: Deref<Target = RecordedHistory>>(
     attempt: &Attempt<'_>,
     promise: Promise,
-    mut parts: impl Iterator<Item = H> + Clone,
+    parts: impl Iterator<Item = H> + Clone,
 ) -> Option<String> {
     let pattern = session_pattern(promise)?;
-    if parts
+    let has_pattern = parts
         .clone()
-        .all(|part| count_testing_operations(attempt, promise, &[&part]) == 0)
-    {
+        .any(|part| count_testing_operations(attempt, promise, &[&part]) > 0);
+    if !has_pattern {
         let what = pattern.description;
         return Some(format!("no process {what}, so nothing tests \"{promise}\""));
     }
 
-    let is_about_update_order = pattern.later == SessionRole::Update;
-    if !is_about_update_order {
-        return None;
-    }
-
     // The order of updates shows only in an object that accumulates them.
-    let accumulates = attempt.model.contents() == Contents::Set
-        || parts.any(|part| {
-            part.operations()
-                .iter()
-                .any(|op| op.input.f == Function::Append)
-        });
-    if accumulates {
-        return None;
+    let is_about_update_order = pattern.later == SessionRole::Update;
+    if is_about_update_order && !accumulates_updates(attempt.model.contents(), parts) {
+        return Some(format!(
+            "no answer shows which updates led to it, so nothing tests \"{promise}\". Use a \
+             workload of logs, sets or appends"
+        ));
     }
-    Some(format!(
-        "no answer shows which updates led to it, so nothing tests \"{promise}\". Use a \
-         workload of logs, sets or appends"
-    ))
+    None
+}
+
+/// Whether earlier updates stay visible, because the objects are sets or are appended to.
+fn accumulates_updates<H: Deref<Target = RecordedHistory>>(
+    contents: Contents,
+    mut parts: impl Iterator<Item = H>,
+) -> bool {
+    contents == Contents::Set || parts.any(|part| has_append(&part))
+}
+
+/// Whether any operation is an append.
+fn has_append(history: &RecordedHistory) -> bool {
+    history
+        .operations()
+        .iter()
+        .any(|op| op.input.f == Function::Append)
 }

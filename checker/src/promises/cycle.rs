@@ -16,42 +16,56 @@ const OPERATIONS_MAX: usize = 40;
 /// A matrix: `reasons[a][b]` says why operation `a` must come before `b`, if it must.
 type Reasons = Vec<Vec<Option<Why>>>;
 
-/// The shortest cycle of "must come before" that the promise forbids, to explain a violation.
-/// `None` if the history is too long, if the promise is not explained by cycles, or if the answers
-/// show none without a case distinction.
+/// Explains a violation by the shortest cycle of operations that must each come before the next.
+///
+/// Returns `None` if the history is too long, if cycles do not explain this promise, or if the
+/// answers show none without a case distinction.
 pub(super) fn shortest(
     promise: Promise,
     all: &[Recorded],
     facts: &[OperationFacts],
 ) -> Option<Vec<CycleEdge>> {
-    let needs_total_order = matches!(promise, Promise::Sequential | Promise::Linearizable);
-    if all.len() > OPERATIONS_MAX || !(needs_total_order || promise == Promise::Causal) {
+    let forbids_cycles = matches!(
+        promise,
+        Promise::Linearizable | Promise::Sequential | Promise::Causal
+    );
+    if !forbids_cycles || all.len() > OPERATIONS_MAX {
         return None;
     }
+
     let certain = certain_edges(promise, all, facts);
     let mut all_edges = certain.clone();
     add_missed_updates(&mut all_edges, &certain, all, facts);
 
-    // A cycle is an edge with a path back. Causal consistency lets two operations miss each other,
-    // so there the path may not have another miss.
-    let edges_back = if needs_total_order {
-        &all_edges
-    } else {
+    // Causal consistency lets two operations miss each other, so only one edge may be a miss.
+    let edges_back = if promise == Promise::Causal {
         &certain
+    } else {
+        &all_edges
     };
-    let pairs = (0..all.len()).flat_map(|a| (0..all.len()).map(move |b| (a, b)));
-    let cycle = pairs
-        .filter(|&(a, b)| all_edges[a][b].is_some())
-        .filter_map(|(a, b)| shortest_path(edges_back, b, a))
-        .min_by_key(Vec::len)?;
+    let cycle = shortest_cycle(&all_edges, edges_back)?;
+    edges_of_cycle(&cycle, &all_edges, all)
+}
 
+/// Finds the shortest cycle that consists of one of `first_edges` and a path of `edges_back`.
+fn shortest_cycle(first_edges: &Reasons, edges_back: &Reasons) -> Option<Vec<usize>> {
+    let count = first_edges.len();
+    let pairs = (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
+    pairs
+        .filter(|&(from, to)| first_edges[from][to].is_some())
+        .filter_map(|(from, to)| shortest_path(edges_back, to, from))
+        .min_by_key(Vec::len)
+}
+
+/// Lists the edge from each operation of `cycle` to the next, with its reason.
+fn edges_of_cycle(cycle: &[usize], reasons: &Reasons, all: &[Recorded]) -> Option<Vec<CycleEdge>> {
     let mut edges = Vec::new();
     for (at, &from) in cycle.iter().enumerate() {
         let to = cycle[(at + 1) % cycle.len()];
         edges.push(CycleEdge {
             from: all[from].call.index,
             to: all[to].call.index,
-            why: all_edges[from][to]?,
+            why: reasons[from][to]?,
         });
     }
     Some(edges)

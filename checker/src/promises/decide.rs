@@ -11,7 +11,7 @@ use super::{delivery, timed, views};
 use crate::sorting::Sorting;
 use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
-use crate::spec::verdict::{Reason, Verdict, Witness};
+use crate::spec::verdict::{Counterexample, Reason, Verdict, Witness};
 
 /// When an operation probably took effect. This only guides the search.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,9 +143,8 @@ impl Decider<'_> {
         self.in_one_order(attempt, all, &witness, &pairs)
     }
 
-    /// Looks for a linearization of `retimed`, which is `history` with the times of its calls
-    /// adjusted to the promise. If there is none and an explanation is wanted, the failure names
-    /// the operations of the counterexample by their numbers in `history`.
+    /// Looks for a linearization of `retimed`, a copy of `history` whose times were adjusted to the
+    /// promise. A failure refers to the operations of `history`.
     fn linearize(
         self,
         attempt: &Attempt<'_>,
@@ -153,16 +152,23 @@ impl Decider<'_> {
         retimed: &RecordedHistory,
     ) -> Result<Witness, Failure> {
         let decision = attempt.linearize(retimed);
+
+        // Building a counterexample is costly, so skip it unless it is wanted.
         if decision.is_illegal() && !self.wants_explanation {
             return Err(Failure::Broken(Suspects::default()));
         }
-        let counterexample = match decision.conclude().verdict {
-            Verdict::Linearizable(witness) => return Ok(witness),
-            Verdict::Undecided(why) => return Err(why.reason.into()),
-            Verdict::Illegal(counterexample) => counterexample,
-        };
+        match decision.conclude().verdict {
+            Verdict::Linearizable(witness) => Ok(witness),
+            Verdict::Undecided(why) => Err(why.reason.into()),
+            Verdict::Illegal(counterexample) => {
+                Err(Failure::Broken(self.suspects_in(history, *counterexample)))
+            }
+        }
+    }
 
-        // Moving the calls renumbers the operations, but keeps the indices of their invocations.
+    /// Translates a counterexample from a retimed copy of `history` back to `history` itself.
+    fn suspects_in(self, history: &RecordedHistory, counterexample: Counterexample) -> Suspects {
+        // Moving the calls renumbers the operations, so match them by their invocations' indices.
         let suspect_calls: FxHashSet<u64> = counterexample
             .operations
             .operations()
@@ -178,10 +184,10 @@ impl Decider<'_> {
         // The sentences about a lease would name processes and releases that were never recorded.
         let headline_applies =
             counterexample.explanation.is_plain() && !matches!(self.promise, Promise::Lease(_));
-        Err(Failure::Broken(Suspects {
+        Suspects {
             operations,
             missed: None,
             headline: headline_applies.then_some(counterexample.explanation.headline),
-        }))
+        }
     }
 }

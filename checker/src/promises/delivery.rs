@@ -141,82 +141,107 @@ struct QueueOperations<'a> {
 }
 
 impl<'a> QueueOperations<'a> {
-    /// Counts how often each value entered and left one queue, whose operations have these
-    /// `numbers`. It also lists the dequeues that returned no element: those of unknown outcome may
-    /// excuse a loss, and those that found the queue empty may prove one.
+    /// Counts how often each value entered and left one queue, given the queue's `operations`.
     fn gather(
         history: &'a CompactHistory,
         initial: Option<&Value>,
         promise: Promise,
-        numbers: &[u32],
+        operations: &[u32],
     ) -> Result<Self, String> {
-        let mut tallies = Vec::<ValueTally>::new();
-        let mut index_of_value: FxHashMap<ValueId, usize> = FxHashMap::default();
+        let mut queue = QueueOperations {
+            history,
+            tallies: Vec::new(),
+            moves: Vec::new(),
+            unknown_dequeues: Vec::new(),
+            empty_dequeues: Vec::new(),
+        };
+        let mut indices = queue.add_initial_elements(initial)?;
 
-        // The initial elements must be delivered, like those of acknowledged enqueues.
+        for &op in operations {
+            if history.rows()[op as usize].fate == Fate::Failed {
+                continue;
+            }
+            if queue.is_enqueue(op) {
+                queue.add_enqueue(op, &mut indices)?;
+            } else {
+                queue.add_dequeue(op, promise, &mut indices);
+            }
+        }
+        Ok(queue)
+    }
+
+    /// Counts the initial elements as acknowledged, because they must be delivered too.
+    fn add_initial_elements(&mut self, initial: Option<&Value>) -> Result<TallyIndices, String> {
+        let mut indices = TallyIndices::default();
         let mut elements = starting_elements(initial)?;
         elements.sort_unstable();
         for copies in elements.chunk_by(|a, b| a == b) {
-            if let Some(id) = history.values().find(&copies[0]) {
-                index_of_value.insert(id, tallies.len());
+            if let Some(id) = self.history.values().find(&copies[0]) {
+                indices.insert(id, self.tallies.len());
             }
-            tallies.push(ValueTally {
+            self.tallies.push(ValueTally {
                 value: copies[0].clone(),
                 initial_copies: narrow(copies.len()),
                 acknowledged: narrow(copies.len()),
                 ..ValueTally::default()
             });
         }
+        Ok(indices)
+    }
 
-        let mut moves = Vec::new();
-        let mut unknown_dequeues = Vec::new();
-        let mut empty_dequeues = Vec::new();
-        for &op in numbers {
-            let row = &history.rows()[op as usize];
-            let is_enqueue = row.action == Action::Enqueue;
-            let element = if is_enqueue { row.argument } else { row.answer };
-            match (row.fate, element) {
-                (Fate::Failed, _) => {}
-                (_, ValueId::ABSENT) if is_enqueue => return Err("it has no `value`".to_owned()),
-                // A dequeue without an answer may have taken an element, unless the promise says
-                // that it takes none.
-                (_, ValueId::ABSENT) if promise == Promise::AtLeastOnceAcked => {}
-                (_, ValueId::ABSENT) => unknown_dequeues.push(op),
-                (_, ValueId::NULL) if !is_enqueue => empty_dequeues.push(op),
-                (fate, id) => {
-                    let value_index = *index_of_value.entry(id).or_insert(tallies.len());
-                    if value_index == tallies.len() {
-                        tallies.push(ValueTally {
-                            value: history.values().get(id),
-                            ..ValueTally::default()
-                        });
-                    }
-                    moves.push(ElementMove {
-                        op,
-                        value_index: narrow(value_index),
-                    });
+    /// Counts an enqueue that did not fail. One without a value is an error.
+    fn add_enqueue(&mut self, op: u32, indices: &mut TallyIndices) -> Result<(), String> {
+        let history = self.history;
+        let enqueue = &history.rows()[op as usize];
+        if enqueue.argument == ValueId::ABSENT {
+            return Err("it has no `value`".to_owned());
+        }
+        let tally = self.add_move(op, enqueue.argument, indices);
+        if enqueue.fate.happened() {
+            tally.acknowledged += 1;
+        }
+        tally.first_enqueue.get_or_insert(op);
+        Ok(())
+    }
 
-                    if is_enqueue {
-                        if fate.happened() {
-                            tallies[value_index].acknowledged += 1;
-                        }
-                        tallies[value_index].first_enqueue.get_or_insert(op);
-                    } else {
-                        tallies[value_index].delivered += 1;
-                        // A queue that hides elements until it redelivers them only seemed empty.
-                        empty_dequeues.retain(|&dequeue| !history.precedes(dequeue, op));
-                    }
-                }
+    /// Counts a dequeue that did not fail. One of unknown outcome may excuse a loss, and one that
+    /// found the queue empty may prove one.
+    fn add_dequeue(&mut self, op: u32, promise: Promise, indices: &mut TallyIndices) {
+        let history = self.history;
+        match history.rows()[op as usize].answer {
+            // This promise says that a dequeue without an answer takes no element.
+            ValueId::ABSENT if promise == Promise::AtLeastOnceAcked => {}
+            ValueId::ABSENT => self.unknown_dequeues.push(op),
+            ValueId::NULL => self.empty_dequeues.push(op),
+            element => {
+                self.add_move(op, element, indices).delivered += 1;
+                // A queue that hides elements until it redelivers them only seemed empty.
+                self.empty_dequeues
+                    .retain(|&dequeue| !history.precedes(dequeue, op));
             }
         }
+    }
 
-        Ok(QueueOperations {
-            history,
-            tallies,
-            moves,
-            unknown_dequeues,
-            empty_dequeues,
-        })
+    /// Records that `op` enqueued or dequeued `element`, and returns that element's counts.
+    fn add_move(
+        &mut self,
+        op: u32,
+        element: ValueId,
+        indices: &mut TallyIndices,
+    ) -> &mut ValueTally {
+        let index = *indices.entry(element).or_insert(self.tallies.len());
+        let is_new = index == self.tallies.len();
+        if is_new {
+            self.tallies.push(ValueTally {
+                value: self.history.values().get(element),
+                ..ValueTally::default()
+            });
+        }
+        self.moves.push(ElementMove {
+            op,
+            value_index: narrow(index),
+        });
+        &mut self.tallies[index]
     }
 
     fn missing(&self) -> usize {
@@ -251,92 +276,94 @@ impl<'a> QueueOperations<'a> {
 
     /// Fails if a dequeue returned a value that cannot have been in the queue by then.
     fn check_no_invented_value(&self) -> Result<(), Failure> {
-        let history = self.history;
-
-        // A dequeued value must be an initial one, or have an enqueue that can have come before.
-        for (at, &ElementMove { op, value_index }) in self.moves.iter().enumerate() {
+        for (move_index, &ElementMove { op, value_index }) in self.moves.iter().enumerate() {
             let tally = &self.tallies[value_index as usize];
-            if tally.initial_copies > 0 || tally.first_enqueue.is_some_and(|first| first <= op) {
-                continue;
-            }
-
-            // This is a dequeue, called before any enqueue of its value. One may still overlap it.
-            let returned = history.rows()[op as usize].returned;
-            let is_added_meanwhile = self.moves[at..]
-                .iter()
-                .take_while(|other| history.rows()[other.op as usize].called <= returned)
-                .any(|other| {
-                    other.value_index == value_index
-                        && self.is_enqueue(other.op)
-                        && !history.precedes(op, other.op)
-                });
-            if !is_added_meanwhile {
-                let process = history.client(op);
+            let has_source = tally.initial_copies > 0
+                || tally.first_enqueue.is_some_and(|first| first <= op)
+                || self.is_enqueued_during_dequeue(move_index);
+            if !has_source {
+                let process = self.history.client(op);
                 let value = short(&tally.value);
-                let how = format!(
+                let headline = format!(
                     "p{process} dequeued {value}, but no enqueue can have added it by then"
                 );
-                return Err(broken(vec![op], how));
+                return Err(broken(vec![op], headline));
             }
         }
         Ok(())
     }
 
-    /// Fails if `empty_dequeue`, which found the queue empty in the end, proves a loss: more of the
-    /// elements enqueued before it were never delivered than the dequeues of unknown outcome can
-    /// have taken, at one each.
-    fn check_no_loss(&self, empty_dequeue: u32) -> Result<(), Failure> {
-        let history = self.history;
-        let unknown_dequeues = self.unknown_dequeues.len();
+    /// Whether an enqueue of the same value began while the dequeue at `move_index` was running.
+    fn is_enqueued_during_dequeue(&self, move_index: usize) -> bool {
+        let rows = self.history.rows();
+        let dequeue = self.moves[move_index];
+        let returned = rows[dequeue.op as usize].returned;
+        self.moves[move_index..]
+            .iter()
+            .take_while(|other| rows[other.op as usize].called <= returned)
+            .filter(|other| other.value_index == dequeue.value_index && self.is_enqueue(other.op))
+            .any(|enqueue| !self.history.precedes(dequeue.op, enqueue.op))
+    }
 
-        // Only the copies that were in the queue before the empty dequeue can be lost by then.
-        let mut enqueued_copies: Vec<u32> = self
+    /// Fails if elements were lost: they were enqueued and never delivered, and yet `empty_dequeue`
+    /// later found the queue empty.
+    fn check_no_loss(&self, empty_dequeue: u32) -> Result<(), Failure> {
+        let enqueued = self.copies_enqueued_before(empty_dequeue);
+        let missing_copies =
+            |index: usize| enqueued[index].saturating_sub(self.tallies[index].delivered) as usize;
+
+        // Each dequeue of unknown outcome may have taken one element, so allow for that many.
+        let missing_total: usize = (0..enqueued.len()).map(missing_copies).sum();
+        if missing_total <= self.unknown_dequeues.len() {
+            return Ok(());
+        }
+
+        // Report the smallest missing value as the example.
+        let missing_values = (0..enqueued.len()).filter(|&index| missing_copies(index) > 0);
+        let Some(example) = missing_values.min_by_key(|&index| &self.tallies[index].value) else {
+            return Ok(());
+        };
+        let loss = self.describe_loss(&self.tallies[example], enqueued[example]);
+        let process = self.history.client(empty_dequeue);
+        let headline = format!("{loss}, yet p{process} found the queue empty in the end");
+        let evidence = self.evidence_of_loss(example, empty_dequeue);
+        Err(broken(evidence, headline))
+    }
+
+    /// Counts, for each value, the copies that certainly entered the queue before `dequeue`.
+    fn copies_enqueued_before(&self, dequeue: u32) -> Vec<u32> {
+        let mut copies: Vec<u32> = self
             .tallies
             .iter()
             .map(|tally| tally.initial_copies)
             .collect();
         for &ElementMove { op, value_index } in &self.moves {
-            if self.is_enqueue(op) && history.precedes(op, empty_dequeue) {
-                enqueued_copies[value_index as usize] += 1;
+            if self.is_enqueue(op) && self.history.precedes(op, dequeue) {
+                copies[value_index as usize] += 1;
             }
         }
+        copies
+    }
 
-        let lost_copies = |value_index: usize| {
-            enqueued_copies[value_index].saturating_sub(self.tallies[value_index].delivered)
-                as usize
-        };
-        let lost_values =
-            (0..enqueued_copies.len()).filter(|&value_index| lost_copies(value_index) > 0);
-        let is_proven = lost_values.clone().map(lost_copies).sum::<usize>() > unknown_dequeues;
-        if !is_proven {
-            return Ok(());
-        }
-        let Some(first_lost) =
-            lost_values.min_by_key(|&value_index| &self.tallies[value_index].value)
-        else {
-            return Ok(());
-        };
-
-        let value = short(&self.tallies[first_lost].value);
-        let what = match (unknown_dequeues, self.tallies[first_lost].delivered) {
-            (0, 0) => format!("{value} was enqueued and never delivered"),
-            (0, delivered) => format!(
-                "{value} was enqueued {} and delivered only {}",
-                times(enqueued_copies[first_lost] as usize),
-                times(delivered as usize)
-            ),
-            _ => format!(
+    /// Describes the loss of a value, for example "3 was enqueued and never delivered".
+    fn describe_loss(&self, lost: &ValueTally, enqueued_copies: u32) -> String {
+        let value = short(&lost.value);
+        let unknown_dequeues = self.unknown_dequeues.len();
+        if unknown_dequeues > 0 {
+            format!(
                 "{} elements such as {value} were never delivered, and dequeues of unknown \
                  outcome can have taken only {unknown_dequeues}",
                 self.missing()
-            ),
-        };
-        let process = history.client(empty_dequeue);
-        let headline = format!("{what}, yet p{process} found the queue empty in the end");
-        Err(broken(
-            self.evidence_of_loss(first_lost, empty_dequeue),
-            headline,
-        ))
+            )
+        } else if lost.delivered == 0 {
+            format!("{value} was enqueued and never delivered")
+        } else {
+            format!(
+                "{value} was enqueued {} and delivered only {}",
+                times(enqueued_copies as usize),
+                times(lost.delivered as usize)
+            )
+        }
     }
 
     /// Lists the operations that show the loss of the value with the index `lost_value`.
@@ -359,6 +386,9 @@ impl<'a> QueueOperations<'a> {
         evidence
     }
 }
+
+/// The index of each value's [`ValueTally`].
+type TallyIndices = FxHashMap<ValueId, usize>;
 
 /// How many of the last empty dequeues are tried as the proof of a loss.
 const EMPTY_DEQUEUES_TRIED: usize = 16;

@@ -36,46 +36,53 @@ pub(super) fn in_sessions(all: &[Recorded]) -> Vec<Pair> {
         .collect()
 }
 
-/// The pairs `(a, b)` of `members` in which `a` returned before `b` was called, without those that
-/// follow from others: three calls in a row give `(a, b)` and `(b, c)`, but not `(a, c)`. The
-/// members must be in the order of their calls. Fails if the budget runs out.
+/// Lists the pairs `(a, b)` of `members` in which `a` returned before `b` was called, without the
+/// transitive ones: three calls in a row give `(a, b)` and `(b, c)`, but not `(a, c)`.
+///
+/// The members are indices into `all`, in call order. Fails if the budget runs out.
 pub(super) fn in_real_time(
     attempt: &Attempt<'_>,
     all: &[Recorded],
     members: impl Iterator<Item = u32>,
 ) -> Result<Vec<Pair>, Reason> {
-    let precedes = |earlier: u32, later: u32| {
-        let called = all[later as usize].called;
-        all[earlier as usize]
-            .returned
-            .is_some_and(|returned| returned < called)
-    };
-
     // The completed members that may directly precede a later one.
-    let mut recent = Vec::<u32>::new();
+    let mut candidates = Vec::<u32>::new();
     let mut pairs = Vec::new();
     for member in members {
-        // Take the member's predecessor that was called last. Whatever returned before that call
-        // precedes this member and all later ones by transitivity, and can be forgotten.
-        if let Some(&latest) = recent.iter().rfind(|&&earlier| precedes(earlier, member)) {
-            recent.retain(|&earlier| !precedes(earlier, latest));
-        }
-
-        let pairs_before = pairs.len();
-        for &earlier in &recent {
-            if precedes(earlier, member) {
-                pairs.push((earlier, member));
+        drop_indirect_predecessors(all, &mut candidates, member);
+        for &candidate in &candidates {
+            if returned_before_call(all, candidate, member) {
+                pairs.push((candidate, member));
+                attempt.store(BYTES_PER_PAIR);
             }
         }
-        attempt.store(BYTES_PER_PAIR * (pairs.len() - pairs_before));
-        attempt.visit(recent.len());
+        attempt.visit(candidates.len());
         attempt.may_go_on()?;
 
         if all[member as usize].returned.is_some() {
-            recent.push(member);
+            candidates.push(member);
         }
     }
     Ok(pairs)
+}
+
+/// Removes the candidates that returned before the last predecessor of `op` was called. They
+/// precede `op` and all later operations by transitivity.
+fn drop_indirect_predecessors(all: &[Recorded], candidates: &mut Vec<u32>, op: u32) {
+    let last_predecessor = candidates
+        .iter()
+        .rfind(|&&candidate| returned_before_call(all, candidate, op));
+    if let Some(&last) = last_predecessor {
+        candidates.retain(|&candidate| !returned_before_call(all, candidate, last));
+    }
+}
+
+/// Whether `earlier` returned before `later` was called.
+fn returned_before_call(all: &[Recorded], earlier: u32, later: u32) -> bool {
+    let called = all[later as usize].called;
+    all[earlier as usize]
+        .returned
+        .is_some_and(|returned| returned < called)
 }
 
 /// Whether one order of all operations keeps the orders of a witness, and these pairs. O(n).

@@ -35,8 +35,10 @@ use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 use crate::spec::partition::malformed;
 pub use crate::spec::verdict::Standing;
-use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Reason, Verdict, Witness};
-use attempt::{Attempt, Failure, by_key, counts, excerpt};
+use crate::spec::verdict::{
+    Algorithm, Counterexample, Exhausted, Judgement, Reason, Verdict, Witness,
+};
+use attempt::{Attempt, Failure, Suspects, by_key, counts, excerpt};
 use decide::{Decider, LikelyMoment, Moments};
 pub use delivery::{Undelivered, undelivered};
 use one_pass::Circumstances;
@@ -172,6 +174,16 @@ fn assign_earliest_moments(
 enum RoundBudget {
     Brief,
     Full,
+    AcrossKeys,
+}
+
+/// Why a promise is checked, which decides how much work it is worth.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PromiseRole {
+    /// The user asked for it, so it gets the whole budget.
+    Requested,
+    /// It adds to another verdict, and gets only a brief attempt.
+    Supplementary,
 }
 
 impl<'a> Inquiry<'a> {
@@ -222,9 +234,7 @@ impl<'a> Inquiry<'a> {
         )
     }
 
-    /// Prepares a history for all promises. Each key gets a brief attempt at linearizability, which
-    /// either settles its promises about order or yields a likely order to start their search from.
-    /// A malformed history is noted, and leaves those promises undecided.
+    /// Prepares a history for being checked against any number of consistency promises.
     fn start(
         model: Model,
         initial: Option<&'a Value>,
@@ -233,21 +243,23 @@ impl<'a> Inquiry<'a> {
         clock_error: u64,
     ) -> Self {
         let history = source.operations().into_owned();
-        let operations = history.operations().len();
+        let operation_count = history.operations().len();
+
+        // A malformed history cannot be checked, so keep only its problem, to report that later.
         let problem = malformed(&history);
         let whole_history = match problem {
             None => with_clients_as_processes(history),
             Some(_) => excerpt(Vec::new()),
         };
 
-        let on_one_thread = Budget {
+        let single_threaded = Budget {
             threads: 1,
             ..budget.clone()
         };
         let mut inquiry = Inquiry {
-            total_work: Attempt::new(model, initial, on_one_thread).with_clock_error(clock_error),
+            total_work: Attempt::new(model, initial, single_threaded).with_clock_error(clock_error),
             source,
-            operations,
+            operations: operation_count,
             whole_history,
             keys: Vec::new(),
             witness: Witness::default(),
@@ -257,21 +269,26 @@ impl<'a> Inquiry<'a> {
             is_stopped: false,
         };
 
-        for key in by_key(inquiry.whole_history.operations()) {
+        // Try linearizability up front, because a key that passes needs no weaker check of order.
+        inquiry.try_to_linearize_each_key(budget);
+        inquiry
+    }
+
+    /// Adds the keys one by one, each with a brief attempt at linearizability, until stopped.
+    fn try_to_linearize_each_key(&mut self, budget: &Budget) {
+        for key in by_key(self.whole_history.operations()) {
             if budget.stopped() {
-                inquiry.is_stopped = true;
+                self.is_stopped = true;
                 break;
             }
-            inquiry.add_key(key);
+            self.add_key(key);
         }
 
         // The deciders look the moments up by a binary search.
-        inquiry.moments.sort_unstable();
-        inquiry
-            .witness
+        self.moments.sort_unstable();
+        self.witness
             .partitions
             .order_by_key(|partition| partition.key.clone());
-        inquiry
     }
 
     /// Lets all further work heed another stop flag, as for [`others`](Self::others) after a
@@ -293,40 +310,25 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    /// Tries briefly to linearize the key whose operations have these `numbers`. It also notes when
-    /// each of them probably took effect, which is where the searches for weaker promises start.
+    /// Tries briefly to linearize the key whose operations have these `numbers`, and stores the
+    /// result.
     fn add_key(&mut self, numbers: Vec<u32>) {
-        let operations = self.select(&numbers);
-
-        // Until an order says more, each operation is taken to have had its effect at its return.
-        let mut calls: FxHashMap<u64, Position> = FxHashMap::default();
-        let mut moments = FxHashMap::default();
-        for op in &operations {
-            calls.insert(op.call.index, op.called);
-            moments.insert(
-                op.call.index,
-                LikelyMoment {
-                    position: op.returned.unwrap_or(Position::MAX),
-                    rank: 0,
-                },
-            );
-        }
-        let key = excerpt(operations);
+        let key_history = excerpt(self.select(&numbers));
 
         // The mutex model has no renewals, so a key with a lease renewal cannot be linearized.
-        let has_renewals = key.operations().iter().any(timed::is_renewal);
+        let has_renewals = key_history.operations().iter().any(timed::is_renewal);
         let witness = if has_renewals {
             None
         } else {
-            self.linearize(&key)
+            self.linearize(&key_history)
         };
 
-        let likely_order = witness.clone().or_else(|| self.order_of_updates(&key));
-        if let Some(likely_order) = &likely_order {
-            assign_earliest_moments(likely_order, &calls, &mut moments);
-        }
+        // Give the searches for weaker promises a good order to start from.
+        let likely_order = witness
+            .clone()
+            .or_else(|| self.order_of_updates(&key_history));
+        self.estimate_moments(&numbers, likely_order.as_ref());
 
-        self.moments.extend(moments);
         self.keys.push(KeyPart {
             numbers,
             is_linearizable: witness.is_some(),
@@ -334,6 +336,23 @@ impl<'a> Inquiry<'a> {
         if let Some(witness) = witness {
             self.witness.partitions.extend(witness.partitions);
         }
+    }
+
+    /// Records when each of these operations probably took effect: as early as `likely_order`
+    /// allows if it is part of that, and otherwise at its return.
+    fn estimate_moments(&mut self, numbers: &[u32], likely_order: Option<&Witness>) {
+        let mut calls: FxHashMap<u64, Position> = FxHashMap::default();
+        let mut moments = FxHashMap::default();
+        for &number in numbers {
+            let op = &self.whole_history.operations()[number as usize];
+            let position = op.returned.unwrap_or(Position::MAX);
+            calls.insert(op.call.index, op.called);
+            moments.insert(op.call.index, LikelyMoment { position, rank: 0 });
+        }
+        if let Some(likely_order) = likely_order {
+            assign_earliest_moments(likely_order, &calls, &mut moments);
+        }
+        self.moments.extend(moments);
     }
 
     /// A linearization of the updates alone of a counter or a log, to guide the search. Most weak
@@ -412,7 +431,7 @@ impl<'a> Inquiry<'a> {
                     .conclude()
             });
         }
-        self.conclude(promise, self.find(promise, true))
+        self.conclude(promise, self.find(promise, PromiseRole::Requested))
     }
 
     /// If every key is linearizable: whether one order of all keys also keeps the calls of a client
@@ -420,13 +439,14 @@ impl<'a> Inquiry<'a> {
     pub fn across_keys(&self) -> Option<Judgement> {
         let promise = Promise::Linearizable;
         self.is_linearizable()
-            .then(|| self.conclude(promise, self.find(promise, false)))
+            .then(|| self.conclude(promise, self.find(promise, PromiseRole::Supplementary)))
     }
 
-    fn conclude(&self, promise: Promise, found: Attempted<'_>) -> Judgement {
-        self.note(promise, &found);
+    /// Remembers the result of checking a promise, and turns it into a verdict with statistics.
+    fn conclude(&self, promise: Promise, result: Attempted<'_>) -> Judgement {
+        self.note(promise, &result);
 
-        let verdict = match found {
+        let verdict = match result {
             Ok(()) if self.is_linearizable() => Verdict::Linearizable(self.witness.clone()),
             // This verdict only says that the promise is kept, so it has no order to show.
             Ok(()) => Verdict::Linearizable(Witness::default()),
@@ -435,14 +455,7 @@ impl<'a> Inquiry<'a> {
                 ..Exhausted::because(reason)
             }),
             Err((Failure::Broken(suspects), key)) => {
-                let part = &*self.part(key);
-                let shrunk = shrink::shrink(
-                    &self.total_work,
-                    self.decider(promise, false),
-                    part,
-                    suspects,
-                );
-                let counterexample = words::counterexample(&self.total_work, promise, shrunk, part);
+                let counterexample = self.explain_violation(promise, &self.part(key), suspects);
                 Verdict::Illegal(Box::new(counterexample))
             }
         };
@@ -455,6 +468,17 @@ impl<'a> Inquiry<'a> {
             stored: 0,
             algorithms: vec![Algorithm::Promise],
         }
+    }
+
+    /// Shrinks a `part` that breaks the promise to a few operations, and explains them in words.
+    fn explain_violation(
+        &self,
+        promise: Promise,
+        part: &RecordedHistory,
+        suspects: Suspects,
+    ) -> Counterexample {
+        let shrunk = shrink::shrink(&self.total_work, self.decider(promise), part, suspects);
+        words::counterexample(&self.total_work, promise, shrunk, part)
     }
 
     /// How the promises other than `asked` stand after a brief attempt, stronger ones first. Of the
@@ -507,7 +531,7 @@ impl<'a> Inquiry<'a> {
         match known {
             Some((_, standing)) => standing,
             None if self.stronger_promise_holds(promise) => Standing::Holds,
-            None => self.note(promise, &self.find(promise, false)),
+            None => self.note(promise, &self.find(promise, PromiseRole::Supplementary)),
         }
     }
 
@@ -527,11 +551,12 @@ impl<'a> Inquiry<'a> {
         stronger(promise).is_some_and(|stronger| self.standing(stronger) == Standing::Holds)
     }
 
-    fn decider(&self, promise: Promise, wants_explanation: bool) -> Decider<'_> {
+    /// A decider that spends no extra work on explaining a violation.
+    fn decider(&self, promise: Promise) -> Decider<'_> {
         Decider {
             promise,
             moments: &self.moments,
-            wants_explanation,
+            wants_explanation: false,
         }
     }
 
@@ -549,49 +574,67 @@ impl<'a> Inquiry<'a> {
             }
     }
 
-    /// Decides a promise. One that the user asked for gets the whole budget, any other only a brief
-    /// attempt. A failure comes with its key, or with `None` if it concerns the whole history.
-    fn find(&self, promise: Promise, is_asked: bool) -> Attempted<'_> {
-        if let Err(problem) = promise.fitting(self.total_work.model) {
-            return Err((problem.into(), None));
-        }
-        if let Some(problem) = &self.problem {
-            return Err((problem.clone().into(), None));
-        }
-        if self.is_stopped {
-            return Err((Reason::Stopped.into(), None));
-        }
+    /// Checks whether the history keeps a promise. A failure comes with its key, or with `None` if
+    /// it concerns the whole history.
+    fn find(&self, promise: Promise, role: PromiseRole) -> Attempted<'_> {
+        self.ensure_checkable(promise)
+            .map_err(|failure| (failure, None))?;
         if self.follows_from_linearizable_keys(promise) {
             return Ok(());
         }
 
-        // A linearizable key keeps every promise but those of delivery.
-        let mut undecided = self.parts_to_judge(promise);
-        if !promise.is_of_delivery() {
-            undecided.retain(|part| !matches!(part, Some(key) if key.is_linearizable));
-        }
+        // Try every part briefly first, so that a hard key cannot hide a plainly broken one.
+        let mut undecided = self.parts_in_doubt(promise);
+        let mut result = self.decide_parts(promise, role, RoundBudget::Brief, &mut undecided)?;
 
-        // A brief round comes first, so that a hard key cannot hide a plainly broken one.
-        let mut result =
-            self.decide_parts(promise, is_asked, RoundBudget::Brief, &mut undecided)?;
-        if is_asked && result.is_err() {
+        // Only a promise that the user asked for is worth a second round with the whole budget.
+        if role == PromiseRole::Requested && result.is_err() {
             if self.stronger_promise_holds(promise) {
                 return Ok(());
             }
-            result = self.decide_parts(promise, is_asked, RoundBudget::Full, &mut undecided)?;
+            result = self.decide_parts(promise, role, RoundBudget::Full, &mut undecided)?;
         }
 
         // A history that could not have broken the promise does not show that it is kept.
-        let all_parts = self
+        self.ensure_tested(promise, role)?;
+        result
+    }
+
+    /// Fails if the promise does not fit the model, or the history could not be prepared.
+    fn ensure_checkable(&self, promise: Promise) -> Result<(), Failure> {
+        promise.fitting(self.total_work.model)?;
+        if let Some(problem) = &self.problem {
+            return Err(problem.clone().into());
+        }
+        if self.is_stopped {
+            return Err(Reason::Stopped.into());
+        }
+        Ok(())
+    }
+
+    /// Lists the parts that need a check. A linearizable key keeps every promise but those of
+    /// delivery.
+    fn parts_in_doubt(&self, promise: Promise) -> Vec<Option<&KeyPart>> {
+        let mut parts = self.parts_to_judge(promise);
+        if !promise.is_of_delivery() {
+            parts.retain(|part| !matches!(part, Some(key) if key.is_linearizable));
+        }
+        parts
+    }
+
+    /// Fails if nothing tests the promise, unless it was requested and a stronger one holds.
+    fn ensure_tested(&self, promise: Promise, role: PromiseRole) -> Attempted<'_> {
+        let parts = self
             .parts_to_judge(promise)
             .into_iter()
             .map(|key| self.part(key));
-        if let Some(gap) = coverage::why_untested(&self.total_work, promise, all_parts)
-            && !(is_asked && self.stronger_promise_holds(promise))
-        {
-            return Err((Reason::Untested(gap).into(), None));
+        let Some(why) = coverage::why_untested(&self.total_work, promise, parts) else {
+            return Ok(());
+        };
+        if role == PromiseRole::Requested && self.stronger_promise_holds(promise) {
+            return Ok(());
         }
-        result
+        Err((Reason::Untested(why).into(), None))
     }
 
     /// Whether each key is linearizable, so that it only remains to find one order across the keys.
@@ -614,36 +657,60 @@ impl<'a> Inquiry<'a> {
     fn decide_parts<'h>(
         &self,
         promise: Promise,
-        is_asked: bool,
+        role: PromiseRole,
         budget: RoundBudget,
         undecided: &mut Vec<Option<&'h KeyPart>>,
     ) -> Result<Attempted<'h>, (Failure, Option<&'h KeyPart>)> {
-        let is_across_keys = self.needs_order_across_keys(promise);
+        let may_give_up_early = role == PromiseRole::Supplementary;
+        let budget = self.budget_for(promise, budget);
         let mut result = Ok(());
         for key in std::mem::take(undecided) {
-            if !is_asked && self.total_work.is_stopped() {
+            if may_give_up_early && self.total_work.is_stopped() {
                 return Err((Reason::Stopped.into(), None));
             }
-
-            let part = &*self.part(key);
-            let attempt = match budget {
-                _ if is_across_keys => self.total_work.within(ACROSS_KEYS_STEPS),
-                RoundBudget::Brief => self.total_work.briefly(part),
-                RoundBudget::Full => self.total_work.within(u64::MAX),
-            };
-            let decided = self.decider(promise, is_asked).decide(&attempt, part);
-            self.total_work.spend(attempt.steps());
-
-            match decided {
-                Ok(()) => continue,
-                Err(broken @ Failure::Broken(_)) => return Err((broken, key)),
-                Err(gave_up) => result = Err((gave_up, key)),
+            match self.decide_part(promise, role, budget, &self.part(key)) {
+                Ok(()) => {}
+                Err(violation @ Failure::Broken(_)) => return Err((violation, key)),
+                Err(gave_up) => {
+                    result = Err((gave_up, key));
+                    undecided.push(key);
+                }
             }
-            undecided.push(key);
-            if !is_asked && undecided.len() >= HARD_KEYS_MAX {
+            if may_give_up_early && undecided.len() >= HARD_KEYS_MAX {
                 break;
             }
         }
         Ok(result)
+    }
+
+    /// Returns the `usual` budget, unless it only remains to find one order across the keys.
+    fn budget_for(&self, promise: Promise, usual: RoundBudget) -> RoundBudget {
+        if self.needs_order_across_keys(promise) {
+            RoundBudget::AcrossKeys
+        } else {
+            usual
+        }
+    }
+
+    /// Makes one attempt at one part of the history, and adds its steps to the total.
+    fn decide_part(
+        &self,
+        promise: Promise,
+        role: PromiseRole,
+        budget: RoundBudget,
+        part: &RecordedHistory,
+    ) -> Result<(), Failure> {
+        let attempt = match budget {
+            RoundBudget::Brief => self.total_work.briefly(part),
+            RoundBudget::Full => self.total_work.within(u64::MAX),
+            RoundBudget::AcrossKeys => self.total_work.within(ACROSS_KEYS_STEPS),
+        };
+        let decider = Decider {
+            wants_explanation: role == PromiseRole::Requested,
+            ..self.decider(promise)
+        };
+        let result = decider.decide(&attempt, part);
+        self.total_work.spend(attempt.steps());
+        result
     }
 }

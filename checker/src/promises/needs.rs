@@ -2,8 +2,10 @@
 
 use std::rc::Rc;
 
+use testimony_core::Model;
+
 use super::attempt::{Attempt, Failure, by_key};
-use crate::consistency::need::{Need, Sum};
+use crate::consistency::need::{MakeReader, Need, Sum};
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::spec::operations::Recorded;
@@ -51,52 +53,72 @@ impl OperationFacts {
     }
 }
 
-/// Computes, for each operation that `is_wanted`, the conditions that its answer puts on the
-/// updates it saw. The result has an entry for every operation.
+/// Works out which updates each operation must have seen in order to return its answer. For
+/// example, a read of 3 from a register needs a write of 3 as the last update that it sees.
 ///
-/// For example, a read of 3 from a register needs a write of 3 as the last update that it sees, and
-/// a read of 3 from a counter needs the adds that it sees to make that sum.
+/// The result has an entry for every operation, but lists needs only where `is_wanted` says so.
 pub(super) fn facts(
     attempt: &Attempt<'_>,
     all: &[Recorded],
     is_wanted: &dyn Fn(u32) -> bool,
 ) -> Result<Vec<OperationFacts>, Failure> {
-    let make_interpreter = for_object!(attempt.model, B => B::NEEDS)
-        .ok_or_else(|| format!("the model {} has no views", attempt.model))?;
+    let make_interpreter = interpreter_factory(attempt.model)?;
     let is_update = attempt.updates(all);
-
     let mut facts = vec![OperationFacts::default(); all.len()];
-    for (number, key) in (0..).zip(by_key(all)) {
-        let updates: Rc<[u32]> = key
-            .iter()
-            .copied()
-            .filter(|&op| is_update[op as usize])
-            .collect();
-        let interpreter = make_interpreter(attempt.initial, all, &updates)?;
-        for &op in updates.iter() {
-            facts[op as usize].amount = interpreter.amount(&all[op as usize])?;
+
+    // Go key by key, because an answer depends only on the updates of its own key.
+    for (key_number, operations) in (0..).zip(by_key(all)) {
+        let key = Rc::new(KeyFacts::new(key_number, operations, &is_update));
+        let interpreter = make_interpreter(attempt.initial, all, &key.updates)?;
+
+        // Note how much each update adds to a counter, or to the length of a log.
+        for &update in key.updates.iter() {
+            facts[update as usize].amount = interpreter.amount(&all[update as usize])?;
         }
-        let only_grows =
-            !updates.is_empty() && updates.iter().all(|&op| facts[op as usize].amount > 0);
-        let key = Rc::new(KeyFacts {
-            number,
-            operations: key,
-            updates,
-        });
+        let only_grows = key.only_grows(&facts);
 
         for &op in key.operations.iter().filter(|&&op| is_wanted(op)) {
-            let op_facts = &mut facts[op as usize];
-            op_facts.key = Rc::clone(&key);
-            op_facts.needs = interpreter.needs(&all[op as usize])?.into();
+            let entry = &mut facts[op as usize];
+            entry.key = Rc::clone(&key);
+            entry.needs = interpreter.needs(&all[op as usize])?.into();
 
+            // If the object never shrinks, its size tells how recent the answer is, so keep that.
             if only_grows {
-                op_facts.observed_size = exact_size(&op_facts.needs).map(Box::new);
+                entry.observed_size = exact_size(&entry.needs).map(Box::new);
             }
-            charge_memory(attempt, &op_facts.needs);
+
+            // The needs can be large, so stop as soon as they exceed the budget.
+            charge_memory(attempt, &entry.needs);
             attempt.may_go_on()?;
         }
     }
     Ok(facts)
+}
+
+/// Returns the constructor of the model's interpreter of answers. Fails if the model has none.
+fn interpreter_factory(model: Model) -> Result<MakeReader, String> {
+    for_object!(model, B => B::NEEDS).ok_or_else(|| format!("the model {model} has no views"))
+}
+
+impl KeyFacts {
+    /// Describes the key with these `operations`. `is_update` covers the whole history.
+    fn new(number: u32, operations: Vec<u32>, is_update: &[bool]) -> Self {
+        let updates = operations
+            .iter()
+            .copied()
+            .filter(|&op| is_update[op as usize])
+            .collect();
+        KeyFacts {
+            number,
+            operations,
+            updates,
+        }
+    }
+
+    /// Whether the key has updates, and each of them adds a positive amount.
+    fn only_grows(&self, facts: &[OperationFacts]) -> bool {
+        !self.updates.is_empty() && self.updates.iter().all(|&op| facts[op as usize].amount > 0)
+    }
 }
 
 /// Returns the exact sum, or the length of the whole list, if an answer with these `needs` shows

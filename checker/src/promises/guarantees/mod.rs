@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap;
 use testimony_core::{Model, Promise, RecordedHistory, Value};
 
 use super::attempt::{Failure, Suspects, by_key};
-use super::shrink::{BrokenPromise, shrink};
+use super::shrink::shrink;
 use super::views::rules::{heeds_real_time, spans_keys};
 use super::{Inquiry, coverage};
 use crate::consistency::examination::{Answer, Doubt, Example, Guarantees};
@@ -36,9 +36,8 @@ const EXAMPLES_MAX: u64 = 3;
 /// An example of more operations than this lists first those whose answers matter.
 const SHORT_EXAMPLE_MAX: usize = 8;
 
-/// Finds out, within a small budget, which weaker promises a history keeps: sequential consistency
-/// and the four session guarantees. `suspects` are operations on one key that contradict
-/// linearizability.
+/// Finds out quickly which weaker consistency guarantees a history still keeps, given that the
+/// `suspects`, some operations on one key, violate linearizability.
 pub(crate) fn guarantees(
     model: Model,
     initial: Option<&Value>,
@@ -46,36 +45,16 @@ pub(crate) fn guarantees(
     suspects: &[Recorded],
     stop: Option<Arc<AtomicBool>>,
 ) -> Guarantees {
-    let steps = STEPS_MAX.min(STEPS_BASE + STEPS_PER_OPERATION * history.operations().len() as u64);
-    let budget = Budget {
-        steps,
-        bytes: BYTES,
-        stop,
-        threads: 1,
-    };
+    let budget = budget_per_promise(history, stop);
 
-    // Of a long history, only the stretch around the suspects is judged.
-    let is_whole = history.operations().len() <= OPERATIONS_MAX;
-    let stretch = if is_whole {
-        None
+    // To stay quick on a long history, check only the operations around the suspects.
+    let checked_history = if is_short(history) {
+        history
     } else {
-        Some(stretch::around(model, initial, history, suspects, &budget))
+        &stretch::around(model, initial, history, suspects, &budget)
     };
-    let inquiry = Inquiry::of(model, initial, stretch.as_ref().unwrap_or(history), &budget);
-    let mut check = BriefCheck {
-        inquiry: &inquiry,
-        keys: inquiry
-            .keys
-            .iter()
-            .map(|key| inquiry.part(Some(key)).into_owned())
-            .collect(),
-        history,
-        is_whole,
-        steps,
-        steps_left: STEPS_FOR_ALL,
-        is_sequential: inquiry.keys.iter().map(|key| key.is_linearizable).collect(),
-        follows_from_sequential: false,
-    };
+    let inquiry = Inquiry::of(model, initial, checked_history, &budget);
+    let mut check = BriefCheck::new(&inquiry, history, budget.steps);
 
     // Sequential consistency goes first, since it implies the guarantees that ignore real time.
     let sequential_consistency = check.answer(Promise::Sequential);
@@ -87,6 +66,22 @@ pub(crate) fn guarantees(
         monotonic_writes: check.answer(Promise::MonotonicWrites),
         writes_follow_reads: check.answer(Promise::WritesFollowReads),
     }
+}
+
+/// The budget for one promise, which grows with the history up to a limit.
+fn budget_per_promise(history: &RecordedHistory, stop: Option<Arc<AtomicBool>>) -> Budget {
+    let steps = STEPS_BASE + STEPS_PER_OPERATION * history.operations().len() as u64;
+    Budget {
+        steps: steps.min(STEPS_MAX),
+        bytes: BYTES,
+        stop,
+        threads: 1,
+    }
+}
+
+/// Whether a history is short enough to be judged as a whole.
+fn is_short(history: &RecordedHistory) -> bool {
+    history.operations().len() <= OPERATIONS_MAX
 }
 
 /// Judges one promise after another within a shared budget.
@@ -115,14 +110,53 @@ struct Attempts {
     example: Option<Example>,
 }
 
-impl BriefCheck<'_> {
-    /// Judges one promise, and takes its steps from the shared budget. A violation in any part
-    /// breaks it. It holds only if the whole history was decided, and could have broken it.
+impl<'a> BriefCheck<'a> {
+    /// Starts a check of `history` that allows `steps` for the first promise.
+    fn new(inquiry: &'a Inquiry<'a>, history: &'a RecordedHistory, steps: u64) -> Self {
+        BriefCheck {
+            inquiry,
+            keys: inquiry
+                .keys
+                .iter()
+                .map(|key| inquiry.part(Some(key)).into_owned())
+                .collect(),
+            history,
+            is_whole: is_short(history),
+            steps,
+            steps_left: STEPS_FOR_ALL,
+            is_sequential: inquiry.keys.iter().map(|key| key.is_linearizable).collect(),
+            follows_from_sequential: false,
+        }
+    }
+
+    /// Checks whether the history keeps one promise, and charges the work to the shared budget.
     fn answer(&mut self, promise: Promise) -> Answer {
+        let mut attempts = self.judge_each_key(promise);
+
+        // Keys that each keep the promise may still break it together, so check that afresh.
+        let every_key_passed = attempts.example.is_none() && !attempts.is_undecided;
+        if every_key_passed && self.may_break_across_keys(promise) {
+            attempts.steps = 0;
+            self.judge_part(promise, &self.inquiry.whole_history, &mut attempts);
+        }
+
+        // The next promise gets at most half of the steps that are left.
+        self.steps_left = self.steps_left.saturating_sub(attempts.steps);
+        self.steps = self.steps.min(self.steps_left / 2);
+
+        match attempts.example {
+            Some(example) => Answer::Broken {
+                keys: attempts.broken_keys,
+                example: Box::new(example),
+            },
+            None => self.answer_without_violation(promise, &attempts),
+        }
+    }
+
+    /// Judges each key by itself, unless it is known to keep a stronger promise.
+    fn judge_each_key(&mut self, promise: Promise) -> Attempts {
         let inquiry = self.inquiry;
         let mut attempts = Attempts::default();
-
-        // Judge each key by itself, unless it is known to keep a stronger promise.
         for (at, key) in inquiry.keys.iter().enumerate() {
             let is_implied =
                 key.is_linearizable || (self.is_sequential[at] && !heeds_real_time(promise));
@@ -134,36 +168,31 @@ impl BriefCheck<'_> {
                 self.is_sequential[at] = true;
             }
         }
+        attempts
+    }
 
-        // Keys that each keep the promise may still break it together.
-        let is_each_kept = attempts.example.is_none() && !attempts.is_undecided;
-        let may_clash = spans_keys(promise) && inquiry.keys.len() > 1;
-        if is_each_kept && may_clash && !inquiry.follows_from_linearizable_keys(promise) {
-            attempts.steps = 0;
-            self.judge_part(promise, &inquiry.whole_history, &mut attempts);
-        }
+    /// Whether the keys together may break a promise that each of them keeps.
+    fn may_break_across_keys(&self, promise: Promise) -> bool {
+        spans_keys(promise)
+            && self.inquiry.keys.len() > 1
+            && !self.inquiry.follows_from_linearizable_keys(promise)
+    }
 
-        // The next promise gets at most half of the steps that are left.
-        self.steps_left = self.steps_left.saturating_sub(attempts.steps);
-        self.steps = self.steps.min(self.steps_left / 2);
-
-        if let Some(example) = attempts.example {
-            let keys = attempts.broken_keys;
-            let example = Box::new(example);
-            return Answer::Broken { keys, example };
-        }
-
-        // Nothing is broken, but that counts only if the history could have broken the promise.
+    /// The answer when no violation was found. The promise holds only if the whole history was
+    /// decided, and could have broken it.
+    fn answer_without_violation(&self, promise: Promise, attempts: &Attempts) -> Answer {
+        let inquiry = self.inquiry;
         let parts = if spans_keys(promise) {
             vec![&inquiry.whole_history]
         } else {
             self.keys.iter().collect()
         };
         let tested = coverage::count_testing_operations(&inquiry.total_work, promise, &parts);
-        let follows_from_sequential = self.follows_from_sequential && !heeds_real_time(promise);
-        let is_meaningful = follows_from_sequential
+        let is_implied = self.follows_from_sequential && !heeds_real_time(promise);
+        let is_meaningful = is_implied
             || coverage::why_untested(&inquiry.total_work, promise, parts.iter().copied())
                 .is_none();
+
         let why = if !self.is_whole {
             Doubt::TooLong
         } else if tested == 0 || !is_meaningful {
@@ -176,94 +205,87 @@ impl BriefCheck<'_> {
         Answer::Unknown { why, tested }
     }
 
-    /// Judges one part of the history, and returns true if it is shown to keep the promise. Records
-    /// the steps spent, a lack of a result, and any violation in `attempts`.
-    ///
-    /// A hard part gets only half of the steps that are left, so that it cannot hide a plainly
-    /// broken one.
+    /// Returns true if one part of the history is shown to keep the promise. Records the steps
+    /// spent, and any other result, in `attempts`.
     fn judge_part(
         &self,
         promise: Promise,
         part: &RecordedHistory,
         attempts: &mut Attempts,
     ) -> bool {
-        let inquiry = self.inquiry;
         let steps_left = self.steps.saturating_sub(attempts.steps);
         if steps_left == 0 {
             attempts.is_undecided = true;
             return false;
         }
 
-        let is_only_part = part.operations().len() == inquiry.whole_history.operations().len();
-        let attempt = inquiry.total_work.within(if is_only_part {
-            steps_left
-        } else {
-            steps_left / 2
-        });
-        let decided = inquiry.decider(promise, false).decide(&attempt, part);
+        let step_limit = self.step_limit_for(part, steps_left);
+        let attempt = self.inquiry.total_work.within(step_limit);
+        let result = self.inquiry.decider(promise).decide(&attempt, part);
         attempts.steps += attempt.steps();
-        let suspects = match decided {
-            Ok(()) => return true,
-            Err(Failure::Undecided(_)) => {
-                attempts.is_undecided = true;
-                return false;
-            }
-            Err(Failure::Broken(suspects)) => suspects,
-        };
-        attempts.broken_keys += 1;
 
-        // Shrink only the first few broken keys. The best example is a direct one, of just two
-        // calls by one process, or else the shortest.
-        let best = attempts.example.as_ref();
-        let has_direct_example = best.is_some_and(|best| best.direct);
-        if !has_direct_example && attempts.broken_keys <= EXAMPLES_MAX {
-            let example = self.example(promise, part, suspects);
-            let is_shorter =
-                best.is_none_or(|best| example.operations.len() < best.operations.len());
-            if example.direct || is_shorter {
-                attempts.example = Some(example);
+        match result {
+            Ok(()) => return true,
+            Err(Failure::Undecided(_)) => attempts.is_undecided = true,
+            Err(Failure::Broken(suspects)) => {
+                self.record_violation(promise, part, suspects, attempts)
             }
         }
         false
     }
 
-    /// Shrinks a `part` that breaks the promise to an example for the report. It has the operations
-    /// whose answers break the promise and, unless two of them speak for themselves, the updates
-    /// that are the sources of those answers.
-    fn example(&self, promise: Promise, part: &RecordedHistory, suspects: Suspects) -> Example {
-        let decider = self.inquiry.decider(promise, false);
-        let BrokenPromise {
-            history: shrunk,
-            core,
-            ..
-        } = shrink(&self.inquiry.total_work, decider, part, suspects);
+    /// Gives one of several parts only half of the steps that are left, so that a hard part cannot
+    /// hide a plainly broken one.
+    fn step_limit_for(&self, part: &RecordedHistory, steps_left: u64) -> u64 {
+        let is_only_part = part.operations().len() == self.inquiry.whole_history.operations().len();
+        if is_only_part {
+            steps_left
+        } else {
+            steps_left / 2
+        }
+    }
 
-        let mut operations = self.with_recorded_answers(&shrunk);
-        let key = match by_key(&operations)[..] {
-            [_] => key_of(&operations[0].input),
-            _ => None,
-        };
+    /// Counts a broken part, and keeps the best example among the first few. That is a direct one,
+    /// of just two calls by one process, or else the shortest.
+    fn record_violation(
+        &self,
+        promise: Promise,
+        part: &RecordedHistory,
+        suspects: Suspects,
+        attempts: &mut Attempts,
+    ) {
+        attempts.broken_keys += 1;
+        let best = attempts.example.as_ref();
+        if best.is_some_and(|best| best.direct) || attempts.broken_keys > EXAMPLES_MAX {
+            return;
+        }
+
+        let example = self.example(promise, part, suspects);
+        let is_shorter = best.is_none_or(|best| example.operations.len() < best.operations.len());
+        if example.direct || is_shorter {
+            attempts.example = Some(example);
+        }
+    }
+
+    /// Shrinks a `part` of the history that breaks the promise to a small example for the report.
+    fn example(&self, promise: Promise, part: &RecordedHistory, suspects: Suspects) -> Example {
+        let decider = self.inquiry.decider(promise);
+        let shrunk = shrink(&self.inquiry.total_work, decider, part, suspects);
+        let mut operations = self.with_recorded_answers(&shrunk.history);
+        let key = common_key(&operations);
+
+        // Separate the violating operations from the updates that only supplied their values.
         let (violating, sources): (Vec<_>, Vec<_>) = operations
             .iter()
             .cloned()
-            .partition(|op| core.contains(&op.call.index));
+            .partition(|op| shrunk.core.contains(&op.call.index));
 
-        // An example is direct if one process made two calls on a key, and the second saw an older
-        // version. If the promise ignores real time, only the initial value is known to be older.
-        let knows_older = heeds_real_time(promise) || (spans_keys(promise) && sources.is_empty());
-        let direct = match &violating[..] {
-            [first, second] => {
-                knows_older
-                    && first.process == second.process
-                    && first.input.key == second.input.key
-                    && answer(second).is_some_and(|answer| *answer != Default::default())
-            }
-            _ => false,
-        };
-
+        let direct = is_direct_violation(promise, &violating, &sources);
         if direct {
+            // Two calls speak for themselves, so leave the sources out.
             operations = violating;
         } else if operations.len() > SHORT_EXAMPLE_MAX {
+            // The example is long, so put what matters first.
             operations = [violating, sources].concat();
         }
         Example {
@@ -292,4 +314,25 @@ impl BriefCheck<'_> {
         }
         operations
     }
+}
+
+/// The key of the operations, if they all have the same one.
+fn common_key(operations: &[Recorded]) -> Option<Value> {
+    match by_key(operations)[..] {
+        [_] => key_of(&operations[0].input),
+        _ => None,
+    }
+}
+
+/// Whether one process made two calls on a key, and the second saw an older version.
+fn is_direct_violation(promise: Promise, violating: &[Recorded], sources: &[Recorded]) -> bool {
+    let [first, second] = violating else {
+        return false;
+    };
+    // If the promise ignores real time, only the initial value is known to be older.
+    let knows_older = heeds_real_time(promise) || (spans_keys(promise) && sources.is_empty());
+    knows_older
+        && first.process == second.process
+        && first.input.key == second.input.key
+        && answer(second).is_some_and(|answer| *answer != Default::default())
 }

@@ -15,9 +15,8 @@ const REACH: usize = 1_000;
 /// The most operations of a key whose answers may depend on all its updates.
 const OPERATIONS_WITH_SUMS_MAX: usize = 10 * REACH;
 
-/// Cuts from a long history a part that is short enough to judge: the operations on the suspects'
-/// key that are near the suspects, with the updates that their answers may rest on. If the history
-/// keeps a promise, so does this part. It is empty if it would be too long.
+/// Cuts a long history down to the operations near the `suspects`, which are all on one key. If
+/// the history keeps a promise, so does the result. It is empty if it would be too long to check.
 pub(super) fn around(
     model: Model,
     initial: Option<&Value>,
@@ -25,49 +24,58 @@ pub(super) fn around(
     suspects: &[Recorded],
     budget: &Budget,
 ) -> RecordedHistory {
-    let Some(first) = suspects.first() else {
-        return excerpt(Vec::new());
-    };
-    let key_operations: Vec<Recorded> = history
+    let attempt = Attempt::new(model, initial, budget.clone());
+    nearby_operations_with_sources(&attempt, history, suspects)
+        .filter(super::is_short)
+        .unwrap_or_else(|| excerpt(Vec::new()))
+}
+
+/// Selects the operations near the suspects, and the updates that their answers may depend on.
+fn nearby_operations_with_sources(
+    attempt: &Attempt<'_>,
+    history: &RecordedHistory,
+    suspects: &[Recorded],
+) -> Option<RecordedHistory> {
+    let operations = operations_on_same_key(history, suspects.first()?);
+    let suspect_indices: Vec<usize> = suspects
+        .iter()
+        .map(|suspect| operations.partition_point(|op| op.called < suspect.called))
+        .collect();
+    let is_near = |op: u32| is_within_reach(op as usize, &suspect_indices);
+    let dependencies = facts(attempt, &operations, &is_near).ok()?;
+
+    // An answer that is a sum depends on all updates of its key, so give up if those are many.
+    let mut needs = dependencies.iter().flat_map(|facts| &facts.needs);
+    if operations.len() > OPERATIONS_WITH_SUMS_MAX && needs.any(|need| need.as_ending().is_none()) {
+        return None;
+    }
+
+    let nearby: Vec<u32> = (0..)
+        .take(operations.len())
+        .filter(|&op| is_near(op))
+        .collect();
+    let heeds_real_time = false;
+    let selected = with_sources(&operations, &dependencies, &nearby, heeds_real_time);
+    Some(selected)
+}
+
+/// Lists the operations on the key of `suspect` that have an answer or may have an effect, each
+/// with its client as its process.
+fn operations_on_same_key(history: &RecordedHistory, suspect: &Recorded) -> Vec<Recorded> {
+    history
         .operations()
         .iter()
-        .filter(|op| op.input.key == first.input.key && counts(op))
+        .filter(|op| op.input.key == suspect.input.key && counts(op))
         .map(|op| Recorded {
             process: history.client(op.process),
             ..op.clone()
         })
-        .collect();
+        .collect()
+}
 
-    let suspect_indices: Vec<usize> = suspects
+/// Whether `index` is at most [`REACH`] away from a suspect.
+fn is_within_reach(index: usize, suspect_indices: &[usize]) -> bool {
+    suspect_indices
         .iter()
-        .map(|suspect| key_operations.partition_point(|op| op.called < suspect.called))
-        .collect();
-    let is_near = |op: u32| {
-        suspect_indices
-            .iter()
-            .any(|suspect| suspect.abs_diff(op as usize) <= REACH)
-    };
-    let attempt = Attempt::new(model, initial, budget.clone());
-    let Ok(facts) = facts(&attempt, &key_operations, &is_near) else {
-        return excerpt(Vec::new());
-    };
-
-    // An answer that is a sum depends on all updates of its key, so only a short history may have
-    // such answers.
-    let is_short = key_operations.len() <= OPERATIONS_WITH_SUMS_MAX;
-    let mut needs = facts.iter().flat_map(|facts| &facts.needs);
-    if !is_short && needs.any(|need| need.as_ending().is_none()) {
-        return excerpt(Vec::new());
-    }
-
-    let near: Vec<u32> = (0..)
-        .take(key_operations.len())
-        .filter(|&op| is_near(op))
-        .collect();
-    let heeds_real_time = false;
-    let stretch = with_sources(&key_operations, &facts, &near, heeds_real_time);
-    if stretch.operations().len() > super::OPERATIONS_MAX {
-        return excerpt(Vec::new());
-    }
-    stretch
+        .any(|suspect| suspect.abs_diff(index) <= REACH)
 }

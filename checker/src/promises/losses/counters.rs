@@ -1,7 +1,7 @@
 //! How far counters ended below or above what their adds allow.
 
-use testimony_core::compact::{Action, Fate};
-use testimony_core::{CompactHistory, Value};
+use testimony_core::compact::{Action, Fate, Row};
+use testimony_core::{CompactHistory, Position, Value};
 
 use super::key::{KeyOperations, LossTally};
 
@@ -18,77 +18,118 @@ pub(super) fn only_increments(history: &CompactHistory) -> bool {
 /// If the acknowledged adds make 10 and the highest final read is 7, then 3 are lost. With a
 /// decrement by 2 of unknown outcome, 1 is lost and 2 are excused.
 pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
-    let integer = |id| key.history.values().integer(id).map(i128::from);
-    let adds: Vec<_> = key
-        .rows()
-        .filter(|(_, row)| row.action == Action::Add)
-        .filter_map(|(_, row)| Some((row, integer(row.argument)?)))
-        .collect();
-    let acknowledged = adds.iter().filter(|(row, _)| row.fate.happened());
-    let mut tally = LossTally {
-        acknowledged: clamp_to_u64(acknowledged.map(|(_, amount)| *amount.max(&0)).sum()),
-        ..LossTally::default()
-    };
+    let adds = integer_adds(key);
+    let acknowledged = adds.iter().filter(|add| add.row.fate.happened());
+    LossTally {
+        acknowledged: clamp_to_u64(acknowledged.map(|add| add.amount.max(0)).sum()),
+        ..compare_with_final_reads(key, &adds).unwrap_or_default()
+    }
+}
 
-    // Nothing can be checked unless the initial value and all final reads are numbers.
+/// An operation that adds `amount` to a counter.
+struct CounterAdd<'a> {
+    row: &'a Row,
+    amount: i128,
+}
+
+/// Lists the adds whose argument is an integer.
+fn integer_adds<'a>(key: &KeyOperations<'a>) -> Vec<CounterAdd<'a>> {
+    let mut adds = Vec::new();
+    for (_, row) in key.rows() {
+        if row.action == Action::Add
+            && let Some(amount) = key.history.values().integer(row.argument)
+        {
+            adds.push(CounterAdd {
+                row,
+                amount: amount.into(),
+            });
+        }
+    }
+    adds
+}
+
+/// Measures how far the final reads are from the sum of the adds. Returns `None` unless there are
+/// final reads, and they and the initial value are all numbers.
+fn compare_with_final_reads(key: &KeyOperations<'_>, adds: &[CounterAdd<'_>]) -> Option<LossTally> {
     let initial = match key.setting.initial {
         None | Some(Value::Null) => 0,
         Some(Value::Int(initial)) => i128::from(*initial),
-        Some(_) => return tally,
+        Some(_) => return None,
     };
-    let Some(reads) = key.final_reads(1) else {
-        return tally;
-    };
-    let sums = reads
-        .rows
-        .iter()
-        .map(|read| integer(read.answer))
-        .collect::<Option<Vec<i128>>>()
-        .unwrap_or_default();
-    let (Some(lowest_read), Some(highest_read)) = (sums.iter().min(), sums.iter().max()) else {
-        return tally;
-    };
-
-    // The final reads must lie in `min_expected..=max_expected`. Decrements of unknown outcome can
-    // excuse a further shortfall of `excusable`.
-    let mut min_expected = initial;
-    let mut max_expected = initial;
-    let mut checked = 0;
-    let mut excusable = 0;
-    let mut unknown_decrements = 0;
-    for (row, amount) in adds {
-        // An add that returned before the final reads is in all of them. Any other may or may not
-        // be, and so moves only one bound.
-        if row.returned < reads.first_call {
-            min_expected += amount;
-            max_expected += amount;
-            checked += amount.max(0);
-        } else if amount >= 0 {
-            max_expected += amount;
-        } else if row.fate == Fate::Unknown {
-            excusable -= amount;
-            unknown_decrements += 1;
-        } else {
-            min_expected += amount;
-        }
+    let reads = key.final_reads(1)?;
+    let mut values = Vec::new();
+    for read in &reads.rows {
+        values.push(i128::from(key.history.values().integer(read.answer)?));
     }
 
-    tally.checked = clamp_to_u64(checked);
-    tally.lost = clamp_to_u64(min_expected - excusable - highest_read);
-    tally.excused = clamp_to_u64(min_expected - highest_read) - tally.lost;
-    tally.unknown = if tally.excused > 0 {
-        unknown_decrements
-    } else {
-        0
-    };
-    tally.surplus = clamp_to_u64(lowest_read - max_expected);
+    let expected = ExpectedSum::at(reads.first_call, initial, adds);
+    let mut tally = expected.compare(*values.iter().min()?, *values.iter().max()?);
 
     // An amount that only early reads lack may have come back unread, so it is unchecked.
     if !reads.can_show_loss {
         tally.checked = tally.checked.saturating_sub(tally.lost);
         tally.lost = 0;
     }
-    tally
+    Some(tally)
+}
+
+/// The range `min..=max` in which the final reads of a counter must lie.
+#[derive(Default)]
+struct ExpectedSum {
+    min: i128,
+    max: i128,
+    /// The sum of the increments that every final read must include.
+    checked: i128,
+    /// The shortfall below `min` that decrements of unknown outcome can explain.
+    excusable: i128,
+    unknown_decrements: u64,
+}
+
+impl ExpectedSum {
+    /// Computes the range for reads that begin at `reads_start` or later.
+    fn at(reads_start: Position, initial: i128, adds: &[CounterAdd<'_>]) -> Self {
+        let mut expected = ExpectedSum {
+            min: initial,
+            max: initial,
+            ..ExpectedSum::default()
+        };
+        for &CounterAdd { row, amount } in adds {
+            // An add that returned before the reads is in all of them. Any other may or may not
+            // be, and so moves only one bound.
+            if row.returned < reads_start {
+                expected.min += amount;
+                expected.max += amount;
+                expected.checked += amount.max(0);
+            } else if amount >= 0 {
+                expected.max += amount;
+            } else if row.fate == Fate::Unknown {
+                expected.excusable -= amount;
+                expected.unknown_decrements += 1;
+            } else {
+                expected.min += amount;
+            }
+        }
+        expected
+    }
+
+    /// Counts by how much all reads fall short of the range, or exceed it.
+    fn compare(&self, lowest_read: i128, highest_read: i128) -> LossTally {
+        let shortfall = self.min - highest_read;
+        let lost = clamp_to_u64(shortfall - self.excusable);
+        let excused = clamp_to_u64(shortfall) - lost;
+        LossTally {
+            checked: clamp_to_u64(self.checked),
+            lost,
+            excused,
+            unknown: if excused > 0 {
+                self.unknown_decrements
+            } else {
+                0
+            },
+            surplus: clamp_to_u64(lowest_read - self.max),
+            ..LossTally::default()
+        }
+    }
 }
 
 /// Clamps an amount to the range of `u64`.

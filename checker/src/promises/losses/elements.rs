@@ -1,57 +1,81 @@
 //! The lost elements of sets and logs.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::Position;
 use testimony_core::compact::{Action, Fate, Row, ValueId};
 
 use super::key::{FinalReads, KeyOperations, LossTally, returned_value};
 use crate::spec::values::{canonical, items};
 
-/// Counts the lost adds of one set. An add is lost if no final read has its element, and no remove
-/// can have come after it. It is excused if only a remove of unknown outcome can have.
+/// Counts the acknowledged adds that one set has lost: no final read has their element, and no
+/// remove explains that.
 pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
     let mut tally = LossTally::of(key.completed(Action::Add).count());
     let Some(reads) = key.final_reads(1) else {
         return tally;
     };
-    let final_elements: FxHashSet<ValueId> = reads
-        .rows
-        .iter()
-        .flat_map(|read| elements(key, read))
-        .map(|(_, element)| element)
-        .collect();
-
-    // By element: the last return of a completed remove, and how many removes have no outcome.
-    let mut last_removes = FxHashMap::default();
-    let mut unknown_removes = FxHashMap::default();
-    for (_, row) in key.rows().filter(|(_, row)| key.removes(row)) {
-        if row.fate == Fate::Unknown {
-            *unknown_removes.entry(row.argument).or_insert(0) += 1;
-        } else {
-            let last = last_removes.entry(row.argument).or_insert(0);
-            *last = row.returned.max(*last);
-        }
-    }
+    let final_elements = elements_in_any_read(key, &reads);
+    let mut removes = SetRemoves::of(key);
 
     // The final reads have to show only the adds that had returned before them.
     let adds = key.completed(Action::Add);
     for (number, add) in adds.filter(|(_, add)| add.returned < reads.first_call) {
         tally.checked += 1;
-        let may_be_removed = last_removes
-            .get(&add.argument)
-            .is_some_and(|&remove_returned| remove_returned >= add.called);
-        if may_be_removed || final_elements.contains(&add.argument) {
+        if removes.may_have_undone(add) || final_elements.contains(&add.argument) {
             continue;
         }
-        match unknown_removes.get_mut(&add.argument) {
-            Some(removes) => {
+        match removes.unknown_counts.get_mut(&add.argument) {
+            // Removes of unknown outcome count once, however many adds they excuse.
+            Some(uncounted_removes) => {
                 tally.excused += 1;
-                // These removes count once, however many adds they excuse.
-                tally.unknown += std::mem::take(removes);
+                tally.unknown += std::mem::take(uncounted_removes);
             }
             None => tally.count_missing(number, &reads),
         }
     }
     tally
+}
+
+/// Collects the elements that at least one of the reads returned.
+fn elements_in_any_read(key: &KeyOperations<'_>, reads: &FinalReads<'_>) -> FxHashSet<ValueId> {
+    reads
+        .rows
+        .iter()
+        .flat_map(|read| elements(key, read))
+        .map(|(_, element)| element)
+        .collect()
+}
+
+/// The removes from one set, by element.
+#[derive(Default)]
+struct SetRemoves {
+    /// When the last completed remove returned.
+    last_returns: FxHashMap<ValueId, Position>,
+    /// How many removes have an unknown outcome.
+    unknown_counts: FxHashMap<ValueId, u64>,
+}
+
+impl SetRemoves {
+    /// Collects the removes that may have removed something.
+    fn of(key: &KeyOperations<'_>) -> Self {
+        let mut removes = SetRemoves::default();
+        for (_, row) in key.rows().filter(|(_, row)| key.removes(row)) {
+            if row.fate == Fate::Unknown {
+                *removes.unknown_counts.entry(row.argument).or_insert(0) += 1;
+            } else {
+                let last = removes.last_returns.entry(row.argument).or_insert(0);
+                *last = row.returned.max(*last);
+            }
+        }
+        removes
+    }
+
+    /// Whether a completed remove of the same element can have come after `add`.
+    fn may_have_undone(&self, add: &Row) -> bool {
+        self.last_returns
+            .get(&add.argument)
+            .is_some_and(|&returned| returned >= add.called)
+    }
 }
 
 /// An append is lost if no final read has its value at any offset.

@@ -67,46 +67,52 @@ pub struct Losses {
     pub example: Option<[Operation<Call, Answer>; 2]>,
 }
 
-/// Counts the losses of a history; `None` if its model has no such count, or if its promise lets
-/// reads lag and it has no final reads. O(n) in the number of operations and the length of the
-/// final reads.
+/// Counts the acknowledged updates that are gone at the end of a history.
+///
+/// Returns `None` if the model has no such count, or if the promise lets reads lag and there are no
+/// final reads. O(n) in the number of operations and the length of the final reads.
 pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
-    let model = history.model();
-
-    // If the promise lets reads lag, an old answer at the end is no sign of a loss: it may even be
-    // right.
-    let lets_lag = setting
+    // If reads may lag, an old answer at the end is no sign of a loss: it may even be right.
+    let reads_may_lag = setting
         .promise
         .is_some_and(|promise| promise != Promise::Linearizable && !promise.is_of_delivery());
-    if lets_lag && !setting.has_final_reads {
+    if reads_may_lag && !setting.has_final_reads {
         return None;
     }
+
+    let updates = kind_of_updates(history)?;
+    let mut total = LossTally::default();
+    for key in &by_key(history, setting) {
+        let tally = match updates {
+            Updates::Writes => registers::count(key),
+            Updates::Adds => elements::count_set(key),
+            Updates::Appends => elements::count_log(key),
+            Updates::Enqueues => queues::count(key),
+            Updates::Increments | Updates::Amounts => counters::count(key),
+        };
+        total = total.and(tally);
+    }
+    Some(Losses::of(history, updates, total))
+}
+
+/// The kind of update that a history can lose, or `None` if its model has no count of losses.
+fn kind_of_updates(history: &CompactHistory) -> Option<Updates> {
+    let model = history.model();
     if model.spans_keys() || model.needs_program() {
         return None;
     }
-
     let is_queue = Promise::AtLeastOnce.fitting(model).is_ok();
-    let (updates, count): (_, fn(&KeyOperations<'_>) -> LossTally) = if is_queue {
-        (Updates::Enqueues, queues::count)
-    } else {
-        match model.contents() {
-            Contents::Value => (Updates::Writes, registers::count),
-            Contents::Set => (Updates::Adds, elements::count_set),
-            Contents::Sequence => (Updates::Appends, elements::count_log),
-            Contents::Number if counters::only_increments(history) => {
-                (Updates::Increments, counters::count)
-            }
-            Contents::Number => (Updates::Amounts, counters::count),
-            _ => return None,
-        }
-    };
-
-    let keys = by_key(history, setting);
-    let sum = keys
-        .iter()
-        .map(count)
-        .fold(LossTally::default(), LossTally::and);
-    Some(Losses::of(history, updates, sum))
+    if is_queue {
+        return Some(Updates::Enqueues);
+    }
+    match model.contents() {
+        Contents::Value => Some(Updates::Writes),
+        Contents::Set => Some(Updates::Adds),
+        Contents::Sequence => Some(Updates::Appends),
+        Contents::Number if counters::only_increments(history) => Some(Updates::Increments),
+        Contents::Number => Some(Updates::Amounts),
+        _ => None,
+    }
 }
 
 fn by_key<'a>(history: &'a CompactHistory, setting: Setting<'a>) -> Vec<KeyOperations<'a>> {

@@ -2,8 +2,8 @@
 //! in the final reads; it shows as stale reads, or as [missing after a restart](super::restart).
 
 use rustc_hash::FxHashSet;
-use testimony_core::Value;
 use testimony_core::compact::{Action, Fate, Row, ValueId};
+use testimony_core::{Position, Value};
 
 use super::key::{FinalReads, KeyOperations, LossTally, returned_value};
 use crate::spec::values::canonical;
@@ -56,74 +56,111 @@ fn final_reads<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     key.final_reads(if key.setting.has_final_reads { 1 } else { 2 })
 }
 
-/// Counts the lost writes of one register. A write is lost if every final read returns a value from
-/// before it. It is only excused if a write of unknown outcome has a final value, since that may
-/// have taken effect late and overwritten it.
+/// Counts the acknowledged writes that one register has lost: every final read returned a value
+/// from before them.
 fn count_writes(key: &KeyOperations<'_>) -> LossTally {
-    let writes = || {
+    let acknowledged = || {
         key.rows()
-            .filter(|(_, row)| written_value(key, row).is_some())
+            .filter(|(_, row)| is_acknowledged_write(key, row))
     };
-    let acknowledged = || writes().filter(|(_, row)| row.fate.happened());
     let mut tally = LossTally::of(acknowledged().count());
     let Some(reads) = final_reads(key) else {
         return tally;
     };
-
-    // Appends and adds make values that no argument names, so no write can be matched to a read.
-    if key
-        .rows()
-        .any(|(_, row)| matches!(row.action, Action::Append | Action::Add))
-    {
+    let Some(final_writes) = FinalWrites::seen_by(&reads, key) else {
         return tally;
-    }
-
-    // Find the writes behind the final values. A value that neither they nor the initial value
-    // explain says nothing about losses.
-    let final_values: FxHashSet<ValueId> =
-        reads.rows.iter().map(|read| returned_value(read)).collect();
-    let final_writes: Vec<(u32, &Row)> = writes()
-        .filter(|(_, row)| {
-            written_value(key, row).is_some_and(|value| final_values.contains(&value))
-        })
-        .collect();
-    let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
-    let written_values = final_writes
-        .iter()
-        .filter_map(|(_, row)| written_value(key, row));
-    let explained: FxHashSet<ValueId> = written_values
-        .chain(key.history.values().find(&initial))
-        .collect();
-    if !final_values.is_subset(&explained) {
-        return tally;
-    }
-
-    let (completed_final, unknown_final): (Vec<(u32, &Row)>, Vec<_>) = final_writes
-        .into_iter()
-        .partition(|(_, row)| row.fate.happened());
-    let last_final_return = completed_final.iter().map(|(_, row)| row.returned).max();
-
-    // A final value proves that its write of unknown outcome took effect. So that write counts like
-    // a completed one for as long as its client waited for it.
-    let last_timeout = last_timeout_index(key, &unknown_final);
+    };
 
     for (number, write) in acknowledged().filter(|(_, row)| row.returned < reads.first_call) {
         tally.checked += 1;
-        let call_index = key.history.index(number as usize);
-        let is_final_or_overwritten = last_final_return
-            .is_some_and(|returned| returned >= write.called)
-            || last_timeout.is_some_and(|timeout| timeout > call_index);
-        if is_final_or_overwritten {
+        if final_writes.include_or_may_follow(write, key.history.index(number as usize)) {
             continue;
         }
-        if unknown_final.is_empty() {
-            tally.count_missing(number, &reads);
-        } else {
+        if final_writes.unknown_count > 0 {
+            // A write of unknown outcome may have taken effect late, and overwritten this one.
             tally.excused += 1;
-            tally.unknown = unknown_final.len() as u64;
+            tally.unknown = final_writes.unknown_count;
+        } else {
+            tally.count_missing(number, &reads);
         }
     }
     tally
+}
+
+/// The writes whose values the final reads of a register returned.
+struct FinalWrites {
+    /// When the last completed one returned.
+    last_return: Option<Position>,
+    /// The index of the last event at which a client stopped waiting for one of unknown outcome.
+    last_timeout: Option<u64>,
+    unknown_count: u64,
+}
+
+impl FinalWrites {
+    /// Finds the writes behind `reads`. Returns `None` if a value cannot be traced to its source.
+    fn seen_by(reads: &FinalReads<'_>, key: &KeyOperations<'_>) -> Option<Self> {
+        if has_computed_values(key) {
+            return None;
+        }
+        let final_values: FxHashSet<ValueId> =
+            reads.rows.iter().map(|read| returned_value(read)).collect();
+        let writes = writes_explaining(key, &final_values)?;
+        let (completed, unknown): (Vec<(u32, &Row)>, Vec<_>) =
+            writes.into_iter().partition(|(_, row)| row.fate.happened());
+        Some(FinalWrites {
+            last_return: completed.iter().map(|(_, row)| row.returned).max(),
+            last_timeout: last_timeout_index(key, &unknown),
+            unknown_count: unknown.len() as u64,
+        })
+    }
+
+    /// Whether `write`, called at the event `call_index`, is one of these or may precede one.
+    fn include_or_may_follow(&self, write: &Row, call_index: u64) -> bool {
+        // A final value proves that its write of unknown outcome took effect. So that write counts
+        // like a completed one for as long as its client waited for it.
+        self.last_return
+            .is_some_and(|returned| returned >= write.called)
+            || self
+                .last_timeout
+                .is_some_and(|timeout| timeout > call_index)
+    }
+}
+
+/// Lists the writes of these `values`, with their numbers. Returns `None` if a value was neither
+/// written nor the initial one, since it then says nothing about losses.
+fn writes_explaining<'a>(
+    key: &KeyOperations<'a>,
+    values: &FxHashSet<ValueId>,
+) -> Option<Vec<(u32, &'a Row)>> {
+    let mut explained: FxHashSet<ValueId> = initial_value(key).into_iter().collect();
+    let mut writes = Vec::new();
+    for (number, row) in key.rows() {
+        if let Some(value) = written_value(key, row)
+            && values.contains(&value)
+        {
+            explained.insert(value);
+            writes.push((number, row));
+        }
+    }
+    values.is_subset(&explained).then_some(writes)
+}
+
+/// Whether appends or adds make values that no argument names, so that no write can be matched to
+/// a read.
+pub(super) fn has_computed_values(key: &KeyOperations<'_>) -> bool {
+    key.rows()
+        .any(|(_, row)| matches!(row.action, Action::Append | Action::Add))
+}
+
+/// The register's initial value, if the history has an id for it.
+pub(super) fn initial_value(key: &KeyOperations<'_>) -> Option<ValueId> {
+    let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
+    key.history.values().find(&initial)
+}
+
+/// Whether an operation is known to have set the register's value.
+pub(super) fn is_acknowledged_write(key: &KeyOperations<'_>, row: &Row) -> bool {
+    row.fate.happened() && written_value(key, row).is_some()
 }
 
 /// Returns the index of the last event at which a client stopped waiting for one of these writes,

@@ -9,13 +9,12 @@ use std::ops::Range;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::compact::{Action, Fate, NEVER, Row, ValueId};
-use testimony_core::{CompactHistory, Contents, Position, Value};
+use testimony_core::{CompactHistory, Contents, Position};
 
 use super::key::{KeyOperations, LossTally, Setting, returned_value};
-use super::registers::written_value;
+use super::registers::{has_computed_values, initial_value, is_acknowledged_write, written_value};
 use super::{Losses, Updates, by_key};
 use crate::promises::timed::{call_time, return_time};
-use crate::spec::values::canonical;
 
 /// The writes to one key that survived the kill, according to later answers.
 #[derive(Default)]
@@ -28,85 +27,84 @@ struct Survivors {
     old_reads: Vec<u32>,
 }
 
-/// The writes that a restart may have lost, if there are any. `calm` is the time from the kill
-/// until a fault begins that can make a read stale. O(n).
-///
-/// A write from before the kill is a survivor if an answer after the kill shows its value. The
-/// writes that count as lost are newer than all survivors, on keys where a read then returned an
-/// old value.
+/// Counts the register writes that a kill and restart may have lost, if there are any. `calm` is
+/// the time from the kill until a fault begins that can make a read stale. O(n).
 pub fn lost_in_restart(
     history: &CompactHistory,
     setting: Setting<'_>,
     calm: &Range<u64>,
 ) -> Option<Losses> {
-    let model = history.model();
-    if model.contents() != Contents::Value || model.spans_keys() || model.needs_program() {
+    if !is_of_plain_registers(history) {
         return None;
     }
+    let kill_time = calm.start;
 
+    // Find the writes whose values were still seen after the kill. Only newer ones count as lost.
     let keys = by_key(history, setting);
-    let survivors: Vec<_> = keys.iter().map(|key| Survivors::find(key, calm)).collect();
-    let last_surviving_call = survivors
-        .iter()
-        .flatten()
-        .filter_map(|of_key| of_key.last_call)
-        .max();
+    let survivors_by_key: Vec<_> = keys.iter().map(|key| Survivors::find(key, calm)).collect();
+    let newest_survivor = last_surviving_call(&survivors_by_key);
 
-    let mut sum = LossTally::default();
-    let mut old_readers = FxHashSet::default();
-    for (key, survivors) in keys.iter().zip(&survivors) {
-        let mut tally =
-            count_missing_writes(key, survivors.as_ref(), calm.start, last_surviving_call);
-
+    // Count the missing writes, and note which clients read an older value in their place.
+    let mut total = LossTally::default();
+    let mut witnesses = FxHashSet::default();
+    for (key, survivors) in keys.iter().zip(&survivors_by_key) {
+        let tally = count_missing_writes(key, survivors.as_ref(), kill_time, newest_survivor);
         if tally.lost > 0
             && let Some(survivors) = survivors
         {
-            let reads = survivors.old_reads.iter();
-            old_readers.extend(reads.map(|&read| history.process(read as usize)));
+            for &read in &survivors.old_reads {
+                witnesses.insert(history.process(read as usize));
+            }
         }
-        tally.checked = tally.lost;
-        sum = sum.and(tally);
+        total = total.and(tally);
     }
 
-    // One client may just have asked a node that lags after its restart.
-    if old_readers.len() < 2 {
+    // Require two clients, because one may just have asked a node that lags after its restart.
+    if witnesses.len() < 2 {
         return None;
     }
-    Some(Losses::of(history, Updates::Writes, sum))
+    Some(Losses::of(history, Updates::Writes, total))
 }
 
-/// Counts the acknowledged writes to one key, and those that were missing after the kill. A
-/// survivor is a write whose value was seen after the kill, and `last_surviving_call` is the latest
-/// call of one on any key.
+/// Whether each key of the history is an independent register of a built-in model.
+fn is_of_plain_registers(history: &CompactHistory) -> bool {
+    let model = history.model();
+    model.contents() == Contents::Value && !model.spans_keys() && !model.needs_program()
+}
+
+/// When the newest surviving write to any key was called.
+fn last_surviving_call(survivors_by_key: &[Option<Survivors>]) -> Option<Position> {
+    survivors_by_key
+        .iter()
+        .flatten()
+        .filter_map(|survivors| survivors.last_call)
+        .max()
+}
+
+/// Counts the acknowledged writes to one key, and those that were missing after the kill.
+/// `newest_survivor` is the latest call of a write, to any key, whose value outlived the kill.
 fn count_missing_writes(
     key: &KeyOperations<'_>,
     survivors: Option<&Survivors>,
     kill_time: u64,
-    last_surviving_call: Option<Position>,
+    newest_survivor: Option<Position>,
 ) -> LossTally {
-    let history = key.history;
-    let writes = key
-        .rows()
-        .filter(|(_, row)| row.fate.happened() && written_value(key, row).is_some());
     let mut tally = LossTally::default();
-    for (number, write) in writes {
-        tally.acknowledged += 1;
-        let Some(survivors) = survivors else {
+    for (number, write) in key.rows() {
+        if !is_acknowledged_write(key, write) {
             continue;
-        };
-        let Some(&read) = survivors.old_reads.first() else {
+        }
+        tally.acknowledged += 1;
+        let Some(read) = survivors.and_then(|survivors| survivors.read_that_misses(write)) else {
             continue;
         };
 
-        // A write before the kill is missing if no survivor can have overwritten it, and no
-        // later write to any key has survived.
+        // If a later write to any key survived, the read may just come from a node that lags.
+        let is_newer_than_survivors = newest_survivor.is_none_or(|called| called < write.returned);
         let is_before_kill =
-            return_time(history, number as usize).is_some_and(|end| end < kill_time);
-        let may_be_overwritten = survivors
-            .last_return
-            .is_some_and(|returned| returned >= write.called);
-        let has_later_survivor = last_surviving_call.is_some_and(|called| called >= write.returned);
-        if is_before_kill && !may_be_overwritten && !has_later_survivor {
+            return_time(key.history, number as usize).is_some_and(|end| end < kill_time);
+        if is_before_kill && is_newer_than_survivors {
+            tally.checked += 1;
             tally.lost += 1;
             tally.example.get_or_insert([number, read]);
         }
@@ -116,58 +114,43 @@ fn count_missing_writes(
 
 impl Survivors {
     /// Finds the writes to a key that survived the kill at the start of `fault_free_time`, and the
-    /// reads during `fault_free_time` that returned a value from before the kill. `None` if appends
-    /// or adds give the key values that no argument names.
+    /// reads that returned old values. Returns `None` if values cannot be traced to writes.
     fn find(key: &KeyOperations<'_>, fault_free_time: &Range<u64>) -> Option<Self> {
-        if key
-            .rows()
-            .any(|(_, row)| matches!(row.action, Action::Append | Action::Add))
-        {
+        if has_computed_values(key) {
             return None;
         }
+        let kill_time = fault_free_time.start;
+        let seen_after_kill = values_seen_since(key, kill_time);
 
-        // The values that answers have shown since the kill.
-        let is_after_kill = |&(number, _): &(u32, &Row)| {
-            call_time(key.history, number as usize)
-                .is_some_and(|called| called >= fault_free_time.start)
-        };
-        let seen_after_kill: FxHashSet<ValueId> = key
-            .rows()
-            .filter(is_after_kill)
-            .filter_map(|(_, row)| observed_value(row))
-            .collect();
-
-        // A write from before the kill has survived if its value is among them.
-        let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
-        let mut old_values: FxHashSet<ValueId> =
-            key.history.values().find(&initial).into_iter().collect();
+        // A write from before the kill has survived if its value was seen afterwards.
         let mut survivors = Survivors::default();
-        let mut first_new_writes = FxHashMap::default();
+        let mut values = ValuesAroundKill::default();
+        values.old.extend(initial_value(key));
         for (number, row) in key.rows() {
             let Some(value) = written_value(key, row) else {
                 continue;
             };
-            if is_after_kill(&(number, row)) {
-                first_new_writes.entry(value).or_insert(row.called);
+            if is_called_since(key.history, number, kill_time) {
+                values.first_new_writes.entry(value).or_insert(row.called);
             } else if seen_after_kill.contains(&value) {
-                old_values.insert(value);
+                values.old.insert(value);
                 survivors.add_write(row);
             }
         }
 
-        // A read of an old value says nothing if a new write may have made that value again.
-        for (number, read) in key.completed(Action::Read).filter(is_after_kill) {
-            let value = returned_value(read);
-            let may_be_new = first_new_writes
-                .get(&value)
-                .is_some_and(|called| *called <= read.returned);
-            let is_too_late = return_time(key.history, number as usize)
-                .is_some_and(|end| end >= fault_free_time.end);
-            if old_values.contains(&value) && !may_be_new && !is_too_late {
-                survivors.old_reads.push(number);
-            }
-        }
+        survivors.old_reads = values.old_reads_during(key, fault_free_time);
         Some(survivors)
+    }
+
+    /// The first read of an old value, unless a survivor is `write` or may have overwritten it.
+    fn read_that_misses(&self, write: &Row) -> Option<u32> {
+        if self
+            .last_return
+            .is_some_and(|returned| returned >= write.called)
+        {
+            return None;
+        }
+        self.old_reads.first().copied()
     }
 
     /// Counts a write as a survivor. One of unknown outcome is taken never to have returned.
@@ -180,6 +163,50 @@ impl Survivors {
         self.last_call = self.last_call.max(Some(write.called));
         self.last_return = self.last_return.max(Some(end));
     }
+}
+
+/// The values of one key before and after a kill.
+#[derive(Default)]
+struct ValuesAroundKill {
+    /// The initial value, and those of the writes that survived.
+    old: FxHashSet<ValueId>,
+    /// For each value, when its first write after the kill was called.
+    first_new_writes: FxHashMap<ValueId, Position>,
+}
+
+impl ValuesAroundKill {
+    /// Lists the reads within `period` that returned a value from before the kill.
+    fn old_reads_during(&self, key: &KeyOperations<'_>, period: &Range<u64>) -> Vec<u32> {
+        let mut old_reads = Vec::new();
+        for (number, read) in key.completed(Action::Read) {
+            let is_in_period = is_called_since(key.history, number, period.start)
+                && return_time(key.history, number as usize).is_none_or(|end| end < period.end);
+            if is_in_period && self.is_certainly_old(read) {
+                old_reads.push(number);
+            }
+        }
+        old_reads
+    }
+
+    /// Whether `read` returned an old value that no new write can have made again.
+    fn is_certainly_old(&self, read: &Row) -> bool {
+        let value = returned_value(read);
+        let rewritten_at = self.first_new_writes.get(&value);
+        self.old.contains(&value) && rewritten_at.is_none_or(|&called| called > read.returned)
+    }
+}
+
+/// Collects the values found by the operations that were called at `time` or later.
+fn values_seen_since(key: &KeyOperations<'_>, time: u64) -> FxHashSet<ValueId> {
+    key.rows()
+        .filter(|&(number, _)| is_called_since(key.history, number, time))
+        .filter_map(|(_, row)| observed_value(row))
+        .collect()
+}
+
+/// Whether an operation is known to have been called at `time` or later.
+fn is_called_since(history: &CompactHistory, number: u32, time: u64) -> bool {
+    call_time(history, number as usize).is_some_and(|called| called >= time)
 }
 
 /// The value that an operation has found, if it tells.

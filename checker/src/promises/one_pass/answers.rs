@@ -24,45 +24,47 @@ fn require_an_answer(inspection: &Inspection<'_>) -> Result<(), Reason> {
     }
 }
 
-/// Checks a generator of unique ids: accuses each operation that was given an id which its key had
-/// given out already.
+/// Checks that a generator of unique ids never gave out the same id twice for one key.
 pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
     inspection.census.begin("ids", &[ANSWERED, REPEATED]);
 
     // By key and id: the first operation that was given it.
     let mut first_recipients: FxHashMap<(ValueId, ValueId), u32> = FxHashMap::default();
-    for (op, row) in (0..)
-        .zip(history.rows())
-        .filter(|(_, row)| row.fate.happened())
-    {
+    for (op, row) in (0..).zip(history.rows()) {
+        if !row.fate.happened() {
+            continue;
+        }
         inspection.check_stop()?;
         inspection.census.count(ANSWERED, &|| None);
-        let first = match first_recipients.entry((row.key, row.answer)) {
-            Entry::Occupied(first) => *first.get(),
-            Entry::Vacant(free) => {
-                free.insert(op);
-                continue;
+        match first_recipients.entry((row.key, row.answer)) {
+            Entry::Occupied(first) => report_repeated_id(inspection, *first.get(), op),
+            Entry::Vacant(entry) => {
+                entry.insert(op);
             }
-        };
-
-        let id = answer(history, op);
-        inspection.census.count(REPEATED, &|| Some(id.clone()));
-        inspection.accuse(ONLY_RULE, &|| {
-            let excerpt = Excerpt::of(history, "source of ids", &[first, op]);
-            let headline = format!(
-                "{} was given the id {} at {}, but {} was given the same id {}",
-                excerpt.process(op),
-                short(&id),
-                excerpt.call_time_text(op),
-                excerpt.process(first),
-                excerpt.returned(first)
-            );
-            excerpt.into_counterexample(headline)
-        });
+        }
     }
 
     require_an_answer(inspection)
+}
+
+/// Reports that the operation `second` was given the same id as `first`.
+fn report_repeated_id(inspection: &mut Inspection<'_>, first: u32, second: u32) {
+    let history = inspection.history;
+    let id = answer(history, second);
+    inspection.census.count(REPEATED, &|| Some(id.clone()));
+    inspection.accuse(ONLY_RULE, &|| {
+        let excerpt = Excerpt::of(history, "source of ids", &[first, second]);
+        let headline = format!(
+            "{} was given the id {} at {}, but {} was given the same id {}",
+            excerpt.process(second),
+            short(&id),
+            excerpt.call_time_text(second),
+            excerpt.process(first),
+            excerpt.returned(first)
+        );
+        excerpt.into_counterexample(headline)
+    });
 }
 
 pub(super) fn inspect_echoes(inspection: &mut Inspection<'_>) -> Result<(), Reason> {

@@ -121,44 +121,28 @@ struct CounterObservation {
     most: i128,
 }
 
-/// The answers of all reads, and of the additions that return a value, each with the least and the
-/// greatest value that it can have seen. The least has only the negative additions that were
-/// invoked before the answer returned, and the greatest only the positive ones.
+impl CounterObservation {
+    /// Whether the additions cannot have brought the counter to the observed value.
+    fn is_out_of_bounds(&self) -> bool {
+        !(self.least..=self.most).contains(&self.value)
+    }
+}
+
+/// Lists each counter value that an operation returned, with the bounds within which it must lie.
 fn observations_with_bounds(
     key_history: &KeyHistory<'_>,
     initial: i128,
 ) -> Vec<CounterObservation> {
     let history = key_history.history;
-
-    // Sum up the additions, and also each client's own if positions do not show their order.
-    let mut all_sums = RunningSums::new();
-    let mut client_sums = FxHashMap::default();
-    for &op in &key_history.updates {
-        all_sums.push(history, op);
-        if !history.links().is_empty() {
-            let sums = client_sums.entry(history.client(op));
-            sums.or_insert_with(RunningSums::new).push(history, op);
-        }
-    }
+    let sums = AdditionSums::of(key_history);
 
     let mut observations = Vec::new();
     for &op in key_history.reads.iter().chain(&key_history.updates) {
-        let answered = row(history, op);
-        let Some(value) = history.values().integer(answered.answer) else {
+        let Some(value) = history.values().integer(row(history, op).answer) else {
             continue;
         };
-        let [mut negative, mut positive] = all_sums.invoked_until(history, answered.returned);
-
-        // With equal times, the client's own later additions only seem to overlap this call.
-        if let Some(client_sums) = client_sums.get(&history.client(op)) {
-            let [negative_at_call, positive_at_call] =
-                client_sums.invoked_until(history, answered.called);
-            let [negative_at_return, positive_at_return] =
-                client_sums.invoked_until(history, answered.returned);
-            negative -= negative_at_return - negative_at_call;
-            positive -= positive_at_return - positive_at_call;
-        }
-
+        // At the extremes, the operation saw only the negative additions, or only the positive.
+        let [negative, positive] = sums.possibly_seen_by(history, op);
         observations.push(CounterObservation {
             op,
             value: value.into(),
@@ -169,71 +153,124 @@ fn observations_with_bounds(
     observations
 }
 
+/// The prefix sums of the additions to one counter.
+struct AdditionSums {
+    all: RunningSums,
+    /// Each client's own additions. It is empty if positions alone show their order.
+    by_client: FxHashMap<u64, RunningSums>,
+}
+
+impl AdditionSums {
+    /// Sums up the additions in call order.
+    fn of(key_history: &KeyHistory<'_>) -> Self {
+        let history = key_history.history;
+        let mut all = RunningSums::new();
+        let mut by_client = FxHashMap::default();
+        for &op in &key_history.updates {
+            all.push(history, op);
+            if !history.links().is_empty() {
+                let sums = by_client.entry(history.client(op));
+                sums.or_insert_with(RunningSums::new).push(history, op);
+            }
+        }
+        AdditionSums { all, by_client }
+    }
+
+    /// The sums of the negative and of the positive additions invoked before `op` returned.
+    fn possibly_seen_by(&self, history: &CompactHistory, op: u32) -> [i128; 2] {
+        let observer = row(history, op);
+        let [mut negative, mut positive] = self.all.invoked_until(history, observer.returned);
+
+        // With equal times, the client's own later additions only seem to overlap this call.
+        if let Some(own) = self.by_client.get(&history.client(op)) {
+            let [negative_at_call, positive_at_call] = own.invoked_until(history, observer.called);
+            let [negative_at_return, positive_at_return] =
+                own.invoked_until(history, observer.returned);
+            negative -= negative_at_return - negative_at_call;
+            positive -= positive_at_return - positive_at_call;
+        }
+        [negative, positive]
+    }
+}
+
 /// Checks one counter for eventual consistency, and reports the first rule that it breaks to
 /// `inspection`. Fails only if the initial value is no integer.
 pub(super) fn inspect(
     key_history: &KeyHistory<'_>,
     inspection: &mut Inspection<'_>,
 ) -> Result<(), String> {
-    let history = key_history.history;
     let initial = match inspection.circumstances.initial {
         None | Some(Value::Null) => 0,
         Some(initial) => i128::from(integer(initial)?),
     };
-    let added: i128 = key_history
-        .acknowledged()
-        .map(|op| amount(history, op))
-        .sum();
-    let unknown: Vec<i128> = key_history
-        .unknown()
-        .map(|op| amount(history, op))
-        .collect();
-    let possible_final_values = CounterEnds::compute(initial + added, &unknown);
-    let finals = &key_history.finals;
-
-    // If even the first answer is out of reach, the counter may have had another initial value.
+    let expected = possible_final_values(key_history, initial);
     let observations = observations_with_bounds(key_history, initial);
-    let is_impossible = |observation: &&CounterObservation| {
-        !(observation.least..=observation.most).contains(&observation.value)
+
+    let is_reported = if let Some(read) = find_wrong_final_read(key_history, &expected) {
+        report_wrong_final_read(key_history, read, &expected, inspection)
+    } else if let Some(&observation) = observations.iter().find(|seen| seen.is_out_of_bounds()) {
+        report_out_of_bounds(key_history, observation, inspection)
+    } else {
+        let acknowledged_sum = expected.acknowledged_sum;
+        check_final_reads_agree(key_history, &observations, acknowledged_sum, inspection);
+        return Ok(());
     };
-    let is_first_answer_impossible = observations.first().as_ref().is_some_and(is_impossible);
 
-    // Each final read must be the sum of the acknowledged additions and of some unknown ones.
-    if let Some(&read) = finals
-        .iter()
-        .find(|&&op| !possible_final_values.allow(value_read(history, op)))
-    {
-        let category = if value_read(history, read) < possible_final_values.least {
-            LOST
-        } else {
-            NEVER_SENT
-        };
-        inspection.census.count(category, &|| key(history, read));
-        let rank = CounterRule::FinalSum as u8;
-        let is_reported = inspection.accuse(rank, &|| {
-            wrong_sum(key_history, read, &possible_final_values)
-        });
-        if is_reported {
-            inspection.census.may_have_started_filled = is_first_answer_impossible;
-        }
-        return Ok(());
+    // If even the first answer is out of bounds, the counter may have had another initial value.
+    if is_reported {
+        inspection.census.may_have_started_filled = observations
+            .first()
+            .is_some_and(CounterObservation::is_out_of_bounds);
     }
-
-    // Each answer must be within reach of the additions that were invoked before it returned.
-    if let Some(&observation) = observations.iter().find(is_impossible) {
-        inspection
-            .census
-            .count(NEVER_SENT, &|| key(history, observation.op));
-        let rank = CounterRule::WithinReach as u8;
-        let is_reported = inspection.accuse(rank, &|| out_of_reach(key_history, observation));
-        if is_reported {
-            inspection.census.may_have_started_filled = is_first_answer_impossible;
-        }
-        return Ok(());
-    }
-
-    check_final_reads_agree(key_history, &observations, initial + added, inspection);
     Ok(())
+}
+
+/// Computes the sums of `initial`, all acknowledged additions and any of those of unknown outcome.
+fn possible_final_values(key_history: &KeyHistory<'_>, initial: i128) -> CounterEnds {
+    let amount_of = |op: u32| amount(key_history.history, op);
+    let acknowledged: i128 = key_history.acknowledged().map(amount_of).sum();
+    let unknown: Vec<i128> = key_history.unknown().map(amount_of).collect();
+    CounterEnds::compute(initial + acknowledged, &unknown)
+}
+
+/// Finds the first final read that returned none of the `expected` values.
+fn find_wrong_final_read(key_history: &KeyHistory<'_>, expected: &CounterEnds) -> Option<u32> {
+    key_history
+        .finals
+        .iter()
+        .copied()
+        .find(|&read| !expected.allow(value_read(key_history.history, read)))
+}
+
+/// Counts a final read of an impossible sum. Returns whether it became the reported violation.
+fn report_wrong_final_read(
+    key_history: &KeyHistory<'_>,
+    read: u32,
+    expected: &CounterEnds,
+    inspection: &mut Inspection<'_>,
+) -> bool {
+    let history = key_history.history;
+    let category = if value_read(history, read) < expected.least {
+        LOST
+    } else {
+        NEVER_SENT
+    };
+    inspection.census.count(category, &|| key(history, read));
+    let rank = CounterRule::FinalSum as u8;
+    inspection.accuse(rank, &|| wrong_sum(key_history, read, expected))
+}
+
+/// Counts an answer that is out of bounds. Returns whether it became the reported violation.
+fn report_out_of_bounds(
+    key_history: &KeyHistory<'_>,
+    observation: CounterObservation,
+    inspection: &mut Inspection<'_>,
+) -> bool {
+    inspection
+        .census
+        .count(NEVER_SENT, &|| key(key_history.history, observation.op));
+    let rank = CounterRule::WithinReach as u8;
+    inspection.accuse(rank, &|| out_of_reach(key_history, observation))
 }
 
 /// Checks that the final reads of a counter differ only by additions of unknown outcome that may
@@ -271,73 +308,105 @@ struct SeenAddition {
     answer: u32,
 }
 
-/// The additions of unknown outcome that an answer before the quiet time proves, in call order.
+/// Lists, in call order, the additions of unknown outcome that took effect before the pause ahead
+/// of the final reads. The proof of each is an answer that would be impossible without it.
 fn additions_seen_before_quiet_time(
     key_history: &KeyHistory<'_>,
     observations: &[CounterObservation],
 ) -> Vec<SeenAddition> {
     let history = key_history.history;
+    let returned = |observation: &CounterObservation| row(history, observation.op).returned;
     let mut early = observations.to_vec();
-    early.retain(|observation| {
-        row(history, observation.op).returned < key_history.stretch.quiet_start
-    });
-    early.order_by(|observation| row(history, observation.op).returned);
-    // Among the answers that returned after an addition's call, the one closest to its lower bound
-    // and the one closest to its upper bound, each with that distance.
-    let mut nearest = [(i128::MAX, 0); 2];
+    early.retain(|observation| returned(observation) < key_history.stretch.quiet_start);
+    early.order_by(returned);
+
+    // Go backwards in time, because only the answers after an addition's call can have seen it.
+    let mut later_answers = TightestAnswers::default();
     let mut proofs = Vec::new();
-    for op in Vec::from_iter(key_history.unknown()).into_iter().rev() {
-        let called = row(history, op).called;
-        while let Some(observation) =
-            early.pop_if(|observation| row(history, observation.op).returned >= called)
-        {
-            nearest[0] = nearest[0].min((observation.value - observation.least, observation.op));
-            nearest[1] = nearest[1].min((observation.most - observation.value, observation.op));
+    for addition in Vec::from_iter(key_history.unknown()).into_iter().rev() {
+        let called = row(history, addition).called;
+        while let Some(observation) = early.pop_if(|last| returned(last) >= called) {
+            later_answers.include(observation);
         }
-        let amount = amount(history, op);
-        let (room, answer) = nearest[usize::from(amount > 0)];
-        if room < amount.abs() && !history.precedes(answer, op) {
-            proofs.push(SeenAddition {
-                addition: op,
-                answer,
-            });
+        if let Some(answer) = later_answers.impossible_without(amount(history, addition))
+            && !history.precedes(answer, addition)
+        {
+            proofs.push(SeenAddition { addition, answer });
         }
     }
     proofs.reverse();
     proofs
 }
 
-/// Whether the final reads can share one sum of the additions that were seen in time, and differ
-/// only in the other additions of unknown outcome.
+/// How far the answer of `op` is from one of its bounds. Smaller distances sort first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct BoundMargin {
+    distance: i128,
+    op: u32,
+}
+
+/// Of some answers, the one closest to its lower bound and the one closest to its upper bound.
+#[derive(Default)]
+struct TightestAnswers {
+    lower: Option<BoundMargin>,
+    upper: Option<BoundMargin>,
+}
+
+impl TightestAnswers {
+    /// Takes one more answer into account.
+    fn include(&mut self, observation: CounterObservation) {
+        let margin = |distance| BoundMargin {
+            distance,
+            op: observation.op,
+        };
+        let lower = margin(observation.value - observation.least);
+        let upper = margin(observation.most - observation.value);
+        self.lower = Some(self.lower.unwrap_or(lower).min(lower));
+        self.upper = Some(self.upper.unwrap_or(upper).min(upper));
+    }
+
+    /// Finds an operation whose answer would be out of bounds without an addition of `amount`.
+    fn impossible_without(&self, amount: i128) -> Option<u32> {
+        let margin = if amount > 0 { self.upper? } else { self.lower? };
+        (margin.distance < amount.abs()).then_some(margin.op)
+    }
+}
+
+/// Whether additions that took effect late can explain why the final reads differ. Those in
+/// `proofs` were seen early, so all final reads must agree on them.
 fn may_differ(
     key_history: &KeyHistory<'_>,
     acknowledged_sum: i128,
     proofs: &[SeenAddition],
 ) -> bool {
     let history = key_history.history;
-    let sums_of = |was_seen: bool, acknowledged_sum: i128| {
-        let fits = |op: &u32| {
-            proofs
-                .binary_search_by_key(op, |proof| proof.addition)
-                .is_ok()
-                == was_seen
-        };
-        let amounts = key_history
-            .unknown()
-            .filter(fits)
-            .map(|op| amount(history, op));
-        CounterEnds::compute(acknowledged_sum, &Vec::from_iter(amounts))
-    };
-    let timely = sums_of(true, acknowledged_sum);
-    let late = sums_of(false, 0);
+    let mut early_amounts = Vec::new();
+    let mut late_amounts = Vec::new();
+    for op in key_history.unknown() {
+        match proofs.binary_search_by_key(&op, |proof| proof.addition) {
+            Ok(_) => early_amounts.push(amount(history, op)),
+            Err(_) => late_amounts.push(amount(history, op)),
+        }
+    }
+
+    let early_sums = CounterEnds::compute(acknowledged_sum, &early_amounts);
+    let late_sums = CounterEnds::compute(0, &late_amounts);
     let values = Vec::from_iter(key_history.finals.iter().map(|&op| value_read(history, op)));
-    let least = values.iter().map(|value| value - late.most);
-    let most = values.iter().map(|value| value - late.least);
-    let least = least.fold(timely.least, i128::max);
-    let most = most.fold(timely.most, i128::min);
-    let is_shared =
-        |sum: i128| timely.allow(sum) && values.iter().all(|value| late.allow(value - sum));
-    most - least > SUMS_MAX || (least..=most).any(is_shared)
+    may_share_a_base(&values, &early_sums, &late_sums)
+}
+
+/// Whether each of the `values` can be the same one of `bases` plus any one of `extras`. If there
+/// are too many bases to try, the answer is yes.
+fn may_share_a_base(values: &[i128], bases: &CounterEnds, extras: &CounterEnds) -> bool {
+    let mut least = bases.least;
+    let mut most = bases.most;
+    for value in values {
+        least = least.max(value - extras.most);
+        most = most.min(value - extras.least);
+    }
+    let fits_all =
+        |base: i128| bases.allow(base) && values.iter().all(|value| extras.allow(value - base));
+    most - least > SUMS_MAX || (least..=most).any(fits_all)
 }
 
 /// An excerpt of `additions` and `others`. If the sum of the additions fits an `i64`, they are
