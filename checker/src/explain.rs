@@ -69,25 +69,24 @@ pub(crate) fn explain_recorded(
     }
 }
 
-/// Explains a counterexample by its longest legal order, and the operations that cannot come next.
+/// Explains to the user why `history` is not linearizable, in a way that works for any object: it
+/// shows the longest legal order of operations, and the operations that cannot come next.
 pub(crate) fn by_orders<B: Decode>(
     object: &B,
     history: &RecordedHistory,
     words: &Words<'_>,
     describe_state: fn(&B::State) -> String,
 ) -> Explanation {
-    let ops = decode_key::<B>(history.operations());
-    let caveat = if words.omits_elements() {
-        ", apart from elements that play no part"
-    } else {
-        ""
+    let operations = decode_key::<B>(history.operations());
+    let apply_operation = |state: &B::State, index: usize| {
+        let operation = operations.get(index)?;
+        object.step(state, &operation.input, operation.seen.as_ref())
     };
+
+    let caveat = caveat_on_omitted_elements(words);
     let mut explanation = frontier::explain(
         object.init(),
-        |state, op| {
-            let op = ops.get(op)?;
-            object.step(state, &op.input, op.seen.as_ref())
-        },
+        apply_operation,
         history.operations(),
         &|op| words.sentence(op),
         &|op| words.step(op),
@@ -95,16 +94,33 @@ pub(crate) fn by_orders<B: Decode>(
         &|states| format!("the {} is {states}{caveat}", words.object()),
     );
 
-    // Shrinking may have made an outcome unknown. The order above may then skip an operation that
-    // had returned, and would look wrong without a note.
-    let has_forgotten_outcome = (0..ops.len())
+    add_note_on_ignored_outcomes(&mut explanation, words, operations.len());
+    explanation
+}
+
+/// The clause to append to a state if shrinking removed some of the object's elements.
+fn caveat_on_omitted_elements(words: &Words<'_>) -> &'static str {
+    if words.omits_elements() {
+        ", apart from elements that play no part"
+    } else {
+        ""
+    }
+}
+
+/// Adds a note if shrinking made an outcome unknown. The order shown may then skip an operation
+/// that had returned, and would look wrong without the note.
+fn add_note_on_ignored_outcomes(
+    explanation: &mut Explanation,
+    words: &Words<'_>,
+    operation_count: usize,
+) {
+    let has_ignored_outcome = (0..operation_count)
         .any(|op| words.recorded(op).returned.is_some() && words.relaxed(op).returned.is_none());
-    if has_forgotten_outcome {
+    if has_ignored_outcome {
         explanation
             .sentences
             .insert(0, UNKNOWN_OUTCOMES_NOTE.to_owned());
     }
-    explanation
 }
 
 const UNKNOWN_OUTCOMES_NOTE: &str =

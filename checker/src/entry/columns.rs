@@ -20,10 +20,9 @@ use crate::objects::object::Object;
 use crate::objects::register::columns;
 use crate::objects::register::columns::Columns;
 use crate::objects::register::zones::{Conflict, Zoned};
-use crate::search::SearchAnswer;
+use crate::search::{Found, SearchAnswer, Work};
 use crate::shrink;
 use crate::shrink::log::{Pass, ShrinkLog};
-use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::partition::Stall;
 use crate::spec::values::canonical;
@@ -103,52 +102,51 @@ impl<'a> ColumnCheck<'a> {
         }
     }
 
-    /// Gives each undecided key a first, short search directly on its rows, and passes those that
-    /// stay undecided on to the slower algorithms. `orders` linearizes the keys that are decided
-    /// already.
+    /// Decides whether the remaining keys are linearizable. A quick search comes first, because it
+    /// spares most keys the slower algorithms.
+    ///
+    /// `orders` holds the linearizations of the keys that are decided already.
     fn search_rows(self, mut is_undecided: Vec<bool>, mut orders: Vec<Vec<u32>>) -> Decision<'a> {
         let mut judgement = self.judgement(&is_undecided);
-        let mut illegal = Vec::new();
-        let mut stalls = vec![None; is_undecided.len()];
+        let mut violations = Vec::new();
+        let mut stuck_at = vec![None; is_undecided.len()];
 
-        let results = for_object!(self.history.model(), B => self.search::<B>(&is_undecided));
-        for searched in results.unwrap_or_default() {
-            let key = searched.key as usize;
-            let work = searched.found.work;
-            let algorithm = searched.algorithm;
-            match searched.found.answer {
+        for result in self.quick_search(&is_undecided) {
+            let key = result.key as usize;
+            if result.found.is_decided() {
+                is_undecided[key] = false;
+                add_statistics(&mut judgement, result.found.work, &[result.algorithm]);
+            }
+
+            match result.found.answer {
                 SearchAnswer::Order(order) => orders.push(order),
-                SearchAnswer::NoOrder => illegal.push(searched),
+                SearchAnswer::NoOrder => violations.push(result),
+                // A failed self-check is a bug in the checker, so give no verdict.
                 SearchAnswer::GaveUp(reason @ Reason::EvidenceFailed(_)) => {
                     return self.gave_up(&is_undecided, reason);
                 }
-                SearchAnswer::GaveUp(_) => {
-                    // The key stays open, and the later searches learn where this one stalled.
-                    stalls[key] = searched.found.furthest.map(|op| Stall {
-                        op,
-                        steps: work.steps,
-                    });
-                    continue;
-                }
-            }
-
-            is_undecided[key] = false;
-            judgement.steps += work.steps;
-            judgement.stored += work.stored;
-            if let Err(index) = judgement.algorithms.binary_search(&algorithm) {
-                judgement.algorithms.insert(index, algorithm);
+                // Note how far the search got, as a hint for the slower algorithms.
+                SearchAnswer::GaveUp(_) => stuck_at[key] = where_search_got_stuck(&result.found),
             }
         }
 
-        // Of several illegal keys, the one that was refuted in the fewest steps is reported.
-        let Some(cheapest) = illegal
-            .into_iter()
-            .min_by_key(|searched| (searched.found.work.steps, searched.key))
-        else {
-            return self.decide_rest(judgement, &is_undecided, &stalls, orders);
-        };
-        let key = self.keys.value(self.history, cheapest.key);
-        self.illegal_among(judgement, cheapest.numbers, key, cheapest.found.furthest)
+        // One violation makes the whole history illegal, so the other keys then need no verdict.
+        match found_in_fewest_steps(violations) {
+            Some(violation) => self.report_violation(judgement, violation),
+            None => self.decide_rest(judgement, &is_undecided, &stuck_at, orders),
+        }
+    }
+
+    /// Runs a short search on each undecided key, if the model has such a search.
+    fn quick_search(&self, is_undecided: &[bool]) -> Vec<Searched> {
+        let results = for_object!(self.history.model(), B => self.search::<B>(is_undecided));
+        results.unwrap_or_default()
+    }
+
+    /// Declares the history illegal, because the search of one key found no order.
+    fn report_violation(self, judgement: Judgement, violation: Searched) -> Decision<'a> {
+        let key = self.keys.value(self.history, violation.key);
+        self.illegal_among(judgement, violation.numbers, key, violation.found.furthest)
     }
 
     fn search<B: Object>(&self, excused: &[bool]) -> Option<Vec<Searched>> {
@@ -236,51 +234,42 @@ impl<'a> ColumnCheck<'a> {
         Decision::illegal(judgement, conclude)
     }
 
-    /// Runs the slower algorithms on the keys that are still undecided, and adds their work to
-    /// `judgement`. `stalls` says where each key's first search gave up, and `fast_orders`
-    /// linearizes the other keys.
+    /// Finishes a linearizability check by running the slow algorithms on the keys that the fast
+    /// ones left undecided.
+    ///
+    /// `stuck_at` says where the fast search gave up on each key, and `fast_orders` holds the
+    /// linearizations that were found so far.
     fn decide_rest(
         self,
         mut judgement: Judgement,
         is_undecided: &[bool],
-        stalls: &[Option<Stall>],
+        stuck_at: &[Option<Stall>],
         fast_orders: Vec<Vec<u32>>,
     ) -> Decision<'a> {
+        // Skip the slow algorithms if the check was cancelled, or if nothing is left for them.
         if self.budget.stopped() {
             return self.gave_up(is_undecided, Reason::Stopped);
         }
-        let has_keys = !is_undecided.is_empty();
-        let all_decided = !is_undecided.contains(&true);
-        if has_keys && all_decided {
+        if has_keys_and_all_are_decided(is_undecided) {
             return Decision::linearizable(judgement, move || self.witness(&fast_orders, &[]));
         }
 
-        let rest = Rest::new(self.history, &self.keys, is_undecided, stalls);
-        let solution = match rest.solve(self.initial.as_ref(), &self.budget) {
+        let remaining = Rest::new(self.history, &self.keys, is_undecided, stuck_at);
+        let solution = match remaining.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
-            Err(reason) => {
-                judgement.verdict = Verdict::Undecided(Exhausted::because(reason));
-                return Decision::concluded(judgement);
-            }
+            Err(reason) => return inconclusive(judgement, Exhausted::because(reason)),
         };
+        add_statistics(&mut judgement, solution.work, &solution.algorithms);
 
-        judgement.steps += solution.work.steps;
-        judgement.stored += solution.work.stored;
-        judgement.algorithms.extend(solution.algorithms);
-        judgement.algorithms.order_by_key(|&algorithm| algorithm);
-        judgement.algorithms.dedup();
-
+        // All other keys are legal, so the verdict on these is the verdict on the whole history.
         match solution.decision {
             Solved::Orders(slow_orders) => {
                 Decision::linearizable(judgement, move || self.witness(&fast_orders, &slow_orders))
             }
-            Solved::Undecided(why) => {
-                judgement.verdict = Verdict::Undecided(why);
-                Decision::concluded(judgement)
-            }
-            Solved::Illegal(key, furthest) => {
-                let numbers = rest.numbers;
-                self.illegal_among(judgement, numbers, key, furthest)
+            Solved::Undecided(reason) => inconclusive(judgement, reason),
+            Solved::Illegal(key, impossible_operation) => {
+                let operations = remaining.numbers;
+                self.illegal_among(judgement, operations, key, impossible_operation)
             }
         }
     }
@@ -302,6 +291,43 @@ impl<'a> ColumnCheck<'a> {
         }
         Witness { partitions }
     }
+}
+
+/// Whether there is at least one key, and every key has a verdict.
+fn has_keys_and_all_are_decided(is_undecided: &[bool]) -> bool {
+    !is_undecided.is_empty() && !is_undecided.contains(&true)
+}
+
+/// Adds the cost of a search to the totals. The list of algorithms stays sorted and unique.
+fn add_statistics(judgement: &mut Judgement, work: Work, algorithms: &[Algorithm]) {
+    judgement.steps += work.steps;
+    judgement.stored += work.stored;
+    for algorithm in algorithms {
+        if let Err(index) = judgement.algorithms.binary_search(algorithm) {
+            judgement.algorithms.insert(index, *algorithm);
+        }
+    }
+}
+
+/// The operation that a search could not get past, and the steps that it took.
+fn where_search_got_stuck(found: &Found) -> Option<Stall> {
+    Some(Stall {
+        op: found.furthest?,
+        steps: found.work.steps,
+    })
+}
+
+/// Picks the violation that was the easiest to find. The smallest key wins a tie.
+fn found_in_fewest_steps(violations: Vec<Searched>) -> Option<Searched> {
+    violations
+        .into_iter()
+        .min_by_key(|violation| (violation.found.work.steps, violation.key))
+}
+
+/// Ends a check that could not tell whether the history is legal.
+fn inconclusive<'a>(mut judgement: Judgement, reason: Exhausted) -> Decision<'a> {
+    judgement.verdict = Verdict::Undecided(reason);
+    Decision::concluded(judgement)
 }
 
 /// As many threads as there is work for.

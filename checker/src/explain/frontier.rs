@@ -62,8 +62,10 @@ pub(crate) fn explain<S: Eq + Hash, I, O>(
 /// callers be compiled once for all models.
 type NextState<'a> = &'a dyn Fn(u32, usize) -> Option<u32>;
 
-/// Explains a counterexample by its longest legal order and the operations that cannot follow it.
-/// States and operations are given by their numbers, which the three callbacks put into words.
+/// Explains to the user why no order of `operations` is legal, for example: "This order is legal:
+/// p1 wrote 1. Then the register is 1. This cannot come next: p2 read 2."
+///
+/// The callbacks turn the indices of operations and states into text.
 fn by_numbers<I, O>(
     model: NextState<'_>,
     operations: &[Operation<I, O>],
@@ -71,64 +73,125 @@ fn by_numbers<I, O>(
     describe_step: &dyn Fn(usize) -> String,
     describe_states: &dyn Fn(&[u32]) -> String,
 ) -> Explanation {
-    let mut tried = HashSet::new();
-    // Trying one partial order costs the cube of the number of operations.
-    let max_tried = (MOST_WORK / operations.len().pow(3).max(1)).clamp(10, MOST_TRIED);
-    let best = longest(model, operations, &mut tried, max_tried);
-    let tried_all = tried.len() < max_tried;
+    // Find the legal order that gets furthest, and the operations at which it gets stuck.
+    let search = ExploredOrders::search(model, operations);
+    let stuck = completed_operations_due_next(operations, &search.best.order);
 
-    // Time allows these operations to follow the longest order, but the model does not.
-    let stuck: Vec<usize> = (0..operations.len())
-        .filter(|&op| is_completed(&operations[op]) && may_follow(operations, &best.order, op))
-        .collect();
-
-    let total_completed = operations.iter().filter(|op| is_completed(op)).count();
-    let headline = match stuck[..] {
-        [op] if tried_all && let Some(states) = states_refusing(model, operations, &tried, op) => {
-            format!(
-                "{}, but in every order of the operations shown, by then {}",
-                describe_op(op),
-                describe_states(&states)
-            )
-        }
-        // All other completed operations can be ordered, so the headline blames `op`.
-        [op] if best.completed + 1 == total_completed => {
-            format!(
-                "{}, which fits into no order of the other operations",
-                describe_op(op)
-            )
-        }
-        _ => format!(
-            "no order explains these operations: \
-             of the {total_completed} that must have happened {} fit{}",
-            best.completed,
-            if tried_all {
-                " at most"
-            } else {
-                ", and no order that was tried has more"
-            },
-        ),
+    // Blame a single operation if possible, because that is easiest to understand.
+    let headline = if let [culprit] = stuck[..] {
+        search.headline_blaming(culprit, describe_op, describe_states)
+    } else {
+        search.general_headline()
     };
 
-    let mut sentences = vec![describe_order(
-        &best.order,
-        describe_step,
-        &describe_states(&[best.state]),
-    )];
+    // As evidence, show that order and what cannot follow it.
+    let final_state = describe_states(&[search.best.state]);
+    let legal_order = describe_order(&search.best.order, describe_step, &final_state);
+    let mut sentences = vec![legal_order];
     sentences.extend(describe_stuck(&stuck, describe_op));
-    sentences.push(if tried_all {
-        ALL_STUCK.to_owned()
-    } else {
-        TRIED_STUCK.to_owned()
-    });
+    sentences.push(search.note_on_other_orders().to_owned());
 
-    let marked = stuck.iter().map(|&op| operations[op].call.index).collect();
     Explanation {
         headline,
         sentences,
-        marked,
+        marked: stuck.iter().map(|&op| operations[op].call.index).collect(),
         ..Explanation::default()
     }
+}
+
+/// The result of a limited search for the longest legal order.
+struct ExploredOrders<'a, I, O> {
+    model: NextState<'a>,
+    operations: &'a [Operation<I, O>],
+    best: PartialOrdering,
+    tried: Reached,
+    /// Whether the search ended before its limit.
+    is_exhaustive: bool,
+}
+
+impl<'a, I, O> ExploredOrders<'a, I, O> {
+    /// Runs the search. The more operations there are, the fewer orders it can afford to try.
+    fn search(model: NextState<'a>, operations: &'a [Operation<I, O>]) -> Self {
+        const FEWEST_TRIED: usize = 10;
+        let work_per_order = operations.len().pow(3).max(1);
+        let max_tried = (MOST_WORK / work_per_order).clamp(FEWEST_TRIED, MOST_TRIED);
+
+        let mut tried = HashSet::new();
+        let best = longest(model, operations, &mut tried, max_tried);
+        let is_exhaustive = tried.len() < max_tried;
+        ExploredOrders {
+            model,
+            operations,
+            best,
+            tried,
+            is_exhaustive,
+        }
+    }
+
+    /// A headline that blames `culprit`, or the general one if the search does not prove that much.
+    fn headline_blaming(
+        &self,
+        culprit: usize,
+        describe_op: &dyn Fn(usize) -> String,
+        describe_states: &dyn Fn(&[u32]) -> String,
+    ) -> String {
+        let all_others_fit = self.best.completed + 1 == self.total_completed();
+        if self.is_exhaustive
+            && let Some(states) = states_refusing(self.model, self.operations, &self.tried, culprit)
+        {
+            format!(
+                "{}, but in every order of the operations shown, by then {}",
+                describe_op(culprit),
+                describe_states(&states)
+            )
+        } else if all_others_fit {
+            format!(
+                "{}, which fits into no order of the other operations",
+                describe_op(culprit)
+            )
+        } else {
+            self.general_headline()
+        }
+    }
+
+    /// A headline that says how many of the completed operations fit into an order.
+    fn general_headline(&self) -> String {
+        let total = self.total_completed();
+        let fitting = self.best.completed;
+        let qualifier = if self.is_exhaustive {
+            " at most"
+        } else {
+            ", and no order that was tried has more"
+        };
+        format!(
+            "no order explains these operations: \
+             of the {total} that must have happened {fitting} fit{qualifier}"
+        )
+    }
+
+    /// Says that the other orders get stuck too, as far as they were tried.
+    fn note_on_other_orders(&self) -> &'static str {
+        if self.is_exhaustive {
+            ALL_STUCK
+        } else {
+            TRIED_STUCK
+        }
+    }
+
+    /// How many of all operations completed.
+    fn total_completed(&self) -> usize {
+        self.operations.iter().filter(|op| is_completed(op)).count()
+    }
+}
+
+/// The completed operations whose times allow them to come directly after `order`.
+fn completed_operations_due_next<I, O>(
+    operations: &[Operation<I, O>],
+    order: &[usize],
+) -> Vec<usize> {
+    (0..operations.len())
+        .filter(|&op| is_completed(&operations[op]) && may_follow(operations, order, op))
+        .collect()
 }
 
 /// Says for each operation that it cannot come next. Those beyond a limit are only counted.
@@ -198,47 +261,61 @@ fn describe_order(order: &[usize], step: impl Fn(usize) -> String, state: &str) 
     }
 }
 
-/// The order with the most completed operations, and the fewest unknown ones among those.
+/// Searches depth first for the legal order that includes the most completed operations.
 ///
-/// The search is depth first. It records in `tried` each set of operations with the state that it
-/// led to, and ends at `max_tried` of them.
+/// `visited` collects the nodes of the search, which gives up after `max_visited` of them.
 fn longest<I, O>(
     model: NextState<'_>,
     operations: &[Operation<I, O>],
-    tried: &mut Reached,
-    max_tried: usize,
+    visited: &mut Reached,
+    max_visited: usize,
 ) -> PartialOrdering {
-    let start = PartialOrdering {
-        order: Vec::new(),
-        completed: 0,
-        state: 0,
-    };
-    let mut best = start.clone();
-
-    let mut stack = vec![start];
-    while let Some(attempt) = stack.pop() {
-        // Orders of the same operations that reach the same state have the same continuations.
-        let mut set = attempt.order.clone();
-        set.sort_unstable();
-        if tried.len() >= max_tried || !tried.insert((set, attempt.state)) {
+    let mut best = PartialOrdering::EMPTY;
+    let mut stack = vec![PartialOrdering::EMPTY];
+    while visited.len() < max_visited
+        && let Some(current) = stack.pop()
+    {
+        // Orders of the same operations that reach the same state continue alike, so try only one.
+        let is_new = visited.insert((current.sorted_operations(), current.state));
+        if !is_new {
             continue;
         }
 
-        let rank = |attempt: &PartialOrdering| (attempt.completed, Reverse(attempt.order.len()));
-        if rank(&attempt) > rank(&best) {
-            best = attempt.clone();
+        if current.score() > best.score() {
+            best = current.clone();
         }
 
-        // The stack reverses this order, so the earliest operation is tried first.
-        for op in (0..operations.len()).rev() {
-            if may_follow(operations, &attempt.order, op)
-                && let Some(longer) = followed_by(model, operations, &attempt, op)
+        // Push the extensions in reverse, so that the earliest operation is tried first.
+        for next in (0..operations.len()).rev() {
+            if may_follow(operations, &current.order, next)
+                && let Some(extended) = followed_by(model, operations, &current, next)
             {
-                stack.push(longer);
+                stack.push(extended);
             }
         }
     }
     best
+}
+
+impl PartialOrdering {
+    /// No operations, and the initial state, which has the number 0.
+    const EMPTY: Self = PartialOrdering {
+        order: Vec::new(),
+        completed: 0,
+        state: 0,
+    };
+
+    /// The operations as a set, regardless of their order.
+    fn sorted_operations(&self) -> Vec<usize> {
+        let mut operations = self.order.clone();
+        operations.sort_unstable();
+        operations
+    }
+
+    /// More completed operations score higher. In a tie, fewer of unknown outcome do.
+    fn score(&self) -> (usize, Reverse<usize>) {
+        (self.completed, Reverse(self.order.len()))
+    }
 }
 
 fn followed_by<I, O>(

@@ -10,7 +10,7 @@ use testimony_core::{
 
 use super::wording::Wording;
 use crate::spec::explanation::NAMED;
-use crate::spec::operations::Recorded;
+use crate::spec::operations::{Recorded, answer, returned_value};
 use times::{decimals, seconds};
 pub(crate) use values::{plain, short};
 
@@ -38,42 +38,26 @@ impl<'a> Words<'a> {
         Words::of_original(wording, history, history)
     }
 
-    /// Prepares to describe the counterexample `history`. Shrinking may have weakened its
-    /// operations, so each is described as it was recorded in `original`.
+    /// Prepares to describe the counterexample `shrunk`. Shrinking may have altered its operations,
+    /// so each is described as it was recorded in `original`.
     pub(crate) fn of_original(
         wording: Wording,
-        history: &'a RecordedHistory,
+        shrunk: &'a RecordedHistory,
         original: &'a RecordedHistory,
     ) -> Self {
-        // The index of its call identifies an operation in both histories.
-        let shown: FxHashSet<u64> = history
-            .operations()
-            .iter()
-            .map(|op| op.call.index)
-            .collect();
-        let recorded: FxHashMap<u64, &Recorded> = original
-            .operations()
-            .iter()
-            .filter(|op| shown.contains(&op.call.index))
-            .map(|op| (op.call.index, op))
-            .collect();
-        let operations: Vec<_> = history
-            .operations()
-            .iter()
-            .map(|op| recorded.get(&op.call.index).copied().unwrap_or(op))
-            .collect();
+        let operations = find_originals(shrunk.operations(), original.operations());
 
+        // Choose one format for the times and names of all events, so that they can be compared.
         let decimals = decimals(&operations);
-        let naming = Naming::of(
-            operations
-                .iter()
-                .flat_map(|op| op.end.into_iter().chain([op.call])),
-        );
+        let events = operations
+            .iter()
+            .flat_map(|op| op.end.into_iter().chain([op.call]));
+        let naming = Naming::of(events);
 
         Words {
             wording,
             operations,
-            relaxed: history.operations(),
+            relaxed: shrunk.operations(),
             original: original.operations(),
             anchor: None,
             decimals,
@@ -267,33 +251,19 @@ impl<'a> Words<'a> {
 
     /// Describes an operation as a noun: "p3's write of x=1".
     pub(crate) fn doing(&self, op: usize) -> String {
-        let call = &self.operations[op].input;
-        let argument = call.value.as_ref().unwrap_or(&Value::Null);
+        let operation = self.operations[op];
+        let argument = operation.input.value.as_ref().unwrap_or(&Value::Null);
         let object = self.it(op);
 
-        let noun = match (&call.f, &self.operations[op].outcome) {
-            (
-                Function::Read,
-                Outcome::Completed(Answer {
-                    value: Some(value), ..
-                }),
-            ) => {
+        let noun = match &operation.input.f {
+            Function::Read if let Some(value) = returned_value(operation) => {
                 format!("read of {}", self.value(op, value))
             }
-            (Function::Write, _) => format!("write of {}", self.value(op, argument)),
-            (Function::Cas, _) => match argument {
-                Value::List(pair) if pair.len() == 2 => {
-                    format!(
-                        "swap of {object} from {} to {}",
-                        short(&pair[0]),
-                        short(&pair[1])
-                    )
-                }
-                _ => format!("swap of {object}"),
-            },
-            (Function::Append, _) => format!("append of {} to {object}", short(argument)),
-            (Function::Add, _) => format!("addition of {} to {object}", short(argument)),
-            (f, _) => format!("{f} of {object}"),
+            Function::Write => format!("write of {}", self.value(op, argument)),
+            Function::Cas => swap_as_noun(&object, argument),
+            Function::Append => format!("append of {} to {object}", short(argument)),
+            Function::Add => format!("addition of {} to {object}", short(argument)),
+            function => format!("{function} of {object}"),
         };
         format!("{}'s {noun}", self.process(op))
     }
@@ -353,58 +323,29 @@ impl<'a> Words<'a> {
 
     /// Describes what an operation did, as the predicate of a sentence: "read x=1".
     fn predicate(&self, op: usize) -> String {
-        let Operation {
-            input: call,
-            outcome,
-            ..
-        } = self.operations[op];
-        let argument = call.value.as_ref().unwrap_or(&Value::Null);
-        let shown = short(argument);
-        let answer = match outcome {
-            Outcome::Completed(answer) => Some(answer),
-            Outcome::Failed | Outcome::Unknown => None,
-        };
+        let operation = self.operations[op];
+        let argument = operation.input.value.as_ref().unwrap_or(&Value::Null);
+        let answer = answer(operation);
         let result = answer.and_then(|answer| answer.result.as_ref());
         let object = self.it(op);
 
-        match &call.f {
+        match &operation.input.f {
             Function::Read => self.read(op, answer),
             Function::Write => format!("wrote {}", self.value(op, argument)),
             Function::Cas => self.cas(op, argument, answer),
-            Function::Contains => match result {
-                Some(Value::Bool(true)) => format!("found {object} present"),
-                Some(_) => format!("found {object} absent"),
-                None => format!("asked whether {object} is present"),
-            },
-            Function::Remove => match result {
-                Some(Value::Bool(true)) => format!("removed {object}, which was present"),
-                Some(Value::Bool(false)) => format!("removed {object}, which was absent"),
-                _ => format!("removed {object}"),
-            },
-            Function::Append => match result {
-                Some(offset) if *offset != Value::Null => {
-                    format!("appended {shown} to {object} at offset {offset}")
-                }
-                _ => format!("appended {shown} to {object}"),
-            },
-            Function::Add => with_result(format!("added {shown} to {object}"), result),
+            Function::Contains => describe_contains(&object, result),
+            Function::Remove => describe_remove(&object, result),
+            Function::Append => describe_append(&object, &short(argument), result),
+            Function::Add => with_result(format!("added {} to {object}", short(argument)), result),
             Function::Increment => with_result(format!("added 1 to {object}"), result),
             Function::Decrement => with_result(format!("added -1 to {object}"), result),
-            Function::Enqueue => format!("enqueued {shown} to {object}"),
-            Function::Dequeue => match answer.and_then(|answer| answer.value.as_ref()) {
-                Some(Value::Null) => format!("found {object} empty"),
-                Some(value) => format!("dequeued {} from {object}", short(value)),
-                None => format!("dequeued from {object}"),
-            },
-            Function::Acquire => match (answer, result) {
-                (_, Some(Value::Bool(false))) => format!("found {object} locked"),
-                (_, Some(token @ Value::Int(_))) => format!("acquired {object} with token {token}"),
-                (None, _) => format!("tried to acquire {object}"),
-                _ => format!("acquired {object}"),
-            },
+            Function::Enqueue => format!("enqueued {} to {object}", short(argument)),
+            Function::Dequeue => describe_dequeue(&object, returned_value(operation)),
+            Function::Acquire if answer.is_none() => format!("tried to acquire {object}"),
+            Function::Acquire => describe_acquire(&object, result),
             Function::Release if answer.is_none() => format!("tried to release {object}"),
-            Function::Renew if answer.is_none() => format!("tried to renew {object}"),
             Function::Release => format!("released {object}"),
+            Function::Renew if answer.is_none() => format!("tried to renew {object}"),
             _ => self.other_predicate(op, answer),
         }
     }
@@ -527,6 +468,76 @@ impl<'a> Words<'a> {
             None => format!("tried to swap {object} from {pair}"),
         }
     }
+}
+
+/// Describes a test for membership: "found x present".
+fn describe_contains(object: &str, result: Option<&Value>) -> String {
+    match result {
+        Some(Value::Bool(true)) => format!("found {object} present"),
+        Some(_) => format!("found {object} absent"),
+        None => format!("asked whether {object} is present"),
+    }
+}
+
+/// Describes a removal: "removed x, which was present".
+fn describe_remove(object: &str, result: Option<&Value>) -> String {
+    match result {
+        Some(Value::Bool(true)) => format!("removed {object}, which was present"),
+        Some(Value::Bool(false)) => format!("removed {object}, which was absent"),
+        _ => format!("removed {object}"),
+    }
+}
+
+/// Describes an append: "appended 7 to the log at offset 2".
+fn describe_append(object: &str, element: &str, result: Option<&Value>) -> String {
+    match result {
+        None | Some(Value::Null) => format!("appended {element} to {object}"),
+        Some(offset) => format!("appended {element} to {object} at offset {offset}"),
+    }
+}
+
+/// Describes a dequeue: "dequeued 7 from the queue".
+fn describe_dequeue(object: &str, returned: Option<&Value>) -> String {
+    match returned {
+        Some(Value::Null) => format!("found {object} empty"),
+        Some(value) => format!("dequeued {} from {object}", short(value)),
+        None => format!("dequeued from {object}"),
+    }
+}
+
+/// Describes an answered request for a lock: "acquired the lock with token 3".
+fn describe_acquire(object: &str, result: Option<&Value>) -> String {
+    match result {
+        Some(Value::Bool(false)) => format!("found {object} locked"),
+        Some(token @ Value::Int(_)) => format!("acquired {object} with token {token}"),
+        _ => format!("acquired {object}"),
+    }
+}
+
+/// Describes a compare-and-set as a noun: "swap of x from 1 to 2".
+fn swap_as_noun(object: &str, argument: &Value) -> String {
+    if let Value::List(values) = argument
+        && let [old, new] = &values[..]
+    {
+        format!("swap of {object} from {} to {}", short(old), short(new))
+    } else {
+        format!("swap of {object}")
+    }
+}
+
+/// Looks up each `shrunk` operation in `original`, by the index of its call. One that is not found
+/// stands for itself.
+fn find_originals<'a>(shrunk: &'a [Recorded], original: &'a [Recorded]) -> Vec<&'a Recorded> {
+    let wanted: FxHashSet<u64> = shrunk.iter().map(|op| op.call.index).collect();
+    let by_call: FxHashMap<u64, &Recorded> = original
+        .iter()
+        .filter(|op| wanted.contains(&op.call.index))
+        .map(|op| (op.call.index, op))
+        .collect();
+    shrunk
+        .iter()
+        .map(|op| by_call.get(&op.call.index).copied().unwrap_or(op))
+        .collect()
 }
 
 fn with_result(deed: String, told: Option<&Value>) -> String {

@@ -91,45 +91,77 @@ impl<'a> Rest<'a> {
         Ok(solution)
     }
 
-    /// Decodes the rows of the chosen keys into one partition for each key, smallest key first.
-    /// Fails if a row is malformed.
+    /// Decodes the operations and groups them by key, so that each key can be checked on its own.
+    /// The smallest key comes first. Fails if an operation is malformed.
     fn parts<B: Object>(&self) -> Result<Vec<Part<B>>, String> {
         if let Some(problem) = self.malformed() {
             return Err(problem);
         }
 
-        // Only the chosen keys get a part, so `part_index_by_key` maps a key's number to its part.
-        let mut parts: Vec<Part<B>> = Vec::new();
-        let mut part_index_by_key = vec![0; self.keys.len() as usize];
-        for key in (0..self.keys.len()).filter(|&key| self.chosen[key as usize]) {
-            part_index_by_key[key as usize] = parts.len();
-            parts.push(Partition {
-                stall: self.stalls[key as usize],
-                key: self.keys.value(self.history, key),
-                ops: Vec::with_capacity(self.keys.operations(key)),
-            });
+        // Only the chosen keys get a partition, so a table has to map each key to its partition.
+        let mut partitions: Vec<Part<B>> = Vec::new();
+        let mut partition_of_key = vec![0; self.keys.len() as usize];
+        for key in self.chosen_keys() {
+            partition_of_key[key as usize] = partitions.len();
+            partitions.push(self.empty_partition::<B>(key));
         }
 
-        for (source, &row_number) in (0..).zip(&self.numbers) {
-            let row = &self.history.rows()[row_number as usize];
-            let (input, seen) = decode_row::<B>(self.history, row_number as usize)?;
-            let part = &mut parts[part_index_by_key[self.keys.number(row.key) as usize]];
-            part.ops.push(Op {
-                source,
-                input,
-                seen,
-                called: row.called,
-                returned: row.fate.happened().then_some(row.returned),
-                after: None,
-            });
+        for (index, &row_number) in (0..).zip(&self.numbers) {
+            let operation = self.decode_operation::<B>(index, row_number)?;
+            let key = self.key_of_row(row_number);
+            partitions[partition_of_key[key]].ops.push(operation);
         }
 
-        if !self.history.links().is_empty() {
-            for part in &mut parts {
-                self.link(&mut part.ops);
-            }
+        self.restore_client_order(&mut partitions);
+        Ok(partitions)
+    }
+
+    /// The numbers of the keys to judge, in ascending order.
+    fn chosen_keys(&self) -> impl Iterator<Item = u32> {
+        (0..self.keys.len()).filter(move |&key| self.chosen[key as usize])
+    }
+
+    /// The number of the key that a row operates on.
+    fn key_of_row(&self, row_number: u32) -> usize {
+        let row = &self.history.rows()[row_number as usize];
+        self.keys.number(row.key) as usize
+    }
+
+    /// Creates a partition with room for all operations on `key`.
+    fn empty_partition<B: Object>(&self, key: u32) -> Part<B> {
+        Partition {
+            stall: self.stalls[key as usize],
+            key: self.keys.value(self.history, key),
+            ops: Vec::with_capacity(self.keys.operations(key)),
         }
-        Ok(parts)
+    }
+
+    /// Decodes one row. `index` is its position in `self.numbers`.
+    fn decode_operation<B: Object>(
+        &self,
+        index: u32,
+        row_number: u32,
+    ) -> Result<Op<B::Input, B::Output>, String> {
+        let row = &self.history.rows()[row_number as usize];
+        let (input, seen) = decode_row::<B>(self.history, row_number as usize)?;
+        Ok(Op {
+            source: index,
+            input,
+            seen,
+            called: row.called,
+            returned: row.fate.happened().then_some(row.returned),
+            after: None,
+        })
+    }
+
+    /// Copies the history's links between the calls of each client into the partitions.
+    fn restore_client_order<I, O>(&self, partitions: &mut [Partition<I, O>]) {
+        if self.history.links().is_empty() {
+            return;
+        }
+        for partition in partitions {
+            self.link(&mut partition.ops);
+        }
     }
 
     /// Sets the `after` links, which order a client's calls where their positions do not.

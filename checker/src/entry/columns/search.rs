@@ -21,8 +21,10 @@ pub(super) struct Searched {
     pub(super) numbers: Vec<u32>,
 }
 
-/// Runs a first, short search on the rows of each `chosen` key, in parallel. A key has no result if
-/// it has `after` links, if the search does not cover it, or if the check was stopped.
+/// Runs a short search for a linearization of each `chosen` key, in parallel.
+///
+/// A key has no result if it has `after` links, if the search does not support its operations, or
+/// if the check was cancelled.
 pub(super) fn search(
     object: &dyn OnRows,
     history: &CompactHistory,
@@ -31,29 +33,46 @@ pub(super) fn search(
     budget: &Budget,
     threads: usize,
 ) -> Vec<Searched> {
-    if !chosen.contains(&true) || too_many(history.len()).is_some() {
+    let is_history_too_long = too_many(history.len()).is_some();
+    if is_history_too_long || !chosen.contains(&true) {
         return Vec::new();
     }
 
+    // The searches run at the same time, so they have to share the memory.
     let rows_by_key = by_key(history, keys, chosen);
-    let bytes = budget.bytes / parallel::memory_shares(rows_by_key.len());
-    let results = parallel::map(threads, &rows_by_key, |numbers| {
-        let numbers = numbers.as_ref()?;
+    let bytes_per_search = budget.bytes / parallel::memory_shares(rows_by_key.len());
+    let results = parallel::map(threads, &rows_by_key, |rows| {
+        let numbers = rows.as_ref()?;
         if budget.stopped() {
             return None;
         }
-        let limits = Limits {
-            steps: first_steps(numbers.len()).min(budget.steps),
-            bytes,
-            budget,
-        };
+        let limits = short_search_limits(numbers.len(), bytes_per_search, budget);
         search_key(object, KeyRows { history, numbers }, limits)
     });
 
-    let mut searched = Vec::new();
-    for ((key, numbers), result) in (0..).zip(rows_by_key).zip(results) {
-        if let (Some(numbers), Some((found, algorithm))) = (numbers, result) {
-            searched.push(Searched {
+    label_with_keys(results, rows_by_key)
+}
+
+/// The limits for the first search of a key with this many operations.
+fn short_search_limits(operations: usize, bytes: u64, budget: &Budget) -> Limits<'_> {
+    Limits {
+        steps: first_steps(operations).min(budget.steps),
+        bytes,
+        budget,
+    }
+}
+
+/// Joins each result with its key and that key's rows. Both lists are indexed by key.
+fn label_with_keys(
+    results: Vec<Option<(Found, Algorithm)>>,
+    rows_by_key: Vec<Option<Vec<u32>>>,
+) -> Vec<Searched> {
+    let mut labelled = Vec::new();
+    for ((key, rows), result) in (0..).zip(rows_by_key).zip(results) {
+        if let Some(numbers) = rows
+            && let Some((found, algorithm)) = result
+        {
+            labelled.push(Searched {
                 key,
                 found,
                 algorithm,
@@ -61,7 +80,7 @@ pub(super) fn search(
             });
         }
     }
-    searched
+    labelled
 }
 
 fn search_key(

@@ -134,58 +134,80 @@ impl<'a> Sweep<'a> {
         self.states.model.reads(&self.operations[op].input.f)
     }
 
-    /// Advances all configurations past the return of `returning`, by applying open operations in
-    /// every order until it has taken effect. `None` if a limit is exceeded.
-    ///
-    /// A configuration is a state and a set `done`, whose bit i says that `self.open[i]` has
-    /// happened.
+    /// Moves on to the moment at which the operation `returning` returns, by which it must have
+    /// taken effect. Returns `None` if a limit is exceeded.
     fn advance_past_return(&mut self, returning: usize) -> Option<()> {
         self.open_calls_until(self.end(returning));
-
         if self.open.len() > MOST_OPEN {
             return None;
         }
 
-        let returning_slot = self.open.iter().position(|&op| op == returning)?;
-        // Of equal operations, those that return earlier may as well go first.
-        let predecessors_by_slot: Vec<u128> = self
-            .open
-            .iter()
-            .map(|&op| self.equal_and_returning_earlier(op))
-            .collect();
-        let mut to_expand = std::mem::take(&mut self.configurations);
-        let mut seen = FxHashSet::default();
-        while let Some((state, done)) = to_expand.pop() {
-            if seen.len() > MOST_CONFIGURATIONS || self.steps > MOST_STEPS || self.budget.stopped()
-            {
+        let slot = self.open.iter().position(|&op| op == returning)?;
+        self.search_until_applied(slot)?;
+        self.open.remove(slot);
+        Some(())
+    }
+
+    /// Applies the open operations in every order, depth first, until the one in `target_slot` has
+    /// taken effect. The results replace `self.configurations`. `None` if a limit is exceeded.
+    ///
+    /// A configuration is a state, with a bit mask of the open operations that were applied.
+    fn search_until_applied(&mut self, target_slot: usize) -> Option<()> {
+        let prerequisites = self.prerequisites_by_slot();
+        let mut stack = std::mem::take(&mut self.configurations);
+        let mut visited = FxHashSet::default();
+        while let Some((state, applied)) = stack.pop() {
+            if self.should_give_up(visited.len()) {
                 return None;
             }
 
-            let done = self.with_legal_reads(state, done);
-            if !seen.insert((state, done)) {
+            let applied = self.with_legal_reads(state, applied);
+            if !visited.insert((state, applied)) {
                 continue;
             }
 
-            if has_slot(done, returning_slot) {
+            if has_slot(applied, target_slot) {
+                // The target is about to return, so it no longer needs a bit.
                 self.configurations
-                    .push((state, without_slot(done, returning_slot)));
-                continue;
-            }
-
-            // The returning operation has yet to happen, so try each update that may come next.
-            for (update, predecessors) in predecessors_by_slot.iter().enumerate() {
-                let predecessors_are_done = predecessors & !done == 0;
-                let may_be_next = !has_slot(done, update) && predecessors_are_done;
-                if may_be_next && !self.is_read(self.open[update]) {
-                    for next in self.step(state, update) {
-                        to_expand.push((next, done | 1 << update));
-                    }
-                }
+                    .push((state, without_slot(applied, target_slot)));
+            } else {
+                self.push_successors(state, applied, &prerequisites, &mut stack);
             }
         }
-
-        self.open.remove(returning_slot);
         Some(())
+    }
+
+    /// For each open operation, a bit mask of those to apply before it. Of equal operations, those
+    /// that return earlier may as well go first.
+    fn prerequisites_by_slot(&self) -> Vec<u128> {
+        self.open
+            .iter()
+            .map(|&op| self.equal_and_returning_earlier(op))
+            .collect()
+    }
+
+    /// Whether the search has exceeded a limit, or was cancelled.
+    fn should_give_up(&self, configurations: usize) -> bool {
+        configurations > MOST_CONFIGURATIONS || self.steps > MOST_STEPS || self.budget.stopped()
+    }
+
+    /// Pushes each configuration that results from applying one more update in `state`.
+    fn push_successors(
+        &mut self,
+        state: u32,
+        applied: u128,
+        prerequisites: &[u128],
+        stack: &mut Vec<Candidate>,
+    ) {
+        for (slot, required) in prerequisites.iter().enumerate() {
+            let must_wait = required & !applied != 0;
+            if must_wait || has_slot(applied, slot) || self.is_read(self.open[slot]) {
+                continue;
+            }
+            for next_state in self.step(state, slot) {
+                stack.push((next_state, applied | 1 << slot));
+            }
+        }
     }
 
     /// Opens the operations that were called by `now`, except reads without an answer, which show
@@ -238,40 +260,55 @@ impl<'a> Sweep<'a> {
 }
 
 impl Cut {
-    /// Returns the history without what happened before this cut. One earlier operation stays,
-    /// rewritten to set the states that are possible at the cut, and its index is returned too.
-    /// `None` if no operation can take that part.
+    /// Shortens a history by replacing everything before this cut with one operation that sets the
+    /// object's state. Returns the call index of that operation, and the shortened history.
+    ///
+    /// Returns `None` if no operation ended early enough to be rewritten in this way.
     fn history_after(
         &self,
         states: &OwnStates<'_>,
         operations: &[Recorded],
     ) -> Option<(u64, Vec<Recorded>)> {
-        // An open operation is dropped if it has happened in all configurations. If it has in only
-        // some, its outcome becomes unknown.
         let mut operations = operations.to_vec();
-        let mut keep: Vec<bool> = (0..operations.len()).map(|op| op >= self.called).collect();
+        let mut keep = self.may_happen_later(operations.len());
+        self.relax_overlapping_operations(&mut operations);
+
+        let start = last_return_before_kept(&operations, &keep)?;
+        keep[start] = true;
+        self.rewrite_to_set_state(&mut operations[start], states);
+        Some((operations[start].call.index, select(&operations, &keep)))
+    }
+
+    /// For each operation, whether it may take effect after this cut.
+    fn may_happen_later(&self, operation_count: usize) -> Vec<bool> {
+        let mut is_later: Vec<bool> = (0..operation_count).map(|op| op >= self.called).collect();
         for (slot, &op) in self.open.iter().enumerate() {
-            keep[op] = !has_slot(self.done_in_all, slot);
+            is_later[op] = !has_slot(self.done_in_all, slot);
+        }
+        is_later
+    }
+
+    /// Removes the constraints that need not hold for operations in progress at this cut.
+    fn relax_overlapping_operations(&self, operations: &mut [Recorded]) {
+        // What may have taken effect already need not do so again, so make its outcome unknown.
+        for (slot, &op) in self.open.iter().enumerate() {
             if has_slot(self.done_in_some, slot) {
                 open(&mut operations[op]);
             }
         }
 
-        // The sweep may have let equal operations change places against their links.
-        for op in &mut operations {
+        // Drop the links to earlier calls, because the search may have swapped equal operations.
+        for op in operations {
             op.after = op.after.filter(|&before| before as usize >= self.called);
         }
+    }
 
-        // One earlier operation becomes the one that sets the possible states.
-        let start_at = last_return_before_kept(&operations, &keep)?;
-        keep[start_at] = true;
-        let start = &mut operations[start_at];
-        start.input.f = START.into();
-        start.input.value = Some(Value::list(
-            self.states.iter().map(|&state| states.model.state(state)),
-        ));
-        start.outcome = Outcome::Completed(Answer::default());
-        Some((start.call.index, select(&operations, &keep)))
+    /// Rewrites an operation to put the object into any state that is possible at this cut.
+    fn rewrite_to_set_state(&self, operation: &mut Recorded, states: &OwnStates<'_>) {
+        let possible_states = self.states.iter().map(|&state| states.model.state(state));
+        operation.input.f = START.into();
+        operation.input.value = Some(Value::list(possible_states));
+        operation.outcome = Outcome::Completed(Answer::default());
     }
 
     /// How many open operations have happened in some configurations, but not in all.

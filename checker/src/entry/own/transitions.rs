@@ -138,47 +138,50 @@ impl Table {
         number
     }
 
-    /// Returns the possible answers of `call` in `state`, each with its next state. The user's
-    /// program is asked only the first time. The list is empty once the program has failed or the
-    /// cache is full.
+    /// Asks the user's model program what `call` may do in `state`, and caches the reply: the
+    /// possible answers, each with its next state.
+    ///
+    /// The list is empty once the program has failed or the cache is full.
     fn ask(&mut self, state: u32, call: &Call) -> Known {
-        if self.bytes as u64 > self.most_bytes {
-            self.failure.get_or_insert(Reason::Bytes);
-        }
+        self.fail_if_cache_is_full();
         if self.failure.is_some() {
             return Known::default();
         }
 
-        let cache_key = (
-            state,
-            call.f.clone(),
-            call.value.clone().unwrap_or_default(),
-        );
-        if let Some(transitions) = self.cache.get(&cache_key) {
-            return Arc::clone(transitions);
+        let argument = call.value.as_ref().unwrap_or(&Value::Null);
+        let cache_key = (state, call.f.clone(), argument.clone());
+        if let Some(cached) = self.cache.get(&cache_key) {
+            return Arc::clone(cached);
         }
 
-        let (_, _, argument) = &cache_key;
+        let state_value = self.states.get(state);
         let reply = match self
             .program
-            .transitions(self.states.get(state), call.f.name(), argument)
+            .transitions(state_value, call.f.name(), argument)
         {
             Ok(reply) => reply,
             Err(why) => return self.fail(state, call, &format!("has no answer: {why}")),
         };
 
-        // An empty list of transitions takes an entry of the table too.
-        self.bytes += reply
-            .iter()
-            .map(|(answer, _)| ENTRY_BYTES + owned_bytes(answer))
-            .sum::<usize>()
-            .max(ENTRY_BYTES);
-        let transitions: Known = reply
-            .iter()
-            .map(|(answer, next)| (answer.canonical(), self.number(next)))
-            .collect();
+        self.bytes += cache_entry_bytes(&reply);
+        let transitions = self.intern_next_states(&reply);
         self.cache.insert(cache_key, Arc::clone(&transitions));
         transitions
+    }
+
+    /// Records a failure if the memory limit is exceeded, unless there is an earlier failure.
+    fn fail_if_cache_is_full(&mut self) {
+        if self.bytes as u64 > self.most_bytes {
+            self.failure.get_or_insert(Reason::Bytes);
+        }
+    }
+
+    /// Replaces each next state by its number, and puts each answer into canonical form.
+    fn intern_next_states(&mut self, transitions: &[Transition]) -> Known {
+        transitions
+            .iter()
+            .map(|(answer, next)| (answer.canonical(), self.number(next)))
+            .collect()
     }
 
     fn fail(&mut self, state: u32, call: &Call, how: &str) -> Known {
@@ -190,6 +193,15 @@ impl Table {
         self.failure.get_or_insert(Reason::NotCovered(mistake));
         Known::default()
     }
+}
+
+/// Estimates the memory that caching these transitions takes. An empty list takes an entry too.
+fn cache_entry_bytes(transitions: &[Transition]) -> usize {
+    let bytes: usize = transitions
+        .iter()
+        .map(|(answer, _)| ENTRY_BYTES + owned_bytes(answer))
+        .sum();
+    bytes.max(ENTRY_BYTES)
 }
 
 /// A call in words, such as `push(3)` or `pop()`.

@@ -7,46 +7,52 @@ use crate::objects::starts::Starts;
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer, result, returned_value};
 
-/// Guesses the initial value from the first value that was observed. That is the initial value,
-/// plus the adds that had returned, plus a subset of the concurrent ones.
+/// Guesses a counter's initial value from the first value that was observed. For example, if a read
+/// returned 10 while an add of 3 was in progress, the guesses are 10 and 7.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let Some(first_observer) = operations.iter().find(|op| value_found(op).is_some()) else {
-        return Guesses::all([]);
-    };
-    let (Some(observed_value), Some(observed_by)) =
-        (value_found(first_observer), first_observer.returned)
-    else {
-        return Guesses::all([]);
-    };
+    if let Some(observer) = operations.iter().find(|op| value_found(op).is_some())
+        && let Some(observed) = value_found(observer)
+        && observer.returned.is_some()
+    {
+        let sums = possible_sums_before(observer, operations);
+        Guesses::all(
+            sums.iter()
+                .map(|&sum| Value::Int(observed.saturating_sub(sum))),
+        )
+    } else {
+        Guesses::all([])
+    }
+}
 
-    // Collect every total that may have been added before that observation.
+/// Lists the totals that other operations may have added before `observer` took effect. Stops early
+/// if there are too many to try.
+fn possible_sums_before(observer: &Recorded, operations: &[&Recorded]) -> Vec<i64> {
     let mut sums = vec![0_i64];
     for op in operations {
-        if op.called > observed_by || op.call == first_observer.call {
+        if op.call == observer.call || ends_before(observer, op) {
             continue;
         }
-        let Some(added) = added(op) else {
+        let Some(amount) = added(op) else {
             continue;
         };
 
-        let is_certain = op
-            .returned
-            .is_some_and(|returned| returned < first_observer.called);
-        let with_add: Vec<i64> = sums.iter().map(|sum| sum.saturating_add(added)).collect();
-        if is_certain {
-            sums = with_add;
+        // An earlier add always counts. A concurrent one may or may not, so keep both cases.
+        let with_add: Vec<i64> = sums.iter().map(|sum| sum.saturating_add(amount)).collect();
+        sums = if ends_before(op, observer) {
+            with_add
         } else {
-            sums = sorted_once([sums, with_add].concat());
-        }
+            sorted_once([sums, with_add].concat())
+        };
         if sums.len() > MOST_GUESSES {
             break;
         }
     }
+    sums
+}
 
-    Guesses::all(
-        sums.iter()
-            .map(|sum| Value::Int(observed_value.saturating_sub(*sum))),
-    )
+/// Whether `first` returned before `second` was called.
+fn ends_before(first: &Recorded, second: &Recorded) -> bool {
+    first.returned.is_some_and(|end| end < second.called)
 }
 
 /// The counter's possible initial values. The list counts as incomplete if the history has a number

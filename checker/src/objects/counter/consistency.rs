@@ -48,41 +48,40 @@ pub(crate) struct CounterKey {
 }
 
 impl CounterKey {
-    /// Collects what each operation of one counter added and observed, relative to the initial
-    /// value, and marks the wrong answers. `numbers` are its operations in call order.
+    /// Prepares one counter's operations for the search for stale reads. `indices` selects them
+    /// from `history`, in call order, and `spans` has the start and end time of every operation.
     pub(super) fn new(
         counter: &Counter,
         history: &Decoded<Counter>,
-        numbers: &[u32],
+        indices: &[u32],
         spans: &[Span],
     ) -> Self {
-        let operation = |source: u32| &history.operations()[source as usize];
-        let amounts = || numbers.iter().map(|&source| amount(operation(source)));
-        let grows = amounts().any(|amount| amount > 0);
-        let shrinks = amounts().any(|amount| amount < 0);
+        let grows = amounts_added(history, indices).any(i128::is_positive);
+        let shrinks = amounts_added(history, indices).any(i128::is_negative);
 
-        // A counter that shrinks is treated as a growing one, with every sign changed.
+        // Normalise the values, so that later steps can assume a counter that grows from zero.
         let sign = if shrinks { -1 } else { 1 };
-        let mut operations = Vec::with_capacity(numbers.len());
-        for &source in numbers {
-            let (start, end) = spans[source as usize];
-            let op = operation(source);
+        let mut operations = Vec::with_capacity(indices.len());
+        for &index in indices {
+            let operation = &history.operations()[index as usize];
+            let (start, end) = spans[index as usize];
             operations.push(CounterAct {
-                source,
+                source: index,
                 start,
                 end,
-                amount: sign * amount(op),
-                observed: observed(op).map(|value| sign * (value - counter.initial())),
+                amount: sign * amount(operation),
+                observed: observed(operation).map(|value| sign * (value - counter.initial())),
                 wrong: false,
             });
         }
 
-        let mut key = CounterKey {
+        // Flag the values that the counter cannot have had, so that they do not count as stale.
+        let mut prepared = CounterKey {
             operations,
             goes_both_ways: grows && shrinks,
         };
-        key.mark_wrong_answers();
-        key
+        prepared.mark_wrong_answers();
+        prepared
     }
 
     /// Marks the answers below the initial value, or above the sum of all adds called by then.
@@ -134,55 +133,82 @@ impl CounterKey {
     /// Lists the answers that are below the sum of the adds that returned before their call, in the
     /// order of their calls. Other reads are no evidence, since they may be too high. O(n log n).
     pub(super) fn stale(&self) -> Vec<Stale> {
+        let adds = AddsByReturn::new(self.completed_adds());
+        self.operations
+            .iter()
+            .filter_map(|read| adds.staleness(read, self.examined_value(read)?))
+            .collect()
+    }
+
+    /// The operations that raised the counter and returned.
+    fn completed_adds(&self) -> Vec<CompletedAdd> {
         let mut adds = Vec::new();
-        for act in &self.operations {
-            if act.amount > 0
-                && let Some(end) = act.end
+        for operation in &self.operations {
+            if operation.amount > 0
+                && let Some(end) = operation.end
             {
                 adds.push(CompletedAdd {
                     end,
-                    source: act.source,
-                    amount: act.amount,
+                    source: operation.source,
+                    amount: operation.amount,
                 });
             }
         }
+        adds
+    }
+}
+
+/// A counter's completed adds, in the order of their returns.
+struct AddsByReturn {
+    adds: Vec<CompletedAdd>,
+    /// `prefix_sums[i]` is what had surely been added when `adds[i]` returned.
+    prefix_sums: Vec<i128>,
+    largest_amount: i128,
+}
+
+impl AddsByReturn {
+    fn new(mut adds: Vec<CompletedAdd>) -> Self {
         adds.sort_unstable();
         let largest_amount = adds.iter().map(|add| add.amount).max().unwrap_or(1);
 
-        // `prefix_sums[i]` is what had surely been added when `adds[i]` returned.
         let mut prefix_sums = Vec::with_capacity(adds.len());
         let mut sum = 0;
         for add in &adds {
             sum += add.amount;
             prefix_sums.push(sum);
         }
-
-        let mut stale = Vec::new();
-        for act in &self.operations {
-            let Some(observed) = self.examined_value(act) else {
-                continue;
-            };
-
-            // Of the adds that returned before the call, the answer is high enough for only the
-            // first `covered_adds`.
-            let returned_adds = adds.partition_point(|add| add.end < act.start);
-            let covered_adds = prefix_sums[..returned_adds].partition_point(|&sum| sum <= observed);
-            let Some(first_missed) = adds[..returned_adds].get(covered_adds) else {
-                continue;
-            };
-
-            // At least this many adds are missing, even if each had the largest amount.
-            let shortfall = prefix_sums[returned_adds - 1] - observed;
-            let missing_adds = (shortfall + largest_amount - 1) / largest_amount;
-            stale.push(Stale {
-                read: act.source,
-                by: first_missed.source,
-                lag: act.start.abs_diff(first_missed.end),
-                versions: u64::try_from(missing_adds).unwrap_or(u64::MAX),
-            });
+        AddsByReturn {
+            adds,
+            prefix_sums,
+            largest_amount,
         }
-        stale
     }
+
+    /// Measures how far the value that `read` observed lags behind the adds that returned before
+    /// its call. Returns `None` if the value is high enough to include them all.
+    fn staleness(&self, read: &CounterAct, observed: i128) -> Option<Stale> {
+        let expected_adds = self.adds.partition_point(|add| add.end < read.start);
+        let sums = &self.prefix_sums[..expected_adds];
+        let included_adds = sums.partition_point(|&sum| sum <= observed);
+        let first_missed = self.adds[..expected_adds].get(included_adds)?;
+
+        // At least this many adds are missing, even if each had the largest amount.
+        let shortfall = sums.last()? - observed;
+        let missing_adds = (shortfall + self.largest_amount - 1) / self.largest_amount;
+        Some(Stale {
+            read: read.source,
+            by: first_missed.source,
+            lag: read.start.abs_diff(first_missed.end),
+            versions: u64::try_from(missing_adds).unwrap_or(u64::MAX),
+        })
+    }
+}
+
+/// How much each of the operations at `indices` adds.
+fn amounts_added(history: &Decoded<Counter>, indices: &[u32]) -> impl Iterator<Item = i128> {
+    indices
+        .iter()
+        .map(move |&index| amount(&history.operations()[index as usize]))
 }
 
 fn amount(operation: &KeyedCounterOp) -> i128 {

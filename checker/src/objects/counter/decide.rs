@@ -52,10 +52,8 @@ impl Hints<Counter> for CounterHints {
         judged.decided(Algorithm::CounterGreedy, ops)
     }
 
-    /// Searches for an order with two algorithms, which get half of the steps each. The search by
-    /// levels goes from each observed value to the next higher one, and covers only counters that
-    /// move one way. The search by sums covers any amounts. `None` if neither covers the
-    /// operations.
+    /// Searches for a legal order of a counter's operations, with an exact algorithm (`levels`) and
+    /// a heuristic (`sums`) as its fallback. Returns `None` if neither supports the operations.
     fn search(
         &self,
         model: &Counter,
@@ -66,27 +64,26 @@ impl Hints<Counter> for CounterHints {
             return None;
         }
 
-        // The search by levels comes first, because only it can prove that there is no order. It
-        // gets lost among unknown adds of many amounts.
+        // Try the exact algorithm first, because only it can prove that there is no order. Save
+        // half of the steps for the fallback.
         let half_limits = Limits {
             steps: limits.steps / 2,
             ..limits
         };
-        let by_levels =
-            direction(ops).and_then(|sign| levels::search(sign, model.initial(), ops, half_limits));
-        let Some(by_levels) = by_levels else {
-            let by_sums = sums::search(model.initial(), ops, limits)?;
-            return Some((by_sums, Algorithm::CounterSums));
+        let Some(exact) = search_exactly(model, ops, half_limits) else {
+            // It does not support these operations, so the heuristic gets all the steps.
+            let heuristic = sums::search(model.initial(), ops, limits)?;
+            return Some((heuristic, Algorithm::CounterSums));
         };
-        if by_levels.is_decided() {
-            return Some((by_levels, Algorithm::CounterLevels));
+        if exact.is_decided() {
+            return Some((exact, Algorithm::CounterLevels));
         }
 
-        let Some(mut by_sums) = sums::search(model.initial(), ops, half_limits) else {
-            return Some((by_levels, Algorithm::CounterLevels));
-        };
-        by_sums.work += by_levels.work;
-        Some((by_sums.after(&by_levels), Algorithm::CounterSums))
+        // The exact algorithm gave up, so spend the other half on the heuristic.
+        match sums::search(model.initial(), ops, half_limits) {
+            Some(heuristic) => Some((combine_attempts(&exact, heuristic), Algorithm::CounterSums)),
+            None => Some((exact, Algorithm::CounterLevels)),
+        }
     }
 
     fn search_plainly(
@@ -118,6 +115,19 @@ impl Hints<Counter> for CounterHints {
         }
         Some(states.into_iter().collect())
     }
+}
+
+/// Searches from each observed value to the next. This supports only counters that move one way,
+/// and gets lost among unknown adds of many amounts.
+fn search_exactly(model: &Counter, ops: &[CounterOp], limits: Limits<'_>) -> Option<Found> {
+    let sign = direction(ops)?;
+    levels::search(sign, model.initial(), ops, limits)
+}
+
+/// Returns the answer of the `second` search, with the work and progress of both.
+fn combine_attempts(first: &Found, mut second: Found) -> Found {
+    second.work += first.work;
+    second.after(first)
 }
 
 /// Whether an observed value differs from the initial one by no multiple of the amounts' GCD.
@@ -156,48 +166,51 @@ fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> PartitionResu
     }
 }
 
-/// Restates a counter as a height that only grows, which a greedy algorithm can decide. A counter
-/// that only shrinks has its signs flipped. `None` if the counter moves both ways, or if the
-/// completed adds without a result differ in amount.
+/// Converts a counter's operations into the input of the greedy algorithm, which needs a value that
+/// only grows. A counter that only shrinks is negated. Returns `None` if the counter moves both
+/// ways, or if the completed adds without a result differ in amount.
 ///
-/// Also returns whether the restatement is exact. If it leaves out adds of unknown outcome, a
+/// Also returns whether the conversion is exact. If it leaves out adds of unknown outcome, a
 /// failure of the greedy algorithm proves nothing.
 fn as_monotone(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool)> {
     let sign = direction(ops)?;
-    let stride = common_amount(ops)?;
-    let mut object = MonotoneObject {
+    let amount_per_add = common_amount(ops)?;
+
+    let mut roles = Vec::with_capacity(ops.len());
+    let mut steps = Vec::new();
+    let mut is_exact = true;
+    for (index, op) in ops.iter().enumerate() {
+        let role = role(op, sign, amount_per_add);
+        match role {
+            Role::KnownStep => steps.extend(values_before_and_after(op, index, sign)),
+            Role::Dropped => is_exact &= changes_nothing(op),
+            _ => {}
+        }
+        roles.push(role);
+    }
+    steps.sort_unstable_by_key(|step: &Step| step.from);
+
+    let object = MonotoneObject {
         start: sign * initial,
-        roles: Vec::with_capacity(ops.len()),
-        steps: Vec::new(),
-        stride: sign * stride,
+        roles,
+        steps,
+        stride: sign * amount_per_add,
         spare: Vec::new(),
         prefers_free_operations: false,
     };
-
-    let mut is_exact = true;
-    for (number, op) in ops.iter().enumerate() {
-        let role = role(op, sign, stride);
-
-        // An add that returned the sum shows between which two heights it took effect.
-        if role == Role::KnownStep
-            && let (CounterInput::Add(amount), Some(CounterOutput::Value(sum))) =
-                (&op.input, &op.seen)
-        {
-            object.steps.push(Step {
-                from: sign * (sum - amount),
-                to: sign * sum,
-                by: By::Op(narrow(number)),
-            });
-        }
-
-        if role == Role::Dropped && !changes_nothing(op) {
-            is_exact = false;
-        }
-        object.roles.push(role);
-    }
-
-    object.steps.sort_unstable_by_key(|step| step.from);
     Some((object, is_exact))
+}
+
+/// The step made by an add that returned the sum: an add of 2 that returned 7 went from 5 to 7.
+fn values_before_and_after(op: &CounterOp, index: usize, sign: Height) -> Option<Step> {
+    let Some(CounterOutput::Value(sum)) = op.seen else {
+        return None;
+    };
+    Some(Step {
+        from: sign * (sum - added(op.input)),
+        to: sign * sum,
+        by: By::Op(narrow(index)),
+    })
 }
 
 /// Classifies an operation for the greedy algorithm. `sign` is the counter's direction, and

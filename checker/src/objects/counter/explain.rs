@@ -144,9 +144,10 @@ impl<'earlier> CounterScene<'earlier> {
         anchored.map_or(0, |(_, amount)| *amount)
     }
 
-    /// Explains an observed value that the additions cannot have led to, starting from the earlier
-    /// observation `since`, or else from the initial value. `None` if the value is within their
-    /// bounds.
+    /// Explains to the user that a counter's `observed` value is too high or too low, for example:
+    /// "p3 read 3 at 0.400 s, but given the additions so far it must be 5". `None` if it is not.
+    ///
+    /// Additions count from the earlier observation `since`, or else from the initial value.
     fn out_of_bounds(
         &self,
         since: Option<ValueAfter>,
@@ -157,34 +158,44 @@ impl<'earlier> CounterScene<'earlier> {
             return None;
         }
 
-        // The sentence must hold for the whole recording, whose bounds can be wider.
-        let LeapBounds { least, most } = self.recorded_bounds(since, observed.op)?;
-        let expectation = if least == most {
-            format!("it must be {least}")
-        } else if observed.value < least {
-            format!("it must be {least} or more")
-        } else if observed.value > most {
-            format!("it must be {most} or less")
-        } else {
-            format!("it can only be some other number from {least} to {most}")
-        };
-
+        // Quote the bounds of the whole recording, because shrinking may have narrowed them.
+        let recorded_bounds = self.recorded_bounds(since, observed.op)?;
+        let expectation = describe_expected_value(recorded_bounds, observed.value);
         let observation = self.scene.describe_with_time(observed.op);
-        let headline = match since {
-            None => format!("{observation}, but given the additions so far {expectation}"),
+        let premise = self.describe_starting_point(since);
+        let headline = format!("{observation}, but {premise} {expectation}");
+
+        let mut evidence = adds;
+        evidence.push(observed.op);
+        evidence.extend(since.map(|earlier| earlier.op));
+        Some(self.scene.explanation(headline, &evidence))
+    }
+
+    /// Says from where the additions are counted: an earlier observation, or the start.
+    fn describe_starting_point(&self, since: Option<ValueAfter>) -> String {
+        match since {
+            None => "given the additions so far".to_owned(),
             Some(earlier) => format!(
-                "{observation}, but {} had already seen {} (returned at {}), \
-                 and given the additions since {expectation}",
+                "{} had already seen {} (returned at {}), and given the additions since",
                 self.scene.words.process(earlier.op),
                 earlier.value,
                 self.scene.words.ended(earlier.op)
             ),
-        };
+        }
+    }
+}
 
-        let mut involved = adds;
-        involved.push(observed.op);
-        involved.extend(since.map(|earlier| earlier.op));
-        Some(self.scene.explanation(headline, &involved))
+/// Says what the counter should have been instead of `observed`: "it must be 2 or more".
+fn describe_expected_value(bounds: LeapBounds, observed: i128) -> String {
+    let LeapBounds { least, most } = bounds;
+    if least == most {
+        format!("it must be {least}")
+    } else if observed < least {
+        format!("it must be {least} or more")
+    } else if observed > most {
+        format!("it must be {most} or less")
+    } else {
+        format!("it can only be some other number from {least} to {most}")
     }
 }
 

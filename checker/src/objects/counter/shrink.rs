@@ -62,67 +62,102 @@ struct MergedAdds {
     sum: i128,
 }
 
-/// Shrinks a counterexample by merging adds that no answer tells apart: those without a result that
-/// lie between the same two observations and overlap none. The add whose call has the index
-/// `exempt_call` stays as it is. `None` if nothing can be merged.
+/// Shortens a counter's history by merging the adds between two consecutive reads. For example,
+/// `read, add 1, add 2, read` becomes `read, add 3, read`.
+///
+/// The add whose call has the index `exempt_call` stays as it is. Returns `None` if nothing can be
+/// merged, or if a sum overflows.
 fn join_additions(
     operations: &[Recorded],
     exempt_call: Option<u64>,
 ) -> Option<Folded<Call, Answer>> {
-    let observations = ObservationTimes::new(operations);
+    let reads = ObservationTimes::new(operations);
 
-    // The key is the number of observations that returned before the adds were called.
+    // Group the adds by how many reads precede them, because no read can tell such adds apart.
     let mut groups: FxHashMap<usize, MergedAdds> = FxHashMap::default();
     let mut keep = vec![true; operations.len()];
     for (index, operation) in operations.iter().enumerate() {
-        let (Some(returned), Some(amount)) = (operation.returned, amount_without_result(operation))
-        else {
+        let Some(add) = as_mergeable_add(operation, &reads, exempt_call) else {
             continue;
         };
-
-        let Some(earlier_observations) = observations.count_before(operation.called, returned)
-        else {
-            continue;
-        };
-        if Some(operation.call.index) == exempt_call {
-            continue;
-        }
-
-        // Of each group, only the add that returns last stays.
-        let MergedAdds { last, sum } = groups.entry(earlier_observations).or_insert(MergedAdds {
-            last: index,
-            sum: 0,
-        });
-        *sum += amount;
-        if *last != index {
-            if operations[*last].returned < Some(returned) {
-                keep[*last] = false;
-                *last = index;
-            } else {
-                keep[index] = false;
-            }
+        if let Some(group) = groups.get_mut(&add.earlier_reads) {
+            let redundant_add = group.merge(index, add.amount, operations);
+            keep[redundant_add] = false;
+        } else {
+            groups.insert(add.earlier_reads, MergedAdds::single(index, add.amount));
         }
     }
-    if !keep.contains(&false) {
+
+    let nothing_was_merged = keep.iter().all(|&is_kept| is_kept);
+    if nothing_was_merged {
         return None;
     }
-
-    // The remaining add of each group takes the group's whole amount.
-    let mut operations = operations.to_vec();
-    for MergedAdds { last, sum } in groups.into_values() {
-        let call = &mut operations[last].input;
-        if amount_of(call) != Some(sum) {
-            call.value = Some(Value::Int(i64::try_from(sum).ok()?));
-            call.f = Function::Add;
-        }
-    }
-
     Some(Folded {
-        operations,
+        operations: with_merged_amounts(operations, groups.into_values())?,
         keep,
         text: JOINED,
         exact: true,
     })
+}
+
+impl MergedAdds {
+    /// A group of only the add at `index`.
+    fn single(index: usize, amount: i128) -> Self {
+        MergedAdds {
+            last: index,
+            sum: amount,
+        }
+    }
+
+    /// Takes in the add at `index`. Only the add that returns last stays in the history, so this
+    /// returns the index of the other one.
+    fn merge(&mut self, index: usize, amount: i128, operations: &[Recorded]) -> usize {
+        self.sum += amount;
+        if operations[self.last].returned < operations[index].returned {
+            std::mem::replace(&mut self.last, index)
+        } else {
+            index
+        }
+    }
+}
+
+/// A completed add that returned no value, and overlaps no operation that did.
+struct MergeableAdd {
+    amount: i128,
+    /// How many operations returned the counter's value before this add was called.
+    earlier_reads: usize,
+}
+
+/// Returns `None` unless the operation is an add that may be merged with others.
+fn as_mergeable_add(
+    operation: &Recorded,
+    reads: &ObservationTimes,
+    exempt_call: Option<u64>,
+) -> Option<MergeableAdd> {
+    if Some(operation.call.index) == exempt_call {
+        return None;
+    }
+    Some(MergeableAdd {
+        amount: amount_without_result(operation)?,
+        earlier_reads: reads.count_before(operation.called, operation.returned?)?,
+    })
+}
+
+/// Copies the operations, and gives the remaining add of each group the group's sum. Returns `None`
+/// if a new amount does not fit 64 bits.
+fn with_merged_amounts(
+    operations: &[Recorded],
+    groups: impl Iterator<Item = MergedAdds>,
+) -> Option<Vec<Recorded>> {
+    let mut operations = operations.to_vec();
+    for group in groups {
+        let call = &mut operations[group.last].input;
+        if amount_of(call) != Some(group.sum) {
+            call.value = Some(Value::Int(i64::try_from(group.sum).ok()?));
+            call.f = Function::Add;
+        }
+    }
+    Some(operations)
 }
 
 /// When the operations that observe the counter were called and returned. Both lists are sorted.

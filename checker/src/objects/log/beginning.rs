@@ -13,92 +13,112 @@ use crate::spec::operations::{Recorded, answer, result, returned_value};
 /// returned `[a, b, c]`, and only `c` can come from a recorded append, the guesses are `[a, b]` and
 /// `[a, b, c]`.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
+    let mut guesses = prefixes_of_first_read(operations).unwrap_or_else(|| Guesses::all([]));
+
     // A log that started empty gives some append the offset 0. Otherwise it may have had elements
-    // that no read shows, so the guesses are not exhaustive.
+    // that no read shows.
+    if skips_offset_zero(operations) {
+        guesses.is_exhaustive = false;
+    }
+    guesses
+}
+
+/// The prefixes of the first whole read that include all its certainly initial elements. Returns
+/// `None` if there is no such read, or no such element.
+fn prefixes_of_first_read(operations: &[&Recorded]) -> Option<Guesses> {
+    let (read, elements) = operations.iter().find_map(|op| match returned_value(op)? {
+        Value::List(elements) if op.input.f == Function::Read => Some((op, elements)),
+        _ => None,
+    })?;
+
+    // An element that was seen before any append of it is initial, and so are all before it.
+    let appends = Insertions::new(operations, &Function::Append);
+    let last_initial = elements
+        .iter()
+        .rposition(|element| appends.sighted(element, read) == Sighted::Before)?;
+
+    let lengths = last_initial + 1..=elements.len();
+    let prefixes = lengths.map(|length| Value::list(elements[..length].iter().cloned()));
+    Some(Guesses::all(prefixes))
+}
+
+/// Whether operations returned offsets, of which the lowest is not 0.
+fn skips_offset_zero(operations: &[&Recorded]) -> bool {
     let lowest_offset = operations
         .iter()
         .filter_map(|op| answer(op)?.result.clone())
         .min();
-    let skips_offset_zero = lowest_offset.is_some_and(|offset| offset != Value::Int(0));
-    let no_guesses = Guesses {
-        is_exhaustive: !skips_offset_zero,
-        ..Guesses::all([])
-    };
-
-    let first_read = operations.iter().find_map(|op| match &answer(op)?.value {
-        Some(Value::List(elements)) if op.input.f == Function::Read => Some((op, elements)),
-        _ => None,
-    });
-    let Some((read, elements)) = first_read else {
-        return no_guesses;
-    };
-
-    // An element that was seen before any append of it is initial, and so are all before it.
-    let appends = Insertions::new(operations, &Function::Append);
-    let Some(last_initial) = elements
-        .iter()
-        .rposition(|element| appends.sighted(element, read) == Sighted::Before)
-    else {
-        return no_guesses;
-    };
-
-    let prefixes =
-        (last_initial + 1..=elements.len()).map(|end| Value::list(elements[..end].iter().cloned()));
-    let guesses = Guesses::all(prefixes);
-    Guesses {
-        is_exhaustive: guesses.is_exhaustive && !skips_offset_zero,
-        ..guesses
-    }
+    lowest_offset.is_some_and(|offset| offset != Value::Int(0))
 }
 
-/// Lists the log's candidate initial contents, one for each possible length. An element never
-/// leaves its offset, so reads supply the elements; unread ones get a placeholder.
+/// Lists what a log may have contained before the recording began: one candidate for each possible
+/// length. An element never moves, so later reads reveal it. Unread ones get a placeholder.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
-    let appends = Insertions::new(operations, &Function::Append);
+    let known = elements_by_offset(operations);
+    let known_length = known.keys().last().map_or(0, |last| last.saturating_add(1));
+    let lengths = possible_initial_lengths(operations).unwrap_or(0..=known_length);
 
-    // The first read of the whole log supplies the elements, and reads of one offset add to them.
-    let first_whole_read = operations.iter().find_map(|op| Some((op, whole_log(op)?)));
-    let mut seen_by_offset = BTreeMap::new();
-    if let Some((op, elements)) = first_whole_read {
-        for (offset, element) in elements.iter().enumerate() {
-            seen_by_offset.insert(offset, (element, appends.sighted(element, op)));
-        }
-    }
-    for op in operations.iter().filter(|op| op.input.f == Function::Read) {
-        if let Some(offset) = offset(op.input.value.as_ref())
-            && let Some(element) = result(op)
-            && *element != Value::Null
-        {
-            seen_by_offset
-                .entry(offset)
-                .or_insert_with(|| (element, appends.sighted(element, op)));
-        }
-    }
-
-    let longest = seen_by_offset
-        .keys()
-        .last()
-        .map_or(0, |last| last.saturating_add(1));
     let placeholder = Value::str(PLACEHOLDER);
-    let mut starts = Starts::exhaustive();
-    for length in possible_initial_lengths(operations).unwrap_or(0..=longest) {
+    let mut candidates = Starts::exhaustive();
+    for length in lengths {
         if length > ELEMENTS_MAX {
             return Starts::default();
         }
 
-        // An element that was seen only after its append probably comes from that append.
         let mut elements = vec![placeholder.clone(); length];
         let mut is_likely = true;
-        for (&offset, &(element, sighted)) in seen_by_offset.range(..length) {
-            elements[offset] = element.clone();
-            is_likely &= sighted != Sighted::After;
+        for (&offset, element) in known.range(..length) {
+            elements[offset] = element.value.clone();
+            is_likely &= element.is_likely_initial;
         }
-        let has_room = starts.add(elements, is_likely);
+
+        let has_room = candidates.add(elements, is_likely);
         if !has_room {
             break;
         }
     }
-    starts
+    candidates
+}
+
+/// An element that a read found in the log.
+struct ElementAtOffset<'a> {
+    value: &'a Value,
+    /// False if it was read only after an append of it, from which it then probably comes.
+    is_likely_initial: bool,
+}
+
+impl<'a> ElementAtOffset<'a> {
+    fn new(value: &'a Value, read: &Recorded, appends: &Insertions<'_>) -> Self {
+        ElementAtOffset {
+            value,
+            is_likely_initial: appends.sighted(value, read) != Sighted::After,
+        }
+    }
+}
+
+/// Collects the elements of the first read of the whole log, and then those that reads of a single
+/// offset found elsewhere.
+fn elements_by_offset<'a>(operations: &[&'a Recorded]) -> BTreeMap<usize, ElementAtOffset<'a>> {
+    let appends = Insertions::new(operations, &Function::Append);
+    let mut by_offset = BTreeMap::new();
+
+    let first_whole_read = operations.iter().find_map(|&op| Some((op, whole_log(op)?)));
+    if let Some((read, elements)) = first_whole_read {
+        for (offset, element) in elements.iter().enumerate() {
+            by_offset.insert(offset, ElementAtOffset::new(element, read, &appends));
+        }
+    }
+
+    for &read in operations.iter().filter(|op| op.input.f == Function::Read) {
+        if let Some(offset) = offset(read.input.value.as_ref())
+            && let Some(element) = result(read)
+        {
+            by_offset
+                .entry(offset)
+                .or_insert_with(|| ElementAtOffset::new(element, read, &appends));
+        }
+    }
+    by_offset
 }
 
 /// The initial lengths that fit the first answer which reveals the log's length.

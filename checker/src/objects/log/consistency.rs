@@ -33,50 +33,47 @@ struct LogIndex<'a> {
 }
 
 impl Growing {
-    /// Collects the appends and observations of one log. `numbers` are its operations in call
-    /// order.
+    /// Prepares one log's operations for the search for stale reads. `indices` selects them from
+    /// `history`, in call order, and `spans` has the start and end time of every operation.
     pub(super) fn from_log(
         log: &Log,
         history: &Decoded<Log>,
-        numbers: &[u32],
+        indices: &[u32],
         spans: &[Span],
     ) -> Self {
-        let mut growing = Growing {
-            operations: Vec::with_capacity(numbers.len()),
+        let mut prepared = Growing {
+            operations: Vec::with_capacity(indices.len()),
             entries: Vec::new(),
             initial_log_length: Some(log.initial().len() as u64),
             toggled: None,
         };
 
         // Index all appends first, since a read can show one that was called after it.
-        let mut elements = LogIndex::new(log.initial());
-        for &source in numbers {
-            let operation = &history.operations()[source as usize];
-            let act = Act::new(source, spans[source as usize]);
-            growing.operations.push(act);
+        let mut appends = LogIndex::new(log.initial());
+        for &index in indices {
+            let operation = &history.operations()[index as usize];
+            let span = spans[index as usize];
+            prepared.operations.push(Act::new(index, span));
             if let LogInput::Append(element) = &operation.input.input {
-                growing.append(element, &mut elements);
+                prepared.append(element, &mut appends);
             }
         }
 
-        elements.last_read_by = vec![0; growing.entries.len()];
-        for number in 0..growing.operations.len() {
-            let act = &growing.operations[number];
-            let operation = &history.operations()[act.source as usize];
+        prepared.record_log_observations(history, &mut appends);
+        prepared.apply_observations();
+        prepared
+    }
+
+    /// Stores with each operation that returned what its answer reveals about the log.
+    fn record_log_observations(&mut self, history: &Decoded<Log>, appends: &mut LogIndex<'_>) {
+        // The ids of reads start at 1, so that 0 can mark the entries that were never read.
+        appends.last_read_by = vec![0; self.entries.len()];
+        for (read_id, act) in (1..).zip(&mut self.operations) {
             if let Some(end) = act.end {
-                let read_id = narrow(number + 1);
-                let observation = elements.observation(
-                    operation,
-                    end,
-                    read_id,
-                    growing.initial_log_length.unwrap_or(0),
-                );
-                growing.operations[number].observation = observation;
+                let operation = &history.operations()[act.source as usize];
+                act.observation = appends.observation(operation, end, read_id);
             }
         }
-
-        growing.apply_observations();
-        growing
     }
 
     /// Records that the last operation appends `element`. An element with several appends is not
@@ -114,39 +111,33 @@ impl<'a> LogIndex<'a> {
         }
     }
 
-    /// Classifies what an operation's answer shows of the log. `end` is the time of its return, and
-    /// `initial_length` is the log's initial length.
-    fn observation(
-        &mut self,
-        operation: &KeyedLogOp,
-        end: Moment,
-        read_id: u32,
-        initial_length: u64,
-    ) -> Observation {
+    /// Works out what an operation that returned at the time `end` reveals about the log's
+    /// contents. `read_id` must be unique; it serves to detect duplicates within one read.
+    fn observation(&mut self, operation: &KeyedLogOp, end: Moment, read_id: u32) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
             return Observation::Nothing;
         };
 
-        // The log cannot be longer than its initial elements and the appends called so far.
-        let max_length = initial_length + self.calls.partition_point(|&call| call <= end) as u64;
+        let max_length = self.max_length_at(end);
         match (&operation.input.input, output) {
-            (LogInput::Read, LogOutput::Elements(all)) if all.len() as u64 <= max_length => {
-                self.whole_read(all, read_id)
+            (LogInput::Read, LogOutput::Elements(elements)) => {
+                if elements.len() as u64 > max_length {
+                    return Observation::Wrong;
+                }
+                self.whole_read(elements, read_id)
             }
-            (LogInput::Read, LogOutput::Elements(_)) => Observation::Wrong,
-            // `max_length` counts this append too, so the offset must be below it.
-            (LogInput::Append(_), LogOutput::Offset(offset)) if *offset < max_length => {
-                Observation::Shown(Shown {
-                    max_length: *offset,
-                    ..Shown::default()
-                })
-            }
-            (LogInput::Append(_), LogOutput::Offset(_)) => Observation::Wrong,
+            (LogInput::Append(_), LogOutput::Offset(offset)) => appended_at(*offset, max_length),
             (LogInput::ReadAt(offset), LogOutput::Element(element)) => {
                 self.read_at(*offset, element, max_length)
             }
             _ => Observation::Nothing,
         }
+    }
+
+    /// The greatest possible length at `time`: the initial elements, and all appends called so far.
+    fn max_length_at(&self, time: Moment) -> u64 {
+        let called_appends = self.calls.partition_point(|&call| call <= time);
+        (self.initial.len() + called_appends) as u64
     }
 
     fn read_at(&self, offset: u64, element: &Value, called: u64) -> Observation {
@@ -196,6 +187,18 @@ impl<'a> LogIndex<'a> {
             max_length: elements.len() as u64,
         })
     }
+}
+
+/// What an append that returned `offset` reveals: the length of the log before it.
+fn appended_at(offset: u64, max_length: u64) -> Observation {
+    // `max_length` counts this append too, so the offset must be below it.
+    if offset >= max_length {
+        return Observation::Wrong;
+    }
+    Observation::Shown(Shown {
+        max_length: offset,
+        ..Shown::default()
+    })
 }
 
 /// Finds the stale answers of every key, and adds them to `found`.

@@ -81,38 +81,46 @@ impl<'a> LogScene<'a> {
     /// Explains an element that was seen more often than it can have been appended, if there is
     /// one.
     fn never_appended(&self) -> Option<Explanation> {
-        let scene = self.scene;
-        for fact in &self.facts {
-            // Each copy of an element is initial, or comes from an append that had begun.
-            let element = fact.element;
-            let seen_copies = elements_read(scene, fact.op).map_or(1, |all| count(all, element));
-            let begun = self
-                .all_appends
-                .count_called_by_end(Some(element), &scene.operations[fact.op]);
-            let max_copies = begun + scene.initial_copies(element);
-            if seen_copies <= max_copies {
-                continue;
-            }
+        self.facts
+            .iter()
+            .find_map(|fact| self.explain_surplus_copies(fact.op, fact.element))
+    }
 
-            let observation = scene.describe_with_time(fact.op);
-            let mut appends = self.appends_of(element);
-            let headline = if max_copies > 0 {
-                let seen_copies = times(seen_copies);
-                let max_copies = times(max_copies);
-                format!(
-                    "{observation}, where {element} occurs {seen_copies}, \
-                     but the log can have had it at most {max_copies}"
-                )
-            } else if let Some(&first) = appends.first() {
-                let began = scene.words.began(first);
-                format!("{observation}, but no process can have appended {element} before {began}")
-            } else {
-                format!("{observation}, but no process can have appended {element} by then")
-            };
-            appends.push(fact.op);
-            return Some(scene.explanation(headline, &appends));
+    /// Explains that the operation `observer` saw too many copies of `element`, if it did.
+    fn explain_surplus_copies(&self, observer: usize, element: &Value) -> Option<Explanation> {
+        let history = self.scene;
+        let seen_copies = elements_read(history, observer).map_or(1, |all| count(all, element));
+        let max_copies = self.max_copies_visible_to(observer, element);
+        if seen_copies <= max_copies {
+            return None;
         }
-        None
+
+        let appends = self.appends_of(element);
+        let objection = if max_copies > 0 {
+            format!(
+                "where {element} occurs {}, but the log can have had it at most {}",
+                times(seen_copies),
+                times(max_copies)
+            )
+        } else if let Some(&first_append) = appends.first() {
+            let start_time = history.words.began(first_append);
+            format!("but no process can have appended {element} before {start_time}")
+        } else {
+            format!("but no process can have appended {element} by then")
+        };
+        let headline = format!("{}, {objection}", history.describe_with_time(observer));
+
+        let mut evidence = appends;
+        evidence.push(observer);
+        Some(history.explanation(headline, &evidence))
+    }
+
+    /// Counts the initial copies of `element`, and its appends that began before `observer` ended.
+    fn max_copies_visible_to(&self, observer: usize, element: &Value) -> usize {
+        let started_appends = self
+            .all_appends
+            .count_called_by_end(Some(element), &self.scene.operations[observer]);
+        started_appends + self.scene.initial_copies(element)
     }
 
     fn same_offset(&self) -> Option<Explanation> {
@@ -151,46 +159,57 @@ impl<'a> LogScene<'a> {
 
     /// Explains a read that lacks an element whose append had returned before, if there is one.
     fn missing(&self) -> Option<Explanation> {
-        let scene = self.scene;
         for &read in &self.completed {
-            let Some(elements) = elements_read(scene, read) else {
+            let Some(elements) = elements_read(self.scene, read) else {
                 continue;
             };
-
             for &append in &self.appends {
-                let element = scene.argument(append);
-                // Count this append even if only its client's order, not its time, puts it before
-                // the read.
-                let appended_before = self
-                    .all_appends
-                    .count_returned_before(Some(element), &scene.operations[read])
-                    .max(1);
-                let seen_copies = count(elements, element);
-                let min_copies = appended_before + scene.initial_copies(element);
-                if !scene.precedes(append, read) || seen_copies >= min_copies {
-                    continue;
+                if self.scene.precedes(append, read)
+                    && let Some(objection) = self.describe_missing_element(append, read, elements)
+                {
+                    let headline = self.scene.describe_with_time(read) + objection.as_str();
+                    return Some(self.scene.explanation(headline, &[append, read]));
                 }
-
-                let observation = scene.describe_with_time(read);
-                let headline = if seen_copies == 0 {
-                    let process = scene.words.process(append);
-                    let ended = scene.words.ended(append);
-                    format!(
-                        "{observation} without {element}, \
-                         which {process} had appended (returned at {ended})"
-                    )
-                } else {
-                    let seen_copies = times(seen_copies);
-                    let min_copies = times(min_copies);
-                    format!(
-                        "{observation}, where {element} occurs {seen_copies}, \
-                         but the log already had it {min_copies}"
-                    )
-                };
-                return Some(scene.explanation(headline, &[append, read]));
             }
         }
         None
+    }
+
+    /// Finishes the sentence about a `read` whose `elements` lack that of an earlier `append`.
+    /// Returns `None` if the read has enough copies of it.
+    fn describe_missing_element(
+        &self,
+        append: usize,
+        read: usize,
+        elements: &[Value],
+    ) -> Option<String> {
+        let element = self.scene.argument(append);
+        let seen_copies = count(elements, element);
+        let min_copies = self.min_copies_after_append(read, element);
+        if seen_copies >= min_copies {
+            return None;
+        }
+
+        Some(if seen_copies == 0 {
+            let process = self.scene.words.process(append);
+            let end_time = self.scene.words.ended(append);
+            format!(" without {element}, which {process} had appended (returned at {end_time})")
+        } else {
+            format!(
+                ", where {element} occurs {}, but the log already had it {}",
+                times(seen_copies),
+                times(min_copies)
+            )
+        })
+    }
+
+    /// How many copies of `element` a `read` must see, given that an append of it came first.
+    fn min_copies_after_append(&self, read: usize, element: &Value) -> usize {
+        let earlier_appends = self
+            .all_appends
+            .count_returned_before(Some(element), &self.scene.operations[read]);
+        // Count that append even if only its client's order, not its time, puts it before the read.
+        earlier_appends.max(1) + self.scene.initial_copies(element)
     }
 
     /// An operation that found the log shorter than an earlier one.
@@ -262,45 +281,60 @@ impl<'a> LogScene<'a> {
         })
     }
 
-    /// Explains a read in which an element stands before one that was appended earlier, or without
-    /// it. `None` if there is no such read.
+    /// Explains a read that contradicts the order of two appends, if there is one. For example, `a`
+    /// was appended before `b`, but the read returned `[b, a]` or `[b]`.
     fn out_of_order(&self) -> Option<Explanation> {
-        let scene = self.scene;
-
-        // Only an element that entered the log once identifies its append.
-        let is_unique = |op: usize| {
-            let element = scene.argument(op);
-            self.all_appends.is_appended_at_most_once(element) && scene.initial_copies(element) == 0
-        };
-
         for (first, second) in pairs(&self.appends) {
-            if !(scene.precedes(first, second) && is_unique(first) && is_unique(second)) {
-                continue;
+            // Consider only unique elements, because a repeated one does not identify its append.
+            if self.scene.precedes(first, second)
+                && self.appends_unique_element(first)
+                && self.appends_unique_element(second)
+                && let Some(read) = self.find_reversed_read(first, second)
+            {
+                return Some(self.explain_reversed_read(read, first, second));
             }
-
-            let early = scene.argument(first);
-            let late = scene.argument(second);
-            let Some(&read) = self.completed.iter().find(|&&op| {
-                elements_read(scene, op).is_some_and(|list| is_reversed(list, early, late))
-            }) else {
-                continue;
-            };
-
-            let headline = format!(
-                "{}, where {early} does not come before {late}, \
-                 but {} had appended {early} (returned at {}), \
-                before {} began to append {late} at {}",
-                scene.describe_with_time(read),
-                scene.words.process(first),
-                scene.words.ended(first),
-                scene.words.process(second),
-                scene.words.began(second)
-            );
-            let mut explanation = scene.explanation(headline, &[first, second, read]);
-            explanation.cycle = scene.cycle(first, second);
-            return Some(explanation);
         }
         None
+    }
+
+    /// Whether `append` is the only way in which its element can have entered the log.
+    fn appends_unique_element(&self, append: usize) -> bool {
+        let element = self.scene.argument(append);
+        self.all_appends.is_appended_at_most_once(element)
+            && self.scene.initial_copies(element) == 0
+    }
+
+    /// Finds a read that has the element of the `second` append without that of `first` before it.
+    fn find_reversed_read(&self, first: usize, second: usize) -> Option<usize> {
+        let early = self.scene.argument(first);
+        let late = self.scene.argument(second);
+        self.completed
+            .iter()
+            .copied()
+            .find(|&op| match elements_read(self.scene, op) {
+                Some(elements) => is_reversed(elements, early, late),
+                None => false,
+            })
+    }
+
+    /// Explains that `read` contradicts the order of the appends `first` and `second`.
+    fn explain_reversed_read(&self, read: usize, first: usize, second: usize) -> Explanation {
+        let history = self.scene;
+        let early = history.argument(first);
+        let late = history.argument(second);
+        let headline = format!(
+            "{}, where {early} does not come before {late}, \
+             but {} had appended {early} (returned at {}), \
+             before {} began to append {late} at {}",
+            history.describe_with_time(read),
+            history.words.process(first),
+            history.words.ended(first),
+            history.words.process(second),
+            history.words.began(second)
+        );
+        let mut explanation = history.explanation(headline, &[first, second, read]);
+        explanation.cycle = history.cycle(first, second);
+        explanation
     }
 }
 

@@ -50,40 +50,51 @@ pub(super) fn noticed(initial: i128, ops: &[CounterOp]) -> Vec<bool> {
     keep
 }
 
-/// Computes for each observed sum how far it lies above the lowest sum that was possible then, and
-/// below the highest. The result is in the order of the returns.
+/// Compares each value that a counter returned with the range that was possible at the time. For
+/// example, a read of 5 in the range 3 to 9 is 2 above the lowest and 4 below the highest.
+///
+/// The result is in the order of the returns.
 fn observations(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<SumObservation> {
-    let mut called = AddTotals::default();
-    let mut returned = AddTotals::default();
-    let mut returned_at_call = vec![AddTotals::default(); ops.len()];
+    let mut started_adds = AddTotals::default();
+    let mut finished_adds = AddTotals::default();
+    let mut finished_before_call = vec![AddTotals::default(); ops.len()];
 
     let mut observations = Vec::new();
-    for (place, event) in (0..).zip(&timeline.events) {
+    for (time, event) in (0..).zip(&timeline.events) {
         match *event {
             Event::Call(op) => {
-                returned_at_call[op as usize] = returned;
-                called.include(ops[op as usize].input);
+                finished_before_call[op as usize] = finished_adds;
+                started_adds.include(ops[op as usize].input);
             }
             Event::Return(op) => {
-                if let Some(CounterOutput::Value(seen)) = ops[op as usize].seen {
-                    // The sum includes the adds that had returned by this operation's call, and may
-                    // include all that were called by now.
-                    let certain = returned_at_call[op as usize];
-                    let lowest = initial + called.negative + certain.positive;
-                    let highest = initial + called.positive + certain.negative;
-                    observations.push(SumObservation {
-                        until: place,
-                        slack: Slack {
-                            above_lowest: seen - lowest,
-                            below_highest: highest - seen,
-                        },
-                    });
+                if let Some(CounterOutput::Value(value)) = ops[op as usize].seen {
+                    // The value must include the adds that finished before the call, and may
+                    // include all that have started by now.
+                    let required_adds = finished_before_call[op as usize];
+                    let slack = distance_to_bounds(value, initial, required_adds, started_adds);
+                    observations.push(SumObservation { until: time, slack });
                 }
-                returned.include(ops[op as usize].input);
+                finished_adds.include(ops[op as usize].input);
             }
         }
     }
     observations
+}
+
+/// How far `value` is from the extremes that a counter can reach with the `possible` adds, of which
+/// the `required` ones must count.
+fn distance_to_bounds(
+    value: i128,
+    initial: i128,
+    required: AddTotals,
+    possible: AddTotals,
+) -> Slack {
+    let lowest = initial + possible.negative + required.positive;
+    let highest = initial + possible.positive + required.negative;
+    Slack {
+        above_lowest: value - lowest,
+        below_highest: highest - value,
+    }
 }
 
 /// The sums of the positive and of the negative amounts among some adds.

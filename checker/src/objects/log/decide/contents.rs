@@ -23,41 +23,38 @@ pub(super) struct LogContents<'a> {
 #[derive(Debug)]
 pub(super) struct LogContradiction;
 
-/// Collects the elements that the answers reveal, and fails if they disagree.
+/// Reconstructs which element is at each offset of an append-only log, from what its operations
+/// returned. Fails if an answer is impossible, or if two disagree about an offset.
 pub(super) fn contents<'a>(
     model: &'a Log,
     ops: &'a [LogOp],
 ) -> Result<LogContents<'a>, LogContradiction> {
     // The log is never shorter than at the start, and grows by one element for each append.
-    let initial = model.initial();
-    let appends = ops.iter().filter(|op| is_append(op)).count();
-    let max_length = initial.len() + appends;
-    let mut contents = LogContents {
-        elements: initial.iter().map(Some).collect(),
-        append_at: FxHashMap::default(),
-    };
+    let min_length = model.initial().len();
+    let append_count = ops.iter().filter(|op| is_append(op)).count();
+    let max_length = min_length + append_count;
 
-    for (number, op) in ops.iter().enumerate() {
+    let mut contents = LogContents::starting_with(model.initial());
+    for (op_index, op) in ops.iter().enumerate() {
         match (&op.input, &op.seen) {
-            (LogInput::Read, Some(LogOutput::Elements(read))) => {
-                if read.len() < initial.len() || read.len() > max_length {
+            // A read of the whole log reveals a prefix of its final contents.
+            (LogInput::Read, Some(LogOutput::Elements(elements))) => {
+                if !(min_length..=max_length).contains(&elements.len()) {
                     return Err(LogContradiction);
                 }
-                contents.record_prefix(read)?;
+                contents.record_prefix(elements)?;
             }
+            // An append reveals where its element went, and no other append may go there.
             (LogInput::Append(element), Some(LogOutput::Offset(offset))) => {
-                // Each append gets an offset of its own, after the initial elements.
-                let offset = within(*offset, max_length)?;
-                let rival_append = contents.append_at.insert(offset as u64, narrow(number));
-                if rival_append.is_some() || offset < initial.len() {
-                    return Err(LogContradiction);
-                }
+                let offset = check_in_bounds(*offset, max_length)?;
+                contents.claim_offset(offset, op_index, min_length)?;
                 contents.record_element(offset, element)?;
             }
-            (LogInput::ReadAt(offset), Some(LogOutput::Element(element)))
-                if *element != Value::Null =>
-            {
-                contents.record_element(within(*offset, max_length)?, element)?;
+            // A read of one offset reveals one element, but null may just mean "past the end".
+            (LogInput::ReadAt(_), Some(LogOutput::Element(Value::Null))) => {}
+            (LogInput::ReadAt(offset), Some(LogOutput::Element(element))) => {
+                let offset = check_in_bounds(*offset, max_length)?;
+                contents.record_element(offset, element)?;
             }
             _ => {}
         }
@@ -70,7 +67,7 @@ pub(super) fn is_append(op: &LogOp) -> bool {
 }
 
 /// Checks that an offset is below `most`, the greatest length that the log can reach.
-fn within(offset: u64, most: usize) -> Result<usize, LogContradiction> {
+fn check_in_bounds(offset: u64, most: usize) -> Result<usize, LogContradiction> {
     usize::try_from(offset)
         .ok()
         .filter(|offset| *offset < most)
@@ -78,6 +75,28 @@ fn within(offset: u64, most: usize) -> Result<usize, LogContradiction> {
 }
 
 impl<'a> LogContents<'a> {
+    /// A log of which only the initial elements are known.
+    fn starting_with(initial: &'a [Value]) -> Self {
+        LogContents {
+            elements: initial.iter().map(Some).collect(),
+            append_at: FxHashMap::default(),
+        }
+    }
+
+    /// Assigns `offset` to `append`. Fails if another append or an initial element has it.
+    fn claim_offset(
+        &mut self,
+        offset: usize,
+        append: usize,
+        initial_length: usize,
+    ) -> Result<(), LogContradiction> {
+        let other_append = self.append_at.insert(offset as u64, narrow(append));
+        if other_append.is_some() || offset < initial_length {
+            return Err(LogContradiction);
+        }
+        Ok(())
+    }
+
     /// Records that the log begins with these elements, and fails if others are known there.
     fn record_prefix(&mut self, read: &'a [Value]) -> Result<(), LogContradiction> {
         if self.elements.len() < read.len() {

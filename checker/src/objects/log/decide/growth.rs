@@ -52,56 +52,58 @@ pub(super) fn null_is_an_element(start: &[Value], ops: &[LogOp]) -> bool {
             .any(|op| op.input == LogInput::Append(Value::Null))
 }
 
-/// Restates a log as a length that only grows, which a greedy algorithm can decide without a
-/// search. For each offset with known contents, it names the appends that can have filled it.
-///
-/// An append is silent if it returned no offset. If `a` has three silent appends, and reads show it
-/// at two offsets that no other append claims, then one of the three is spare: it may fill any
-/// offset of unknown contents.
+/// Converts a log's operations into the input of the greedy algorithm, which orders operations on a
+/// number that only grows. Here that number is the log's length.
 pub(super) fn growth(contents: &LogContents<'_>, initial_length: usize, ops: &[LogOp]) -> Growth {
-    // An element cannot be at more offsets than it has appends.
-    let silent_appends = SilentAppends::new(contents, initial_length, ops);
-    if silent_appends
-        .by_element
-        .values()
-        .any(|silent| silent.appends < silent.known_offsets)
-    {
+    let appends_without_offset = SilentAppends::new(contents, initial_length, ops);
+    if appends_without_offset.are_too_few_for_known_contents() {
         return Growth::NeverAppended;
     }
 
-    // If the greedy algorithm finds no order, there certainly is none, unless it had a choice:
-    // which spare append fills a gap between known offsets.
-    let spare = silent_appends.spare();
-    let has_spare_appends = spare.iter().any(|&count| count > 0);
-    let certain = !has_spare_appends || !contents.elements[initial_length..].contains(&None);
+    // If `a` was appended three times and read at two offsets, the surplus append may fill any gap
+    // in the known contents. The greedy algorithm then has to guess, so its failure proves nothing.
+    let surplus_appends = appends_without_offset.spare();
+    let has_surplus = surplus_appends.iter().any(|&count| count > 0);
+    let must_guess = has_surplus && contents.elements[initial_length..].contains(&None);
 
-    // Each offset with known contents is a step. The remaining appends fill the others.
+    let roles = ops.iter().map(|op| role(op, &appends_without_offset));
+    let object = MonotoneObject {
+        start: initial_length as Height,
+        steps: steps_at_known_offsets(contents, initial_length, &appends_without_offset),
+        roles: roles.collect(),
+        stride: 1,
+        spare: surplus_appends,
+        // The caller sets this for a second attempt, which reserves appends for known offsets.
+        prefers_free_operations: false,
+    };
+    Growth::MonotoneObject {
+        object,
+        certain: !must_guess,
+    }
+}
+
+/// Names, for each offset with known contents, the appends that can have filled it.
+fn steps_at_known_offsets(
+    contents: &LogContents<'_>,
+    initial_length: usize,
+    appends_without_offset: &SilentAppends<'_>,
+) -> Vec<Step> {
     let mut steps = Vec::new();
     for offset in initial_length..contents.elements.len() {
-        let by = if let Some(&op) = contents.append_at.get(&(offset as u64)) {
+        let filled_by = if let Some(&op) = contents.append_at.get(&(offset as u64)) {
             By::Op(op)
         } else if let Some(element) = contents.elements[offset] {
-            silent_appends.by_element[element].by()
+            appends_without_offset.by_element[element].by()
         } else {
             continue;
         };
         steps.push(Step {
             from: offset as Height,
             to: offset as Height + 1,
-            by,
+            by: filled_by,
         });
     }
-
-    let object = MonotoneObject {
-        start: initial_length as Height,
-        steps,
-        roles: ops.iter().map(|op| role(op, &silent_appends)).collect(),
-        stride: 1,
-        spare,
-        // The caller sets this for a second attempt, which saves silent appends for known offsets.
-        prefers_free_operations: false,
-    };
-    Growth::MonotoneObject { object, certain }
+    steps
 }
 
 impl Silent {
@@ -134,6 +136,13 @@ impl<'a> SilentAppends<'a> {
             }
         }
         silent_appends
+    }
+
+    /// Whether some element is known to be at more offsets than it has appends.
+    fn are_too_few_for_known_contents(&self) -> bool {
+        self.by_element
+            .values()
+            .any(|element| element.appends < element.known_offsets)
     }
 
     /// For each class of appends of one element, how many more appends it has than offsets known to

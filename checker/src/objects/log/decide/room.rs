@@ -22,47 +22,57 @@ pub(super) struct Room<'a> {
 }
 
 impl<'a> Room<'a> {
-    /// Counts, for each element, the offsets that an append of unknown outcome may have filled with
-    /// it, so that surplus appends can be dropped. These are the offsets at which the element was
-    /// read, and those below the highest mentioned one of which no answer speaks. O(n), plus the
-    /// length of all reads.
+    /// Counts, for each element, the offsets of a log that an append of unknown outcome may have
+    /// filled with it, so that surplus appends can be dropped. O(n), plus the length of all reads.
     pub(super) fn new(initial: &[Value], ops: &'a [LogOp]) -> Self {
-        let reads = || ops.iter().filter_map(whole_read);
-        let longest_read = reads().max_by_key(|read| read.len()).unwrap_or_default();
-        let mentioned: FxHashSet<(usize, Option<&Value>)> =
-            ops.iter().filter_map(mentioned_offset).collect();
+        let reads = ops.iter().filter_map(whole_read);
+        let longest_read = reads.max_by_key(|read| read.len()).unwrap_or_default();
+        let mentioned: MentionedOffsets<'a> = ops.iter().filter_map(mentioned_offset).collect();
 
-        // A null that is an element might be what a read past the end found.
-        let unknown_offsets = if null_is_an_element(initial, ops) {
-            usize::MAX
-        } else {
-            let known = longest_read.len().max(initial.len());
-            unmentioned_offsets(known, mentioned.iter().map(|(offset, _)| *offset))
-        };
+        // Any element may be at an offset of which no answer speaks.
         let mut room = Room {
             by_element: FxHashMap::default(),
-            others: unknown_offsets,
+            others: count_unknown_offsets(initial, ops, longest_read, &mentioned),
         };
+
+        // Each element may also be wherever it was read, even if the reads disagree.
         for element in longest_read.iter().skip(initial.len()) {
             room.add(element);
         }
+        room.add_differing_whole_reads(ops, longest_read, initial.len());
+        room.add_differing_single_reads(mentioned, longest_read);
+        room
+    }
 
-        // Where answers disagree about an offset, leave room for the element of each.
-        for read in reads() {
-            for (element, known) in read.iter().zip(longest_read).skip(initial.len()) {
+    /// Counts the appended elements in which reads of the whole log differ from `longest_read`.
+    fn add_differing_whole_reads(
+        &mut self,
+        ops: &'a [LogOp],
+        longest_read: &[Value],
+        initial_length: usize,
+    ) {
+        for read in ops.iter().filter_map(whole_read) {
+            for (element, known) in read.iter().zip(longest_read).skip(initial_length) {
                 if element != known {
-                    room.add(element);
+                    self.add(element);
                 }
             }
         }
+    }
+
+    /// Counts the elements that were read at an offset where `longest_read` does not have them.
+    fn add_differing_single_reads(
+        &mut self,
+        mentioned: MentionedOffsets<'a>,
+        longest_read: &[Value],
+    ) {
         for (offset, element) in mentioned {
             if let Some(element) = element
                 && longest_read.get(offset) != Some(element)
             {
-                room.add(element);
+                self.add(element);
             }
         }
-        room
     }
 
     /// An element was read at one more offset.
@@ -87,6 +97,24 @@ impl<'a> Room<'a> {
         }
         is_left
     }
+}
+
+/// The offsets that answers speak of, each with the element that was read there, if any.
+type MentionedOffsets<'a> = FxHashSet<(usize, Option<&'a Value>)>;
+
+/// Counts the offsets of unknown contents that lie below the highest mentioned one.
+fn count_unknown_offsets(
+    initial: &[Value],
+    ops: &[LogOp],
+    longest_read: &[Value],
+    mentioned: &MentionedOffsets<'_>,
+) -> usize {
+    // A null element cannot be told from what a read past the end finds, so set no limit.
+    if null_is_an_element(initial, ops) {
+        return usize::MAX;
+    }
+    let known_length = longest_read.len().max(initial.len());
+    unmentioned_offsets(known_length, mentioned.iter().map(|(offset, _)| *offset))
 }
 
 /// The elements that a read of the whole log returned.

@@ -64,71 +64,59 @@ impl Choices {
     }
 
     /// Prepares to enumerate the sets of adds that raise a counter from `state` to its next
-    /// observed value, `stage`. This is a subset-sum problem with the target `stage.rise`.
-    ///
-    /// Adds that must have happened are in every set. The others are grouped into classes of equal
-    /// amount, so that only a count has to be chosen for each class.
+    /// observed value, `target`. This is a subset-sum problem: from 10 to 15, they must sum to 5.
     pub(super) fn new(
         state: &LevelState,
         used: &UsedSpares,
-        stage: &Stage,
+        target: &Stage,
         stages: &Stages,
     ) -> Self {
         let mut choices = Choices::default();
 
-        // An add that returned this value accounts for the whole rise.
-        if stage.returned_by_add.is_some() {
+        // An add that returned the target value accounts for the whole rise, so no other is needed.
+        if target.returned_by_add.is_some() {
             choices.start_enumeration(0);
             return choices;
         }
 
-        // The value is observed no earlier than `observed_from`, so it includes each add that had
-        // returned by then.
-        let observed_from = state.from.max(stage.last_call);
-        let mut remaining_rise = stage.rise;
-        let mut called_later = Vec::new();
-        let mut open_by_amount: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
-        for &index in &state.waiting {
-            let add = stages.adds[index as usize];
-            if add.end < observed_from {
-                choices.forced.push(index);
-                remaining_rise -= add.amount;
-            } else if add.call <= observed_from {
-                open_by_amount.entry(add.amount).or_default().push(index);
-            } else {
-                called_later.push((add.amount, index));
-            }
-        }
-
-        // If the forced adds already exceed the rise, there is no choice.
-        let Ok(remaining_rise) = usize::try_from(remaining_rise) else {
+        // Adds that returned before the value was observed are in every set. If they alone
+        // overshoot the target, there is no solution.
+        let adds = AddsByTiming::new(state, target, stages);
+        choices.forced = adds.earlier;
+        let Ok(missing_sum) = usize::try_from(target.rise - adds.earlier_sum) else {
             return choices;
         };
 
-        // A choice takes a prefix of a class, so the adds that return first come first.
-        for (amount, mut members) in open_by_amount.into_iter().rev() {
-            members.sort_unstable_by_key(|&index| stages.adds[index as usize].end);
-            choices.classes.extend(AmountClass::new(
-                Sort::Interchangeable,
-                amount,
-                members,
-                remaining_rise,
-            ));
-        }
-        // Choosing an add that was called later delays the observation, so each is a class of its
-        // own.
-        for (amount, index) in called_later {
-            choices.classes.extend(AmountClass::new(
-                Sort::CalledLate,
-                amount,
-                vec![index],
-                remaining_rise,
-            ));
-        }
-        choices.spares = unknown_add_classes(used, stage, stages, remaining_rise);
-
-        choices.start_enumeration(remaining_rise);
+        // The other adds are optional, and have to supply the rest.
+        choices.offer_concurrent_adds(adds.concurrent_by_amount, stages, missing_sum);
+        choices.offer_later_adds(&adds.later, stages, missing_sum);
+        choices.spares = unknown_add_classes(used, target, stages, missing_sum);
+        choices.start_enumeration(missing_sum);
         choices
+    }
+
+    /// Makes a class of the adds of each amount, so that only their count has to be chosen.
+    fn offer_concurrent_adds(
+        &mut self,
+        by_amount: BTreeMap<Height, Vec<u32>>,
+        stages: &Stages,
+        missing_sum: usize,
+    ) {
+        for (amount, mut members) in by_amount.into_iter().rev() {
+            // A choice takes a prefix of a class, so the adds that return first come first.
+            members.sort_unstable_by_key(|&index| stages.adds[index as usize].end);
+            let class = AmountClass::new(Sort::Interchangeable, amount, members, missing_sum);
+            self.classes.extend(class);
+        }
+    }
+
+    /// Makes each add a class of its own, because choosing it delays the observation to its call.
+    fn offer_later_adds(&mut self, adds: &[u32], stages: &Stages, missing_sum: usize) {
+        for &index in adds {
+            let amount = stages.adds[index as usize].amount;
+            let class = AmountClass::new(Sort::CalledLate, amount, vec![index], missing_sum);
+            self.classes.extend(class);
+        }
     }
 
     /// The next set of adds that makes up the difference, if any is left.
@@ -237,6 +225,38 @@ impl Choices {
             lane.extend(&class.members[..count]);
         }
         choice
+    }
+}
+
+/// The adds that have yet to take effect, split by whether they ran before, during or after the
+/// earliest moment at which the next value can have been observed.
+#[derive(Default)]
+struct AddsByTiming {
+    earlier: Vec<u32>,
+    earlier_sum: Height,
+    concurrent_by_amount: BTreeMap<Height, Vec<u32>>,
+    later: Vec<u32>,
+}
+
+impl AddsByTiming {
+    fn new(state: &LevelState, target: &Stage, stages: &Stages) -> Self {
+        let earliest_observation = state.from.max(target.last_call);
+        let mut adds = AddsByTiming::default();
+        for &index in &state.waiting {
+            let add = stages.adds[index as usize];
+            if add.end < earliest_observation {
+                adds.earlier.push(index);
+                adds.earlier_sum += add.amount;
+            } else if add.call <= earliest_observation {
+                adds.concurrent_by_amount
+                    .entry(add.amount)
+                    .or_default()
+                    .push(index);
+            } else {
+                adds.later.push(index);
+            }
+        }
+        adds
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::decide::monotone::Height;
 use crate::decide::timeline::{NEVER, Point, Timeline};
 use crate::objects::counter::decide::{CounterOp, added};
-use crate::objects::counter::model::{CounterInput, CounterOutput};
+use crate::objects::counter::model::CounterOutput;
 use crate::spec::partition::narrow;
 
 /// An add that did not return the resulting value.
@@ -50,9 +50,10 @@ pub(super) struct Stages {
 }
 
 impl Stages {
-    /// Groups the operations of a counter that moves one way into stages: one for each observed
-    /// value. `sign` is -1 if the counter shrinks, so that all values rise. Adds that observed
-    /// nothing are listed separately. `None` if the observations contradict each other.
+    /// Groups a counter's operations into stages: one for each observed value, in ascending order.
+    /// Returns `None` if the observations contradict each other.
+    ///
+    /// The counter must move one way. `sign` is -1 if it shrinks, so that all values rise.
     pub(super) fn new(
         sign: Height,
         initial: Height,
@@ -60,48 +61,28 @@ impl Stages {
         timeline: &Timeline,
     ) -> Option<Self> {
         let mut stages = Stages::default();
-
-        let mut stages_by_value: BTreeMap<Height, Stage> = BTreeMap::new();
-        for (number, op) in (0..).zip(ops) {
-            let call = timeline.calls[number as usize];
-            let amount = match op.input {
-                CounterInput::Read => 0,
-                CounterInput::Add(amount) => sign * amount,
-            };
-
+        let mut by_value = BTreeMap::new();
+        for (index, op) in (0..).zip(ops) {
+            let call = timeline.calls[index as usize];
+            let amount = sign * added(op.input);
             if let Some(CounterOutput::Value(value)) = op.seen {
-                // An add that returned its sum also shows the value before it.
-                let observed = sign * value;
-                stages_by_value.entry(observed - amount).or_default();
-                let stage = stages_by_value.entry(observed).or_default();
-                if amount == 0 {
-                    stage.readers.push(number);
-                } else if stage.returned_by_add.is_none() {
-                    stage.returned_by_add = Some(number);
-                } else {
-                    // The counter moves one way, so two adds cannot return the same sum.
-                    return None;
-                }
-                stage.last_call = call.max(stage.last_call);
+                record_observation(&mut by_value, sign * value, index, amount, call)?;
             } else if amount > 0 {
-                stages.add(BlindAdd {
-                    op: number,
-                    amount,
-                    call,
-                    end: timeline.returns[number as usize],
-                });
+                stages.record_add_without_result(index, amount, timeline);
             } else if op.returned.is_some() {
-                stages.unconstrained.push(Point {
-                    place: call,
-                    op: number,
-                });
+                stages.record_no_op(index, call);
             }
         }
 
         stages.index_spares_by_amount();
-        stages.store_with_rises(stages_by_value, sign * initial, ops)?;
+        stages.store_with_rises(by_value, sign * initial, ops)?;
         stages.set_deadlines(timeline)?;
         Some(stages)
+    }
+
+    /// Records an operation that neither changes nor observes the counter, and so fits anywhere.
+    fn record_no_op(&mut self, op: u32, call: u32) {
+        self.unconstrained.push(Point { place: call, op });
     }
 
     fn index_spares_by_amount(&mut self) {
@@ -113,13 +94,19 @@ impl Stages {
         }
     }
 
-    fn add(&mut self, add: BlindAdd) {
-        let lane = if add.end == NEVER {
-            &mut self.spares
-        } else {
-            &mut self.adds
+    /// Records an add that returned no value, as either completed or of unknown outcome.
+    fn record_add_without_result(&mut self, op: u32, amount: Height, timeline: &Timeline) {
+        let add = BlindAdd {
+            op,
+            amount,
+            call: timeline.calls[op as usize],
+            end: timeline.returns[op as usize],
         };
-        lane.push(add);
+        if add.end == NEVER {
+            self.spares.push(add);
+        } else {
+            self.adds.push(add);
+        }
     }
 
     /// How many adds were called in time for a stage; all of them after the last one.
@@ -182,4 +169,29 @@ impl Stages {
         }
         Some(())
     }
+}
+
+/// Records that `op`, which was called at `call` and added `amount`, returned `value`. Returns
+/// `None` if that contradicts another operation.
+fn record_observation(
+    stages: &mut BTreeMap<Height, Stage>,
+    value: Height,
+    op: u32,
+    amount: Height,
+    call: u32,
+) -> Option<()> {
+    // An add that returned its sum also shows the value before it.
+    stages.entry(value - amount).or_default();
+
+    let stage = stages.entry(value).or_default();
+    if amount == 0 {
+        stage.readers.push(op);
+    } else if stage.returned_by_add.is_none() {
+        stage.returned_by_add = Some(op);
+    } else {
+        // The counter moves one way, so two adds cannot return the same sum.
+        return None;
+    }
+    stage.last_call = call.max(stage.last_call);
+    Some(())
 }

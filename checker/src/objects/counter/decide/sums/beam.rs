@@ -1,5 +1,7 @@
 //! Takes the most promising states of a counter past one call or return.
 
+use std::ops::Range;
+
 use super::ranking::{SumRanking, SumState};
 use super::spares::{PoolRequest, SparePools};
 use super::subsets::{SubsetSums, Summand};
@@ -182,37 +184,48 @@ impl<'a> BeamSearch<'a> {
         Ok(!beam.states.is_empty())
     }
 
-    /// Expands a beam, the most promising states of the counter, by the states in which more of the
-    /// open readings have happened. A reading is an operation that returned the counter's value.
-    ///
-    /// Each round appends successors to the beam, and prunes it to the best states. The search ends
-    /// when a round finds no successor.
+    /// Runs rounds of beam search until no new state is found. Each round lets one more pending
+    /// read of the counter take effect, and keeps only the best states.
     fn expand(&mut self, beam: &mut Beam, effort: SumEffort) -> Result<(), Reason> {
+        // Costs depend on the current time, so update them before pruning.
+        self.update_costs(beam);
+        self.prune(beam, effort);
+
+        let mut size_before_round = beam.states.len();
+        self.expand_old_states(beam, effort)?;
+        while beam.states.len() > size_before_round {
+            self.prune(beam, effort);
+            size_before_round = beam.states.len();
+            self.expand_new_states(beam, effort)?;
+        }
+        Ok(())
+    }
+
+    /// Recomputes the cost of every state for the beam's place on the timeline.
+    fn update_costs(&mut self, beam: &mut Beam) {
         self.ranking
             .prepare_costs(&beam.window, self.ops, beam.place);
         for state in &mut beam.states {
             state.cost = self.ranking.cost(state, &beam.window, &self.spares.pools);
         }
-        self.prune(beam, effort);
+    }
 
-        // The old states have already tried every move that has no newly called operation.
+    /// Appends the successors that involve a newly called operation. The others were tried before.
+    fn expand_old_states(&mut self, beam: &mut Beam, effort: SumEffort) -> Result<(), Reason> {
         let untried = std::mem::take(&mut beam.untried);
-        let mut kept_states = beam.states.len();
-        for index in 0..kept_states {
+        for index in 0..beam.states.len() {
             self.check_limits(beam)?;
             self.push_successors(beam, beam.states[index], untried, effort);
         }
+        Ok(())
+    }
 
-        // Each round lets one more reading happen in the new states that are kept.
-        while beam.states.len() > kept_states {
-            self.prune(beam, effort);
-            kept_states = beam.states.len();
-            for index in 0..kept_states {
-                let state = &mut beam.states[index];
-                let is_new = state.moved != 0;
-                if !is_new {
-                    continue;
-                }
+    /// Appends the successors of the states that the previous round created.
+    fn expand_new_states(&mut self, beam: &mut Beam, effort: SumEffort) -> Result<(), Reason> {
+        for index in 0..beam.states.len() {
+            let state = &mut beam.states[index];
+            let is_new = state.moved != 0;
+            if is_new {
                 self.record_move(state, beam.place);
                 self.check_limits(beam)?;
                 self.push_successors(beam, beam.states[index], ALL_SLOTS, effort);
@@ -232,12 +245,11 @@ impl<'a> BeamSearch<'a> {
         state.trail = self.trail.len() - 1;
     }
 
-    /// Appends to the beam the successors of `state` in which one more reading has happened. A
-    /// reading is an operation that returned the counter's value.
+    /// Expands one state of a beam search over a counter's operations. In each successor, one more
+    /// pending read has taken effect, together with the adds that explain its result.
     ///
-    /// If the state's total is 10 and a read returned 15, adds that sum to 5 have to happen first.
-    /// They come from the open adds, and from a pool: a set of adds of unknown outcome. Only moves
-    /// that include an `untried` operation count. Sets of operations are bit masks.
+    /// For example, if the counter is at 10 and a read returned 15, the adds must sum to 5. To
+    /// avoid repeated work, a successor must apply at least one operation in the `untried` mask.
     fn push_successors(
         &mut self,
         beam: &mut Beam,
@@ -245,56 +257,103 @@ impl<'a> BeamSearch<'a> {
         untried: SlotSet,
         effort: SumEffort,
     ) {
-        let readings = beam.window.readings_to_try(state.done, untried);
-        if readings == 0 {
+        let pending_reads = beam.window.readings_to_try(state.done, untried);
+        let read_count = pending_reads.count_ones() as usize;
+        if read_count == 0 {
             return;
         }
-        self.work_done += LOOKS_PER_VISIT + LOOKS_PER_OPEN_OPERATION * beam.window.ops.len();
+        self.charge_for_visit(&beam.window);
 
-        // The better a state ranks, the more ways it may try to use further unknown adds.
+        // Adds of unknown outcome may have taken effect too, so choose some sets ("pools") to try.
+        let search = SuccessorSearch {
+            state,
+            window: &beam.window,
+            larger_pools: self.choose_larger_pools(beam, &state, effort),
+            untried,
+            max_moves: effort.moves(),
+        };
+
+        // Index the pending adds by their sums once, because all reads choose from the same adds.
+        let expected_lookups = read_count * search.pool_count();
+        self.index_subset_sums(&beam.window, state.done, effort, expected_lookups);
+
+        for read in beam.window.ops_in(pending_reads, self.ops) {
+            self.push_successors_for_read(&search, read, &mut beam.states);
+        }
+    }
+
+    /// Counts the work of visiting one state towards the step limit.
+    fn charge_for_visit(&mut self, window: &SumWindow) {
+        self.work_done += LOOKS_PER_VISIT + LOOKS_PER_OPEN_OPERATION * window.ops.len();
+    }
+
+    /// Chooses ways for `state` to use further adds of unknown outcome. The better it ranks, the
+    /// more ways it may try.
+    fn choose_larger_pools(
+        &mut self,
+        beam: &Beam,
+        state: &SumState,
+        effort: SumEffort,
+    ) -> Range<usize> {
         let distance_from_best = state.rank.saturating_sub(beam.states[0].rank);
-        let larger_pools = self.spares.cheapest_supersets(PoolRequest {
+        self.spares.cheapest_supersets(PoolRequest {
             pool: state.pool,
             called_spares: beam.spares,
             max_pools: effort.pools(distance_from_best),
-        });
-        let expected_lookups = readings.count_ones() as usize * (1 + larger_pools.len());
-        self.index_subset_sums(&beam.window, state.done, effort, expected_lookups);
+        })
+    }
 
-        for reading in beam.window.ops_in(readings, self.ops) {
-            let total = reading.total.unwrap_or_default();
-            let mut moves_left = effort.moves();
-            for pool in [state.pool].into_iter().chain(larger_pools.clone()) {
-                // The open adds have to supply what the pool does not.
-                let added_by_pool = self.spares.pools[pool].sum - self.spares.pools[state.pool].sum;
-                let missing_amount = total - reading.amount - state.total - added_by_pool;
-                self.subset_sums
-                    .find(missing_amount, moves_left, &mut self.subsets);
-
-                for &adds in &self.subsets {
-                    let moved = adds | reading.slot;
-                    if moved & untried == 0 {
-                        continue;
-                    }
-                    let mut successor = SumState {
-                        done: state.done | moved,
-                        total,
-                        pool,
-                        moved,
-                        ..state
-                    };
-                    successor.cost =
-                        self.ranking
-                            .cost(&successor, &beam.window, &self.spares.pools);
-                    beam.states.push(successor);
-                }
-
-                moves_left -= self.subsets.len();
-                if moves_left == 0 {
-                    break;
+    /// Finds sets of adds that lead to the value that `read` returned, and pushes a state for each.
+    fn push_successors_for_read(
+        &mut self,
+        search: &SuccessorSearch<'_>,
+        read: &SumOp,
+        states: &mut Vec<SumState>,
+    ) {
+        let state = &search.state;
+        let needed_sum = read.total.unwrap_or_default() - read.amount - state.total;
+        let mut moves_left = search.max_moves;
+        for pool in search.pools() {
+            // The open adds have to supply what the pool does not.
+            let added_by_pool = self.spares.pools[pool].sum - self.spares.pools[state.pool].sum;
+            self.subset_sums
+                .find(needed_sum - added_by_pool, moves_left, &mut self.subsets);
+            for &adds in &self.subsets {
+                if let Some(successor) = self.successor(search, pool, adds, read) {
+                    states.push(successor);
                 }
             }
+
+            moves_left -= self.subsets.len();
+            if moves_left == 0 {
+                break;
+            }
         }
+    }
+
+    /// The state after `pool`, `adds` and `read` take effect. `None` if that move was tried before.
+    fn successor(
+        &self,
+        search: &SuccessorSearch<'_>,
+        pool: usize,
+        adds: SlotSet,
+        read: &SumOp,
+    ) -> Option<SumState> {
+        let moved = adds | read.slot;
+        if moved & search.untried == 0 {
+            return None;
+        }
+        let mut successor = SumState {
+            done: search.state.done | moved,
+            total: read.total.unwrap_or_default(),
+            pool,
+            moved,
+            ..search.state
+        };
+        successor.cost = self
+            .ranking
+            .cost(&successor, search.window, &self.spares.pools);
+        Some(successor)
     }
 
     /// Prepares to look up subsets, by their sum, of the open adds that are not `done` and are no
@@ -384,5 +443,31 @@ impl<'a> BeamSearch<'a> {
             + self.spares.work_done
             + self.ranking.work_done) as u64
             / LOOKS_PER_STEP
+    }
+}
+
+/// The parameters of the search for one state's successors.
+struct SuccessorSearch<'a> {
+    state: SumState,
+    window: &'a SumWindow,
+    /// The supersets of the state's pool to try.
+    larger_pools: Range<usize>,
+    /// A move must include one of these operations.
+    untried: SlotSet,
+    /// The most moves to try for each read.
+    max_moves: usize,
+}
+
+impl SuccessorSearch<'_> {
+    /// The pools to try, starting with the state's own.
+    fn pools(&self) -> impl Iterator<Item = usize> {
+        [self.state.pool]
+            .into_iter()
+            .chain(self.larger_pools.clone())
+    }
+
+    /// How many pools are tried at most.
+    fn pool_count(&self) -> usize {
+        1 + self.larger_pools.len()
     }
 }

@@ -60,9 +60,6 @@ impl SumRanking {
     }
 
     /// Prunes the states of a beam search to the `width` best, with the best one first.
-    ///
-    /// States that have used equivalent adds of unknown outcome form a group. Within a group, a
-    /// state is dropped if a cheaper one dominates it, that is, can still do all that it can.
     pub(super) fn prune(
         &mut self,
         states: &mut Vec<SumState>,
@@ -73,35 +70,47 @@ impl SumRanking {
         if states.len() == 1 {
             return;
         }
+
+        // Visit cheap states first, so that a state is only dropped in favour of a cheaper one.
         self.work_done += LOOKS_PER_SORTED_STATE * states.len();
         states.sort_by_key(|state| state.cost);
-
         self.groups.clear();
-        states.retain_mut(|state| {
-            let group = self.group(pools[state.pool].class);
-            let kept_in_group = &mut self.kept[group];
-            if kept_in_group.len() > width {
-                return false;
-            }
-
-            let dominating_state = kept_in_group
-                .iter()
-                .position(|&done| window.dominates(done, state.done));
-            self.work_done += dominating_state.unwrap_or(kept_in_group.len());
-            if dominating_state.is_some() {
-                return false;
-            }
-
-            // The later states of a large group rank worse, which leaves room for other groups.
-            kept_in_group.push(state.done);
-            state.rank = state.cost + CROWDING_PENALTY * u64::from(kept_in_group.len().ilog2());
-            true
-        });
+        states.retain_mut(|state| self.admit_and_rank(state, window, pools, width));
 
         if states.len() > width {
             states.sort_by_key(|state| state.rank);
             states.truncate(width);
         }
+    }
+
+    /// Adds `state` to the group of those that used equivalent adds of unknown outcome, and sets
+    /// its rank. Returns false if the group is full, or if a member dominates the state, that is,
+    /// can still do all that it can.
+    fn admit_and_rank(
+        &mut self,
+        state: &mut SumState,
+        window: &SumWindow,
+        pools: &[SparePool],
+        width: usize,
+    ) -> bool {
+        let group = self.group(pools[state.pool].class);
+        let members = &mut self.kept[group];
+        if members.len() > width {
+            return false;
+        }
+
+        let dominating_member = members
+            .iter()
+            .position(|&done| window.dominates(done, state.done));
+        self.work_done += dominating_member.unwrap_or(members.len());
+        if dominating_member.is_some() {
+            return false;
+        }
+
+        // Rank the later states of a large group worse, to leave room for other groups.
+        members.push(state.done);
+        state.rank = state.cost + CROWDING_PENALTY * u64::from(members.len().ilog2());
+        true
     }
 
     /// The group for a class of pools. A new group reuses the memory of an earlier one.

@@ -75,12 +75,8 @@ impl<'a> SparePools<'a> {
         }
     }
 
-    /// Creates the cheapest supersets of `request.pool`, and returns their indices in `self.pools`.
-    /// A pool is a set of spares, the adds of unknown outcome. Of equivalent pools, which have the
-    /// same `class`, only the cheapest is kept.
-    ///
-    /// The unused spares are sorted by price, so a heap yields their subsets cheapest first: `{a}`
-    /// is followed by `{b}` and `{a, b}`.
+    /// Returns the cheapest supersets of `request.pool`, a set of adds of unknown outcome, as
+    /// indices into `self.pools`. They are created on first use, and then cached.
     pub(super) fn cheapest_supersets(&mut self, request: PoolRequest) -> Range<usize> {
         if request.max_pools == 0 || request.called_spares == 0 {
             return 0..0;
@@ -89,38 +85,40 @@ impl<'a> SparePools<'a> {
             return cached.clone();
         }
 
-        let unused = self.unused(request);
         let first_new_pool = self.pools.len();
+        self.push_cheapest_supersets(request);
+        let new_pools = first_new_pool..self.pools.len();
+        self.cache.insert(request, new_pools.clone());
+        new_pools
+    }
+
+    /// Appends supersets of `request.pool` to `self.pools`, cheapest first. The unused adds are
+    /// sorted by price, so a heap yields their subsets in order: `{a}` leads to `{b}` and `{a, b}`.
+    fn push_cheapest_supersets(&mut self, request: PoolRequest) {
+        let unused = self.unused(request);
         let mut seen_classes = FxHashSet::from_iter([self.pools[request.pool].class]);
-        let mut candidates =
-            BinaryHeap::from_iter(self.candidate(request.pool, &unused, 0, request));
+        let mut heap = BinaryHeap::from_iter(self.candidate(request.pool, &unused, 0, request));
         for _ in 0..request.max_pools {
-            let Some(PoolCandidate {
-                price: Reverse(price),
-                parent,
-                last,
-            }) = candidates.pop()
-            else {
+            let Some(cheapest) = heap.pop() else {
                 break;
             };
             self.work_done += LOOKS_PER_CANDIDATE;
 
-            // The next spare may replace the last one.
-            candidates.extend(self.candidate(parent, &unused, last + 1, request));
+            // Queue the set in which the next add replaces the last one: `{b}`.
+            let next_add = cheapest.last + 1;
+            heap.extend(self.candidate(cheapest.parent, &unused, next_add, request));
 
-            let pool = self.pool_with_spare(parent, unused[last], price);
-            let is_new_class = seen_classes.insert(pool.class);
-            if is_new_class {
-                // The next spare may also join the last one.
-                let new_pool = self.pools.len();
+            // Pools of one class are equivalent, so keep only the first, which is the cheapest.
+            let Reverse(price) = cheapest.price;
+            let pool = self.pool_with_spare(cheapest.parent, unused[cheapest.last], price);
+            if seen_classes.insert(pool.class) {
+                let pool_index = self.pools.len();
                 self.pools.push(pool);
-                candidates.extend(self.candidate(new_pool, &unused, last + 1, request));
+
+                // Queue the set in which the next add joins the last one: `{a, b}`.
+                heap.extend(self.candidate(pool_index, &unused, next_add, request));
             }
         }
-
-        let new_pools = first_new_pool..self.pools.len();
-        self.cache.insert(request, new_pools.clone());
-        new_pools
     }
 
     /// Prices the pool `parent` together with the spare `unused[last]`, if there is such a spare.
