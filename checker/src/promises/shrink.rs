@@ -26,8 +26,8 @@ pub(super) struct BrokenPromise {
     pub(super) suspects: Suspects,
 }
 
-/// Shrinks a history that breaks the decider's promise to a few operations that break it alone,
-/// with the updates that their answers rest on. Returns the whole history if that fails.
+/// Reduces a history that violates a consistency guarantee to a few operations that still do.
+/// Returns the whole history if that fails.
 pub(super) fn shrink(
     attempt: &Attempt<'_>,
     decider: Decider<'_>,
@@ -36,25 +36,13 @@ pub(super) fn shrink(
 ) -> BrokenPromise {
     let all = history.operations();
 
-    // The suspects probably break the promise on their own. If not, start from all operations.
-    let everything = (0..narrow(all.len())).collect();
-    for core in [suspects.operations.clone(), everything] {
-        // The facts name the updates behind each answer. Queues and locks are cut without them.
-        let facts = match decider.promise {
-            Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Ok(Vec::new()),
-            _ => facts(&attempt.within(u64::MAX), all, &|op| {
-                core.binary_search(&op).is_ok()
-            }),
+    // Try the suspects first, because they probably show the violation on their own.
+    let every_operation: Vec<u32> = (0..narrow(all.len())).collect();
+    for candidates in [suspects.operations.clone(), every_operation] {
+        let Ok(shrinker) = prepare_cutter(attempt, decider, all, &candidates) else {
+            break;
         };
-        let Ok(facts) = facts else { break };
-
-        let cutter = Cutter {
-            attempt,
-            decider,
-            all,
-            facts,
-        };
-        if let Some(shrunk) = cutter.minimize(core) {
+        if let Some(shrunk) = shrinker.minimize(candidates) {
             return shrunk;
         }
     }
@@ -65,6 +53,27 @@ pub(super) fn shrink(
         core: call_indices(all, &suspects.operations),
         suspects,
     }
+}
+
+/// Prepares to shrink the sorted `candidates`, by finding the updates that their answers depend on.
+fn prepare_cutter<'a>(
+    attempt: &'a Attempt<'a>,
+    decider: Decider<'a>,
+    all: &'a [Recorded],
+    candidates: &[u32],
+) -> Result<Cutter<'a>, Failure> {
+    let is_candidate = |op: u32| candidates.binary_search(&op).is_ok();
+    let facts = match decider.promise {
+        // Queues and locks are shrunk without those dependencies.
+        Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Vec::new(),
+        _ => facts(&attempt.within(u64::MAX), all, &is_candidate)?,
+    };
+    Ok(Cutter {
+        attempt,
+        decider,
+        all,
+        facts,
+    })
 }
 
 fn call_indices(all: &[Recorded], numbers: &[u32]) -> Vec<u64> {

@@ -90,42 +90,62 @@ struct ClientOperations {
     reads: Vec<u32>,
 }
 
-/// The order that bounded staleness imposes on each client of one key: an update follows all that
-/// its client completed, and a read follows its client's updates of more than `lag` ago.
+impl ClientOperations {
+    /// Adds an update, and to `pairs` the constraints that it follows all that came before.
+    fn add_update(&mut self, number: u32, update: &Recorded, pairs: &mut Vec<Pair>) {
+        for &earlier in self.reads.iter().chain(self.updates.last()) {
+            pairs.push((earlier, number));
+        }
+        // An update of unknown outcome may take effect late, so nothing has to follow it.
+        if update.returned.is_some() {
+            self.updates.push(number);
+            self.reads.clear();
+        }
+    }
+
+    /// The last update that ended more than `lag` before `read` was called.
+    fn last_update_older_than(
+        &self,
+        lag: Duration,
+        read: &Recorded,
+        all: &[Recorded],
+    ) -> Option<u32> {
+        let read_time = read.call.time?;
+        let cutoff = read_time.checked_sub(nanoseconds(lag).unsigned_abs())?;
+        let old_count = self
+            .updates
+            .partition_point(|&update| ended_before(&all[update as usize], cutoff));
+        self.updates[..old_count].last().copied()
+    }
+}
+
+/// Whether `op` is known to have ended before `time`.
+fn ended_before(op: &Recorded, time: u64) -> bool {
+    op.end
+        .and_then(|end| end.time)
+        .is_some_and(|end| end < time)
+}
+
+/// Lists the `(earlier, later)` ordering constraints that bounded staleness puts on each client of
+/// one key. An update follows all that its client completed. A read may be stale, so it follows
+/// only its client's updates of more than `lag` ago.
 pub(super) fn in_stale_sessions(
     attempt: &Attempt<'_>,
     all: &[Recorded],
     lag: Duration,
 ) -> Vec<Pair> {
+    let is_update = attempt.updates(all);
     let mut clients: FxHashMap<u64, ClientOperations> = FxHashMap::default();
     let mut pairs = Vec::new();
-    let lag = nanoseconds(lag).unsigned_abs();
-
-    for ((number, op), is_update) in (0..).zip(all).zip(attempt.updates(all)) {
-        let ClientOperations { updates, reads } = clients.entry(op.process).or_default();
-        if is_update {
-            for &earlier in reads.iter().chain(updates.last()) {
-                pairs.push((earlier, number));
-            }
-            // An update of unknown outcome may take effect late, so nothing has to follow it.
-            if op.returned.is_some() {
-                updates.push(number);
-                reads.clear();
-            }
+    for (number, op) in (0u32..).zip(all) {
+        let client = clients.entry(op.process).or_default();
+        if is_update[number as usize] {
+            client.add_update(number, op, &mut pairs);
         } else {
-            let old_enough = updates.partition_point(|&update| {
-                let visible_from = all[update as usize]
-                    .end
-                    .and_then(|end| end.time?.checked_add(lag));
-                match (visible_from, op.call.time) {
-                    (Some(visible_from), Some(called)) => visible_from < called,
-                    _ => false,
-                }
-            });
-            if let Some(&update) = updates[..old_enough].last() {
+            if let Some(update) = client.last_update_older_than(lag, op, all) {
                 pairs.push((update, number));
             }
-            reads.push(number);
+            client.reads.push(number);
         }
     }
     pairs
@@ -162,61 +182,83 @@ pub(super) fn matching_acquires(all: &[Recorded]) -> Vec<u32> {
     (0..).zip(all).map(hold).collect()
 }
 
-/// Rewrites the history of a leased lock as that of a plain mutex, which can then be checked for
-/// linearizability. An expiry becomes a release: each hold gets a process of its own, whose release
-/// is invoked at the latest when the lease may expire. Renewals postpone that moment, and are left
-/// out.
+/// Rewrites the history of a lock with a lease as that of a plain mutex, so that it can be checked
+/// for linearizability. The expiry of a lease becomes a release.
 pub(super) fn expiring(
     attempt: &Attempt<'_>,
     history: &RecordedHistory,
     lease: Duration,
 ) -> Result<RecordedHistory, String> {
-    let (history, last_renewals) = without_renewals(history, &times(attempt, history)?);
-    let all = history.operations();
-    let spans = times(attempt, &history)?;
-    let expiry = |hold: usize| {
-        let (acquired, _) = spans[hold];
-        let start = last_renewals
-            .get(&all[hold].call.index)
-            .unwrap_or(&acquired);
-        start.saturating_add(nanoseconds(lease))
+    // A mutex has no renewals, so keep only their effect, which is to postpone the expiry.
+    let (mutex_history, last_renewals) = without_renewals(history, &times(attempt, history)?);
+    let lock = LeasedLockHistory {
+        operations: mutex_history.operations(),
+        spans: times(attempt, &mutex_history)?,
+        last_renewals,
+        lease,
     };
-
-    // Give each hold its own process, and move a release that came too late back to the expiry.
-    let mut is_unreleased = vec![false; all.len()];
-    let mut moved: Vec<MovedCall> = Vec::with_capacity(all.len());
-    for (number, hold) in matching_acquires(all).into_iter().enumerate() {
-        let mut op = all[number].clone();
-        let expires_at = expiry(hold as usize);
-        op.process = hold.into();
-        is_unreleased[hold as usize] = op.input.f == Function::Acquire && !is_refusal(&op);
-        let (called, _) = spans[number];
-        let new_time = (expires_at <= called).then_some(expires_at);
-        moved.push(MovedCall { op, new_time });
-    }
-
-    // A hold that was never released gets a release of unknown outcome at its expiry.
-    let used_indices: FxHashSet<u64> = all.iter().map(|op| op.call.index).collect();
-    let unused_indices = (0..).filter(|index| !used_indices.contains(index));
-    for (hold, index) in (0..all.len())
-        .filter(|&hold| is_unreleased[hold])
-        .zip(unused_indices)
-    {
-        let mut release = moved[hold].op.clone();
-        open(&mut release);
-        release.input.f = Function::Release;
-        release.call.index = index;
-        moved.push(MovedCall {
-            op: release,
-            new_time: Some(expiry(hold)),
-        });
-    }
-
-    Ok(retimed(moved, &spans))
+    Ok(retimed(lock.with_releases_by_expiry(), &lock.spans))
 }
 
-/// Takes the renewals out of a lock's history, since the mutex model has none. Returns the other
-/// operations, and when each hold was last renewed, by the index of its acquire.
+/// The acquires and releases of a lock, with the times that decide when each lease expires.
+struct LeasedLockHistory<'a> {
+    operations: &'a [Recorded],
+    spans: Vec<Span>,
+    /// When each lease was last renewed, by the call index of its acquire.
+    last_renewals: FxHashMap<u64, Moment>,
+    lease: Duration,
+}
+
+impl LeasedLockHistory<'_> {
+    /// The earliest moment at which the lease from `acquire` may expire.
+    fn expiry(&self, acquire: usize) -> Moment {
+        let (acquired, _) = self.spans[acquire];
+        let renewed = self.last_renewals.get(&self.operations[acquire].call.index);
+        let start = renewed.copied().unwrap_or(acquired);
+        start.saturating_add(nanoseconds(self.lease))
+    }
+
+    /// Copies the operations so that each acquire has a release that is called by its expiry.
+    fn with_releases_by_expiry(&self) -> Vec<MovedCall> {
+        let mut is_unreleased = vec![false; self.operations.len()];
+        let mut calls = Vec::with_capacity(self.operations.len());
+        for (number, acquire) in matching_acquires(self.operations).into_iter().enumerate() {
+            // Give each acquire and its release a process of their own.
+            let mut op = self.operations[number].clone();
+            op.process = acquire.into();
+            is_unreleased[acquire as usize] = op.input.f == Function::Acquire && !is_refusal(&op);
+
+            // Move a late release back, because the lock may be free from the expiry on.
+            let expiry = self.expiry(acquire as usize);
+            let (called, _) = self.spans[number];
+            let new_time = (expiry <= called).then_some(expiry);
+            calls.push(MovedCall { op, new_time });
+        }
+        self.add_missing_releases(&mut calls, &is_unreleased);
+        calls
+    }
+
+    /// Adds a release of unknown outcome at the expiry of each acquire that was never released.
+    fn add_missing_releases(&self, calls: &mut Vec<MovedCall>, is_unreleased: &[bool]) {
+        let used_indices: FxHashSet<u64> = self.operations.iter().map(|op| op.call.index).collect();
+        let unused_indices = (0..).filter(|index| !used_indices.contains(index));
+        let unreleased = (0..self.operations.len()).filter(|&acquire| is_unreleased[acquire]);
+        for (acquire, index) in unreleased.zip(unused_indices) {
+            let mut release = calls[acquire].op.clone();
+            open(&mut release);
+            release.input.f = Function::Release;
+            release.call.index = index;
+            calls.push(MovedCall {
+                op: release,
+                new_time: Some(self.expiry(acquire)),
+            });
+        }
+    }
+}
+
+/// Removes the lease renewals from a lock's history, so that it can be checked as a plain mutex.
+///
+/// Also returns when each lease was last renewed, keyed by the call index of its acquire.
 fn without_renewals(
     history: &RecordedHistory,
     spans: &[Span],
@@ -227,40 +269,42 @@ fn without_renewals(
         return (history.clone(), last_renewals);
     }
 
-    let mut remaining: Vec<Recorded> = Vec::new();
-    for ((number, op), hold) in all.iter().enumerate().zip(matching_acquires(all)) {
+    let acquires = matching_acquires(all);
+    let mut kept = Vec::new();
+    for (number, op) in all.iter().enumerate() {
+        let acquire = acquires[number] as usize;
+        let holds_lock = acquire != number;
         if !is_renewal(op) {
-            remaining.push(op.clone());
-            continue;
-        }
-        if !has_renewed(op) {
-            continue;
-        }
-
-        // A renewal that succeeded without a hold is a violation. A release in its place is just as
-        // impossible, and so preserves that.
-        let has_hold = hold as usize != number;
-        if !has_hold {
-            let mut release = op.clone();
-            release.input.f = Function::Release;
-            remaining.push(release);
-            continue;
-        }
-
-        let acquire = &all[hold as usize];
-        let (called, _) = spans[number];
-        last_renewals.insert(acquire.call.index, called);
-
-        // The renewal shows that its acquire had been granted by then.
-        let acquire_index = remaining.partition_point(|other| other.called < acquire.called);
-        let kept_acquire = &mut remaining[acquire_index];
-        if kept_acquire.outcome == Outcome::Unknown {
-            kept_acquire.outcome = Outcome::Completed(Answer::default());
-            kept_acquire.returned = op.returned;
-            kept_acquire.end = op.end;
+            kept.push(op.clone());
+        } else if has_renewed(op) && holds_lock {
+            let (renewed_at, _) = spans[number];
+            last_renewals.insert(all[acquire].call.index, renewed_at);
+            mark_acquire_as_granted(&mut kept, &all[acquire], op);
+        } else if has_renewed(op) {
+            // Renewing without the lock is a violation. Keep it as an equally impossible release.
+            kept.push(to_release(op));
         }
     }
-    (excerpt(remaining), last_renewals)
+    (excerpt(kept), last_renewals)
+}
+
+/// A copy of `op` that calls `release` instead.
+fn to_release(op: &Recorded) -> Recorded {
+    let mut release = op.clone();
+    release.input.f = Function::Release;
+    release
+}
+
+/// Completes the copy of `acquire` in `operations` if its outcome is unknown, since a successful
+/// `renewal` shows that it had been granted by then.
+fn mark_acquire_as_granted(operations: &mut [Recorded], acquire: &Recorded, renewal: &Recorded) {
+    let index = operations.partition_point(|other| other.called < acquire.called);
+    let copy = &mut operations[index];
+    if copy.outcome == Outcome::Unknown {
+        copy.outcome = Outcome::Completed(Answer::default());
+        copy.returned = renewal.returned;
+        copy.end = renewal.end;
+    }
 }
 
 /// A lock's history without the processes that use it again after an unknown outcome, whose
@@ -323,35 +367,41 @@ fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
     History::from_operations(operations)
 }
 
-/// Lists the calls and returns of the operations, sorted by time. A call that was moved has its new
-/// time, and every other event the one that `spans` records.
-fn sorted_events(moved: &[MovedCall], spans: &[Span]) -> Vec<RetimedEvent> {
+/// Lists the calls and returns of the operations, sorted by time. `spans` has the recorded times.
+fn sorted_events(operations: &[MovedCall], spans: &[Span]) -> Vec<RetimedEvent> {
     let mut events = Vec::new();
-    for (number, MovedCall { op, new_time }) in moved.iter().enumerate() {
-        let (moment, recorded_position) = match *new_time {
-            Some(moment) => (moment, None),
-            None => {
-                let (called, _) = spans[number];
-                (called, Some(op.called))
-            }
-        };
-        events.push(RetimedEvent {
-            moment,
-            recorded_position,
-            is_return: false,
-            number,
-        });
-        if answer(op).is_some()
-            && let (_, Some(moment)) = spans[number]
-        {
-            events.push(RetimedEvent {
-                moment,
-                recorded_position: op.returned,
-                is_return: true,
-                number,
-            });
-        }
+    for (number, operation) in operations.iter().enumerate() {
+        events.push(operation.call_event(number, spans));
+        events.extend(operation.return_event(number, spans));
     }
     events.order_by_key(|&event| event);
     events
+}
+
+impl MovedCall {
+    /// The call of this operation: at its new time if it was moved, or else as recorded.
+    fn call_event(&self, number: usize, spans: &[Span]) -> RetimedEvent {
+        let moment = self.new_time.unwrap_or_else(|| {
+            let (called, _) = spans[number];
+            called
+        });
+        RetimedEvent {
+            moment,
+            recorded_position: self.new_time.is_none().then_some(self.op.called),
+            is_return: false,
+            number,
+        }
+    }
+
+    /// The return of this operation, or `None` if it got no answer.
+    fn return_event(&self, number: usize, spans: &[Span]) -> Option<RetimedEvent> {
+        answer(&self.op)?;
+        let (_, returned) = spans[number];
+        Some(RetimedEvent {
+            moment: returned?,
+            recorded_position: self.op.returned,
+            is_return: true,
+            number,
+        })
+    }
 }

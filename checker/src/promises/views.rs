@@ -37,36 +37,21 @@ const FEW_SOURCES: usize = 8;
 /// whatever came before them.
 type ViewReplay<'a> = Box<dyn Fn(&[u32], bool, u32) -> bool + 'a>;
 
-/// Decides a promise by finding a view for each operation: the updates that it sees, which must
-/// give its answer. The search starts from a likely `order` of all operations, and repairs one
-/// wrong answer after another.
+/// Checks a weak consistency guarantee, such as causal consistency, by searching for a view for
+/// each operation: the updates that it saw, which must produce its answer.
 ///
-/// A session guarantee takes the operations of one key. Sequential consistency keeps the order of
-/// `pairs` instead of the sessions, if they are given.
+/// The search starts from `likely_order`. For a session guarantee, `all` must be on one key. For
+/// sequential consistency, the ordering constraints in `pairs`, if given, replace session order.
 pub(super) fn decide(
     attempt: &Attempt<'_>,
     promise: Promise,
     all: &[Recorded],
-    order: &[u32],
+    likely_order: &[u32],
     pairs: Option<&[Pair]>,
 ) -> Result<(), Failure> {
-    let mut facts = facts(attempt, all, &|_| true)?;
-    // Under a session guarantee, an update that returns no result puts no condition on what it saw.
-    for (op, facts) in all.iter().zip(&mut facts) {
-        if !spans_keys(promise) && answer(op) == Some(&Answer::default()) {
-            facts.needs = Box::default();
-        }
-    }
-    let rules = PromiseRules {
-        promise,
-        all,
-        facts,
-    };
-    let order = rules.with_sources_first(order);
-    let has_answer_to_check = |&op: &u32| {
-        answer(&all[op as usize]).is_some() && !rules.facts[op as usize].needs.is_empty()
-    };
-    let to_check: Vec<u32> = order.iter().copied().filter(has_answer_to_check).collect();
+    let rules = derive_rules(attempt, promise, all)?;
+    let order = rules.with_sources_first(likely_order);
+    let to_check = operations_to_check(&rules, &order);
     let mut search = ViewSearch {
         graph: rules.graph(attempt, order, pairs),
         replay: for_object!(attempt.model, B => replay::<B>(attempt.initial, all)?),
@@ -75,78 +60,132 @@ pub(super) fn decide(
         has_wrong_answers: true,
     };
 
-    // If a register's values repeat, a read has too many possible writers to guess among. A search
-    // that interleaves the sessions may find an order sooner.
-    let has_sessions = promise == Promise::Sequential && pairs.is_none();
-    if has_sessions
-        && attempt.model.contents() == Contents::Value
-        && search.finds_interleaving(&to_check)?
-    {
+    // Try interleaving the sessions first, because a read of a register whose values repeat has
+    // too many possible writers to guess among.
+    let can_interleave = promise == Promise::Sequential && pairs.is_none();
+    let is_register = attempt.model.contents() == Contents::Value;
+    if can_interleave && is_register && search.finds_interleaving(&to_check)? {
         return Ok(());
     }
 
-    // The forced repairs find most violations, so they all come before the first guess.
-    for may_guess in [false, true] {
-        while search.has_wrong_answers {
-            let has_changed = search.repair_all(&to_check, may_guess)?;
-            if !has_changed {
-                break;
-            }
-        }
-    }
+    search.repair_until_stable(&to_check)?;
     Ok(search.verify()?)
 }
 
-/// Makes the function that tests a view on the model `B`: whether the updates in `view`, applied in
-/// order, give the answer of `op`. Unless `is_whole_view`, they are only the end of the view, and
-/// must give the answer whatever came before them.
+/// Works out what each operation must have seen to give its answer under `promise`.
+fn derive_rules<'a>(
+    attempt: &Attempt<'_>,
+    promise: Promise,
+    all: &'a [Recorded],
+) -> Result<PromiseRules<'a>, Failure> {
+    let mut facts = facts(attempt, all, &|_| true)?;
+    // Under a session guarantee, an update that returns no result puts no condition on what it saw.
+    for (op, op_facts) in all.iter().zip(&mut facts) {
+        if !spans_keys(promise) && answer(op) == Some(&Answer::default()) {
+            op_facts.needs = Box::default();
+        }
+    }
+    Ok(PromiseRules {
+        promise,
+        all,
+        facts,
+    })
+}
+
+/// The operations in `order` that have an answer which depends on what they saw.
+fn operations_to_check(rules: &PromiseRules<'_>, order: &[u32]) -> Vec<u32> {
+    order
+        .iter()
+        .copied()
+        .filter(|&op| answer(&rules.all[op as usize]).is_some())
+        .filter(|&op| !rules.facts[op as usize].needs.is_empty())
+        .collect()
+}
+
+/// Makes the function that tests, on the model `B`, whether a list of updates produces the answer
+/// of an operation. Fails if an operation cannot be decoded.
 fn replay<'a, B: Decode>(
     initial: Option<&Value>,
     all: &'a [Recorded],
 ) -> Result<ViewReplay<'a>, String> {
-    let object = B::starting_as(initial)?;
-    // The effect of an operation is its call, without regard to its answer.
-    let decode_effect = |op: &Recorded| B::decode_call(op.process, &blind(op).input);
+    let replayer = ViewReplayer::new(B::starting_as(initial)?, all)?;
+    Ok(Box::new(move |view, is_whole_view, op| {
+        replayer.gives_answer(view, is_whole_view, op)
+    }))
+}
 
-    // Only effects that accumulate are cached. A replay may need many of them, but only one write
-    // and one answer.
-    let mut cached_effects = Vec::with_capacity(all.len());
-    for op in all {
-        decode_visible::<B>(op)?;
-        let effect = decode_effect(op)?;
-        let accumulates = !object.overwrites(&effect, None) && !object.is_pure(&effect, None);
-        cached_effects.push(accumulates.then(|| Box::new(effect)));
+/// Applies the updates of a history to the model `B`.
+struct ViewReplayer<'a, B: Decode> {
+    model: B,
+    all: &'a [Recorded],
+    /// The decoded effects that accumulate, such as appends, by operation. A replay may need many
+    /// of these, but only one write and one answer.
+    cached_effects: Vec<Option<Box<B::Input>>>,
+}
+
+impl<'a, B: Decode> ViewReplayer<'a, B> {
+    /// Checks that every operation can be decoded, and fills the cache.
+    fn new(model: B, all: &'a [Recorded]) -> Result<Self, String> {
+        let mut cached_effects = Vec::with_capacity(all.len());
+        for op in all {
+            decode_visible::<B>(op)?;
+            let effect = Self::decode_effect(op)?;
+            let accumulates = !model.overwrites(&effect, None) && !model.is_pure(&effect, None);
+            cached_effects.push(accumulates.then(|| Box::new(effect)));
+        }
+        Ok(ViewReplayer {
+            model,
+            all,
+            cached_effects,
+        })
     }
 
-    Ok(Box::new(move |view, is_whole_view, op| {
-        let effect = |update: u32| match &cached_effects[update as usize] {
+    /// Decodes the call of `op`, without regard to its answer.
+    fn decode_effect(op: &Recorded) -> Result<B::Input, String> {
+        B::decode_call(op.process, &blind(op).input)
+    }
+
+    /// The effect of `update`, from the cache if it is there.
+    fn effect(&self, update: u32) -> Option<Cow<'_, B::Input>> {
+        match &self.cached_effects[update as usize] {
             Some(effect) => Some(Cow::Borrowed(&**effect)),
-            None => decode_effect(&all[update as usize]).ok().map(Cow::Owned),
-        };
-
-        // The replay starts at the last overwrite. Without one, it needs the whole view.
-        let last_overwrite = view.iter().rposition(|&update| {
-            effect(update).is_some_and(|effect| object.overwrites(&effect, None))
-        });
-        let Ok((input, output)) = &decode_visible::<B>(&all[op as usize]) else {
-            return false;
-        };
-        if !is_whole_view && last_overwrite.is_none() && !object.overwrites(input, output.as_ref())
-        {
-            return false;
+            None => Self::decode_effect(&self.all[update as usize])
+                .ok()
+                .map(Cow::Owned),
         }
+    }
 
-        let mut state = object.init();
-        for &update in &view[last_overwrite.unwrap_or(0)..] {
-            let Some(effect) = effect(update) else {
+    /// Whether `update` replaces the whole state.
+    fn overwrites(&self, update: u32) -> bool {
+        self.effect(update)
+            .is_some_and(|effect| self.model.overwrites(&effect, None))
+    }
+
+    /// Whether applying `updates` in order produces the answer of `op`. Unless `is_whole_view`,
+    /// they must do so whatever came before them.
+    fn gives_answer(&self, updates: &[u32], is_whole_view: bool, op: u32) -> bool {
+        let Ok((input, output)) = &decode_visible::<B>(&self.all[op as usize]) else {
+            return false;
+        };
+
+        // Start at the last overwrite, because it erases all that came before.
+        let relevant_updates = match updates.iter().rposition(|&update| self.overwrites(update)) {
+            Some(last_overwrite) => &updates[last_overwrite..],
+            None if is_whole_view || self.model.overwrites(input, output.as_ref()) => updates,
+            None => return false,
+        };
+
+        let mut state = self.model.init();
+        for &update in relevant_updates {
+            let Some(effect) = self.effect(update) else {
                 return false;
             };
-            if !object.advance(&mut state, &effect, None) {
+            if !self.model.advance(&mut state, &effect, None) {
                 return false;
             }
         }
-        object.advance(&mut state, input, output.as_ref())
-    }))
+        self.model.advance(&mut state, input, output.as_ref())
+    }
 }
 
 /// A compare-and-set of unknown outcome has matched if it is visible.
@@ -257,74 +296,39 @@ impl ViewSearch<'_> {
         Ok(step)
     }
 
-    /// Checks whether the updates that `op` sees now give its answer, and returns the ways to
-    /// repair each mismatch. The result has no clause if the answer is right.
-    ///
-    /// If the answer rests on a compare-and-set of unknown outcome, that must have matched too, so
-    /// it is examined next.
-    fn find_repairs(&mut self, mut op: u32) -> ViewRepairs {
-        let mut hide_the_cas = Clause::default();
-        loop {
-            let sight = Sight::of(&self.rules, &mut self.graph, op);
-            // On a key that only grows, the operation may not see one that found a larger value.
-            if let Some(repairs) = sight.repairs_for_shrunk_value() {
-                return ViewRepairs {
-                    clauses: vec![sight.clause(repairs, &hide_the_cas)],
-                    likely_edges: Vec::new(),
-                };
-            }
-
-            // Gather the repairs for each need that is not met, and the write that the answer rests
-            // on.
-            let mut mismatches = Vec::new();
-            let mut likely_edges = Vec::new();
-            let mut source_write = None;
-            let function = |op: u32| &self.rules.all[op as usize].input.f;
-            for need in &self.rules.facts[op as usize].needs {
-                match &**need {
-                    Need::Ending(ending) => {
-                        mismatches.extend(sight.repairs_for_ending(ending));
-                        source_write = sight.last_seen_base(ending);
-                    }
-                    Need::Sum(sum) => {
-                        if let Some(repairs) = sight.repairs_for_sum(sum) {
-                            likely_edges = sight.likely_edges_for_sum(sum);
-                            mismatches.push(repairs);
-                        }
-                    }
-                    Need::Replay => {
-                        let view = sight.seen_updates();
-                        let is_right = (self.replay)(&view, true, op);
-                        if !is_right {
-                            mismatches.push(sight.all_repairs());
-                        }
-                        source_write = view.into_iter().rfind(|&update| {
-                            !matches!(function(update), Function::Append | Function::Add)
-                        });
-                    }
+    /// Repairs the views of `operations` until all answers are right or nothing changes any more.
+    fn repair_until_stable(&mut self, operations: &[u32]) -> Result<(), Failure> {
+        // The forced repairs find most violations, so they all come before the first guess.
+        for may_guess in [false, true] {
+            while self.has_wrong_answers {
+                let has_changed = self.repair_all(operations, may_guess)?;
+                if !has_changed {
+                    break;
                 }
             }
+        }
+        Ok(())
+    }
 
-            // Go on with an unknown compare-and-set behind a right answer. Hiding it from this
-            // operation is one more way to repair its flaws.
-            if mismatches.is_empty()
-                && let Some(cas) = source_write
-                && *function(cas) == Function::Cas
-                && answer(&self.rules.all[cas as usize]).is_none()
+    /// Lists the ways to change which updates `op` sees, so that they produce its recorded answer.
+    /// The result is empty if they already do.
+    fn find_repairs(&mut self, mut op: u32) -> ViewRepairs {
+        let mut fallback = Clause::default();
+        loop {
+            let view = Sight::of(&self.rules, &mut self.graph, op);
+            let comparison = compare_with_answer(&self.rules, &self.replay, &view, op);
+
+            // If the answer relies on a compare-and-set of unknown outcome, that must have matched,
+            // so examine it next. Should it be beyond repair, `op` can still stop seeing it.
+            if comparison.mismatches.is_empty()
+                && let Some(write) = comparison.source_write
+                && is_unanswered_cas(&self.rules.all[write as usize])
             {
-                hide_the_cas = sight.clause(vec![Repair::Hide(cas)], &hide_the_cas);
-                op = cas;
-                continue;
+                fallback = view.clause(vec![Repair::Hide(write)], &fallback);
+                op = write;
+            } else {
+                return comparison.into_repairs(&view, &fallback);
             }
-
-            let clauses = mismatches
-                .into_iter()
-                .map(|repairs| sight.clause(repairs, &hide_the_cas))
-                .collect();
-            return ViewRepairs {
-                clauses,
-                likely_edges,
-            };
         }
     }
 
@@ -352,4 +356,87 @@ impl ViewSearch<'_> {
         }
         Ok(())
     }
+}
+
+/// The result of comparing the updates that an operation sees with its answer.
+#[derive(Default)]
+struct ViewComparison {
+    /// For each mismatch, the alternative ways to repair it.
+    mismatches: Vec<Vec<Repair>>,
+    /// For a wrong sum, the edges that are likely to make it right at once.
+    likely_edges: Vec<ViewEdge>,
+    /// The write that the answer is based on.
+    source_write: Option<u32>,
+}
+
+impl ViewComparison {
+    /// Turns each mismatch into a choice of edges, which ends with those of `fallback`.
+    fn into_repairs(self, view: &Sight<'_>, fallback: &Clause) -> ViewRepairs {
+        let clauses = self
+            .mismatches
+            .into_iter()
+            .map(|repairs| view.clause(repairs, fallback))
+            .collect();
+        ViewRepairs {
+            clauses,
+            likely_edges: self.likely_edges,
+        }
+    }
+}
+
+/// Checks whether the updates that `op` sees (its `view`) produce its recorded answer, and collects
+/// the possible repairs for each mismatch.
+fn compare_with_answer(
+    rules: &PromiseRules<'_>,
+    replay: &ViewReplay<'_>,
+    view: &Sight<'_>,
+    op: u32,
+) -> ViewComparison {
+    let mut result = ViewComparison::default();
+
+    // A value that can only grow must not be smaller than an earlier operation found it.
+    if let Some(repairs) = view.repairs_for_shrunk_value() {
+        result.mismatches.push(repairs);
+        return result;
+    }
+
+    for requirement in &rules.facts[op as usize].needs {
+        match &**requirement {
+            // The answer tells which updates came last, as a read of a register does.
+            Need::Ending(ending) => {
+                result.mismatches.extend(view.repairs_for_ending(ending));
+                result.source_write = view.last_seen_base(ending);
+            }
+            // The answer tells what the updates add up to, as a read of a counter does.
+            Need::Sum(sum) => {
+                if let Some(repairs) = view.repairs_for_sum(sum) {
+                    result.likely_edges = view.likely_edges_for_sum(sum);
+                    result.mismatches.push(repairs);
+                }
+            }
+            // There is no shortcut, so run the updates and compare the outcome.
+            Need::Replay => {
+                let updates = view.seen_updates();
+                let is_whole_view = true;
+                if !replay(&updates, is_whole_view, op) {
+                    result.mismatches.push(view.all_repairs());
+                }
+                result.source_write = last_write(rules.all, &updates);
+            }
+        }
+    }
+    result
+}
+
+/// The last of `updates` that does not merely append or add to the value.
+fn last_write(all: &[Recorded], updates: &[u32]) -> Option<u32> {
+    updates.iter().copied().rfind(|&update| {
+        let function = &all[update as usize].input.f;
+        !matches!(function, Function::Append | Function::Add)
+    })
+}
+
+/// Whether `op` is a compare-and-set of unknown outcome.
+fn is_unanswered_cas(op: &Recorded) -> bool {
+    op.input.f == Function::Cas && answer(op).is_none()
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_core::{Function, Promise, RecordedHistory, Value};
+use testimony_core::{Function, Origin, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, MissedOperation, by_key};
 use super::cycle;
@@ -82,59 +82,15 @@ pub fn meaning(promise: Promise) -> String {
     format!("The promise \"{promise}\" says that {demand}.")
 }
 
-/// Puts a `shrunk` history that breaks the promise into words: a headline, what each process did,
-/// and what the promise demands. The sentences describe the operations as `original` recorded them,
-/// since shrinking strips answers.
+/// Builds the failure report for a violation of `promise`, which was `shrunk` from `original`.
 pub(super) fn counterexample(
     attempt: &Attempt<'_>,
     promise: Promise,
     shrunk: BrokenPromise,
     original: &RecordedHistory,
 ) -> Counterexample {
-    let BrokenPromise {
-        history,
-        core,
-        suspects,
-    } = shrunk;
-    let all = history.operations();
-    let model = attempt.model;
-
-    let facts = facts(&attempt.within(u64::MAX), all, &|_| true).unwrap_or_default();
-    let cycle = match suspects.headline {
-        Some(_) => None,
-        None => cycle::shortest(promise, all, &facts),
-    };
-    let words = Words::of_original(
-        for_object!(model, B => B::wording(model)),
-        &history,
-        original,
-    );
-
-    let missed = suspects.missed;
-    let named = operations_to_name(all, core, missed, cycle.as_deref().unwrap_or_default());
-
-    // Take the most specific headline that applies.
-    let impossible_swap = impossible_swap_headline(attempt, &words, &facts, &named);
-    let depends_on_promise = impossible_swap.is_none();
-    let headline = suspects
-        .headline
-        .or(impossible_swap)
-        .or_else(|| lease_headline(promise, &words, &named))
-        .or_else(|| cycle_headline(cycle.as_deref()?, all, &words))
-        .unwrap_or_else(|| fallback_headline(promise, &words, &named, missed));
-    let mut sentences = sentences_by_process(all, &words, &named);
-    sentences.push(if depends_on_promise {
-        meaning(promise)
-    } else {
-        "No promise allows an answer that no update can have caused.".to_owned()
-    });
-
-    let marked = named.iter().map(|&op| all[op].call.index).collect();
-    let key = if by_key(all).len() == 1 {
-        key_of(&all[0].input)
-    } else {
-        None
-    };
+    let explanation = explain_violation(attempt, promise, &shrunk, original);
+    let key = only_key(shrunk.history.operations());
     let original_operations = original
         .operations()
         .iter()
@@ -145,26 +101,95 @@ pub(super) fn counterexample(
         key,
         notes: Vec::new(),
         confirmed_by: ConfirmedBy::SecondCheck,
-        explanation: Explanation {
-            headline,
-            sentences,
-            marked,
-            cycle,
-            ..Explanation::default()
-        },
-        operations: history,
+        explanation,
+        operations: shrunk.history,
     }
+}
+
+/// The key of the operations, if they all have the same one.
+fn only_key(operations: &[Recorded]) -> Option<Value> {
+    if by_key(operations).len() == 1 {
+        key_of(&operations[0].input)
+    } else {
+        None
+    }
+}
+
+/// Explains a consistency violation to the user: a headline, what each process did, and the rule
+/// that this breaks.
+fn explain_violation(
+    attempt: &Attempt<'_>,
+    promise: Promise,
+    shrunk: &BrokenPromise,
+    original: &RecordedHistory,
+) -> Explanation {
+    let operations = shrunk.history.operations();
+    let suspects = &shrunk.suspects;
+
+    // Look for a dependency cycle to blame, unless the checker has already named the cause.
+    let dependencies = all_dependencies(attempt, operations);
+    let cycle = match suspects.headline {
+        Some(_) => None,
+        None => cycle::shortest(promise, operations, &dependencies),
+    };
+    let cycle_edges = cycle.as_deref().unwrap_or_default();
+    let mentioned = operations_to_name(operations, &shrunk.core, suspects.missed, cycle_edges);
+
+    // Quote the operations from the original history, because shrinking strips answers.
+    let words = words_for_model(attempt, &shrunk.history, original);
+
+    // An impossible compare-and-set is a bug under any promise, so it has a rule of its own.
+    let impossible_swap = impossible_swap_headline(attempt, &words, &dependencies, &mentioned);
+    let broken_rule = match impossible_swap {
+        Some(_) => "No promise allows an answer that no update can have caused.".to_owned(),
+        None => meaning(promise),
+    };
+
+    // Take the most specific headline that applies.
+    let headline = suspects
+        .headline
+        .clone()
+        .or(impossible_swap)
+        .or_else(|| lease_headline(promise, &words, &mentioned))
+        .or_else(|| cycle_headline(cycle.as_deref()?, operations, &words))
+        .unwrap_or_else(|| fallback_headline(promise, &words, &mentioned, suspects.missed));
+
+    let mut sentences = sentences_by_process(operations, &words, &mentioned);
+    sentences.push(broken_rule);
+    let highlighted = mentioned.iter().map(|&op| operations[op].call.index);
+    Explanation {
+        headline,
+        sentences,
+        marked: highlighted.collect(),
+        cycle,
+        ..Explanation::default()
+    }
+}
+
+/// Finds the updates that each answer may depend on. The list is empty if that fails.
+fn all_dependencies(attempt: &Attempt<'_>, operations: &[Recorded]) -> Vec<OperationFacts> {
+    facts(&attempt.within(u64::MAX), operations, &|_| true).unwrap_or_default()
+}
+
+/// Prepares to describe the operations of `shrunk` as `original` has them, in the model's terms.
+fn words_for_model<'a>(
+    attempt: &Attempt<'_>,
+    shrunk: &'a RecordedHistory,
+    original: &'a RecordedHistory,
+) -> Words<'a> {
+    let model = attempt.model;
+    Words::of_original(for_object!(model, B => B::wording(model)), shrunk, original)
 }
 
 /// Chooses the operations that the sentences name: all of a short history, or else the last ones of
 /// its `core`. Those of a miss or a cycle are always among them.
 fn operations_to_name(
     all: &[Recorded],
-    core: Vec<u64>,
+    core: &[u64],
     missed: Option<MissedOperation>,
     cycle: &[CycleEdge],
 ) -> Vec<usize> {
-    let core = sorted_once(core);
+    let core = sorted_once(core.iter().copied());
     let mut chosen: Vec<usize> = (0..all.len())
         .rev()
         .filter(|&op| all.len() <= FEW || core.binary_search(&all[op].call.index).is_ok())
@@ -216,55 +241,57 @@ fn cycle_headline(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> O
     })
 }
 
-/// The headline for an answer that rests on a compare-and-set of unknown outcome which cannot have
-/// matched: a read of 2, say, where only a swap from 1 to 2 writes it and the value was never 1.
-/// `None` if none of the `named` operations has such an answer.
+/// The headline for an answer that only an impossible compare-and-set explains: a read of 2, say,
+/// where only a swap from 1 to 2 writes it and the value was never 1.
+///
+/// Returns `None` if none of the `named` operations has such an answer.
 fn impossible_swap_headline(
     attempt: &Attempt<'_>,
     words: &Words<'_>,
     excerpt_facts: &[OperationFacts],
     named: &[usize],
 ) -> Option<String> {
-    // Find an answer whose only source is itself impossible.
-    let (op, cas) = named
+    let (reader, writer) = named
         .iter()
-        .find_map(|&op| match excerpt_facts.get(op)?.sources()[..] {
-            [only] if excerpt_facts[only as usize].is_impossible() => Some((op, only as usize)),
-            _ => None,
-        })?;
-    let cas_operation = words.relaxed(cas);
-    if cas_operation.input.f != Function::Cas {
+        .find_map(|&op| Some((op, impossible_only_source(excerpt_facts, op)?)))?;
+    let swap = words.relaxed(writer);
+    if swap.input.f != Function::Cas {
         return None;
     }
-    let expected = items(cas_operation.input.value.as_ref()?).first()?;
+    let expected = items(swap.input.value.as_ref()?).first()?;
 
-    // The excerpt lacks the writes that came too late, so only the whole history tells whether the
-    // expected value was ever written.
-    let whole_history = words.original();
-    let cas_in_whole = whole_history
-        .iter()
-        .position(|other| other.call.index == cas_operation.call.index)?;
-    let whole_facts = facts(&attempt.within(u64::MAX), whole_history, &|other| {
-        other as usize == cas_in_whole
-    })
-    .ok()?;
-    let when = if whole_facts[cas_in_whole].is_impossible() {
-        "never"
-    } else {
-        "not yet"
-    };
-
+    // Consult the whole history, because the excerpt lacks the writes that came too late.
+    let never_written = is_impossible_in(attempt, words.original(), swap)?;
+    let when = if never_written { "never" } else { "not yet" };
     Some(format!(
         "{}, which only {} can have written, but {} was {when} {}",
-        words.deed(op),
-        words.doing(cas),
-        words.it(cas),
+        words.deed(reader),
+        words.doing(writer),
+        words.it(writer),
         short(expected)
     ))
 }
 
-/// The headline for two grants of a lock: a token did not increase, or a lease had not expired.
-/// `None` unless the `named` operations have exactly two acquires, which show one of these.
+/// The only update that can explain the answer of `op`, if that update is itself impossible.
+fn impossible_only_source(facts: &[OperationFacts], op: usize) -> Option<usize> {
+    match facts.get(op)?.sources()[..] {
+        [only] if facts[only as usize].is_impossible() => Some(only as usize),
+        _ => None,
+    }
+}
+
+/// Whether nothing in `history` provides the value that `op` needs; `None` if that is not known.
+fn is_impossible_in(attempt: &Attempt<'_>, history: &[Recorded], op: &Recorded) -> Option<bool> {
+    let position = history
+        .iter()
+        .position(|other| other.call.index == op.call.index)?;
+    let is_wanted = |other: u32| other as usize == position;
+    let history_facts = facts(&attempt.within(u64::MAX), history, &is_wanted).ok()?;
+    Some(history_facts[position].is_impossible())
+}
+
+/// The headline for two conflicting grants of a lock: the fencing token did not increase, or the
+/// leases overlapped. Returns `None` unless the `named` operations have exactly two such acquires.
 fn lease_headline(promise: Promise, words: &Words<'_>, named: &[usize]) -> Option<String> {
     let Promise::Lease(lease) = promise else {
         return None;
@@ -272,39 +299,46 @@ fn lease_headline(promise: Promise, words: &Words<'_>, named: &[usize]) -> Optio
     let [first, second] = acquires(words, named)[..] else {
         return None;
     };
-    let [earlier, later] = [first, second].map(|op| words.relaxed(op));
-    if is_refusal(earlier) || is_refusal(later) {
+    if is_refusal(words.relaxed(first)) || is_refusal(words.relaxed(second)) {
         return None;
     }
 
-    // Overlapping grants may get their tokens in either order, but never the same one.
-    if let (Some(Value::Int(first_token)), Some(Value::Int(second_token))) =
-        (result(earlier), result(later))
-        && (second_token == first_token
-            || second_token < first_token && words.ends_before(earlier, later))
-    {
+    if token_failed_to_increase(words, words.relaxed(first), words.relaxed(second)) {
         let first_grant = words.deed(first);
-        let returned = words.returned(first);
+        let first_time = words.returned(first);
+        let second_grant = words.deed_at(second);
         return Some(format!(
-            "{}, but {first_grant} {returned}: the token did not increase",
-            words.deed_at(second)
+            "{second_grant}, but {first_grant} {first_time}: the token did not increase"
         ));
     }
 
-    // Only a renewal shows that an acquire of unknown outcome was granted.
-    let proof_of_grant = |acquire: usize| {
-        let recorded = words.relaxed(acquire);
-        if recorded.returned.is_some() {
-            return Some(acquire);
-        }
-        named.iter().copied().find(|&op| {
-            let renewal = words.relaxed(op);
-            op > acquire && renewal.process == recorded.process && has_renewed(renewal)
-        })
+    let one = proof_of_grant(words, named, first)?;
+    let other = proof_of_grant(words, named, second)?;
+    takeover_headline(lease, words, named, one.min(other), one.max(other))
+}
+
+/// Whether two acquires got the same fencing token, or a strictly later one got a lower token.
+/// Overlapping acquires may get their tokens in either order.
+fn token_failed_to_increase(words: &Words<'_>, first: &Recorded, second: &Recorded) -> bool {
+    let Some(Value::Int(first_token)) = result(first) else {
+        return false;
     };
-    let one = proof_of_grant(first)?;
-    let other = proof_of_grant(second)?;
-    takeover_headline(lease, words, named, [one.min(other), one.max(other)])
+    let Some(Value::Int(second_token)) = result(second) else {
+        return false;
+    };
+    second_token == first_token || (second_token < first_token && words.ends_before(first, second))
+}
+
+/// The operation that shows that `acquire` was granted: itself if it returned, or else a renewal.
+fn proof_of_grant(words: &Words<'_>, named: &[usize], acquire: usize) -> Option<usize> {
+    let recorded = words.relaxed(acquire);
+    if recorded.returned.is_some() {
+        return Some(acquire);
+    }
+    named.iter().copied().find(|&op| {
+        let renewal = words.relaxed(op);
+        op > acquire && renewal.process == recorded.process && has_renewed(renewal)
+    })
 }
 
 fn acquires(words: &Words<'_>, named: &[usize]) -> Vec<usize> {
@@ -315,60 +349,104 @@ fn acquires(words: &Words<'_>, named: &[usize]) -> Vec<usize> {
         .collect()
 }
 
-/// The headline for a lock that passed from one process to another, as the operations `old_grant`
-/// and `new_grant` show. Either it was taken before the holder's lease expired, or the holder still
-/// renewed its lease afterwards. `None` if the `named` operations show neither.
+/// Writes the headline of a failure report for a leased lock that wrongly passed from one process
+/// (the holder) to another (the taker). Returns `None` if the `shown` operations prove no fault.
 fn takeover_headline(
     lease: Duration,
     words: &Words<'_>,
-    named: &[usize],
-    [old_grant, new_grant]: [usize; 2],
+    shown: &[usize],
+    old_grant: usize,
+    new_grant: usize,
 ) -> Option<String> {
-    let [hold, takeover] = [old_grant, new_grant].map(|op| words.relaxed(op));
-
-    let taken_by = takeover.returned?;
-
-    // The lease runs from the holder's last renewal before the takeover, or from its acquire.
-    let (late_renewals, timely_renewals): (Vec<&Recorded>, Vec<&Recorded>) = named
-        .iter()
-        .map(|&op| words.relaxed(op))
-        .filter(|op| op.process == hold.process && has_renewed(op))
-        .partition(|op| op.called > taken_by);
-    let mut expiry = timely_renewals.last().unwrap_or(&hold).call;
-    let lease_nanos = u64::try_from(lease.as_nanos()).ok()?;
-    expiry.time = Some(expiry.time?.checked_add(lease_nanos)?);
-
-    let release = named
-        .iter()
-        .filter(|&&op| op > old_grant)
-        .map(|&op| words.relaxed(op))
-        .find(|op| op.input.f == Function::Release && op.process == hold.process);
-    let is_released = release.is_some_and(|release| release.called <= taken_by);
-
+    let takeover = analyze_takeover(lease, words, shown, old_grant, new_grant)?;
     let taker = words.process(new_grant);
     let lock = words.it(new_grant);
     let holder = words.process(old_grant);
-    let had_it = words.moment(&takeover.end?);
-    if !is_released && takeover.end?.time < expiry.time {
+    let takeover_time = words.moment(&takeover.completed);
+
+    if !takeover.was_released && takeover.completed.time < takeover.old_expiry.time {
+        let expiry = words.moment(&takeover.old_expiry);
         return Some(format!(
-            "{taker} had {lock} by {had_it}, but the lease of {holder} lasted until {}, and \
-             {holder} had not released it",
-            words.moment(&expiry)
+            "{taker} had {lock} by {takeover_time}, but the lease of {holder} lasted until \
+             {expiry}, and {holder} had not released it"
         ));
     }
 
     // The takeover itself was allowed, but the old holder may not renew its lease after it.
-    if hold
-        .returned
-        .is_some_and(|returned| returned >= takeover.called)
-    {
-        return None;
-    }
-    let renewal = late_renewals.first()?;
+    let renewal_time = words.moment(&takeover.late_renewal?);
     Some(format!(
-        "{holder} renewed its lease of {lock} at {}, but {taker} had taken it over by {had_it}",
-        words.moment(&renewal.call)
+        "{holder} renewed its lease of {lock} at {renewal_time}, but {taker} had taken it over by \
+         {takeover_time}"
     ))
+}
+
+/// How a leased lock passed from one process to another.
+struct LockTakeover {
+    /// When the new holder learned that it had the lock.
+    completed: Origin,
+    /// When the lease of the old holder could expire.
+    old_expiry: Origin,
+    /// Whether the old holder had called a release before the takeover completed.
+    was_released: bool,
+    /// When the old holder first renewed a lease that it had certainly lost.
+    late_renewal: Option<Origin>,
+}
+
+/// Works out what the previous holder of a lock did around the moment at which it was granted to
+/// another process. Returns `None` if a time that this needs was not recorded.
+fn analyze_takeover(
+    lease: Duration,
+    words: &Words<'_>,
+    shown: &[usize],
+    old_grant: usize,
+    new_grant: usize,
+) -> Option<LockTakeover> {
+    let old = words.relaxed(old_grant);
+    let new = words.relaxed(new_grant);
+    let taken_at = new.returned?;
+    let release = next_release(words, shown, old_grant);
+
+    // The lease runs from the holder's last renewal before the takeover, or from its acquire.
+    let renewals = successful_renewals(words, shown, old.process);
+    let timely_renewal = renewals.iter().rfind(|op| op.called <= taken_at);
+    let lease_start = timely_renewal.map_or(old.call, |op| op.call);
+
+    // If the grants overlap, either may have come last, so a later renewal proves nothing.
+    let grants_overlap = old.returned.is_some_and(|returned| returned >= new.called);
+    let later_renewal = renewals.iter().find(|op| op.called > taken_at);
+
+    Some(LockTakeover {
+        completed: new.end?,
+        old_expiry: delayed_by(lease_start, lease)?,
+        was_released: release.is_some_and(|op| op.called <= taken_at),
+        late_renewal: later_renewal.filter(|_| !grants_overlap).map(|op| op.call),
+    })
+}
+
+/// The successful renewals of `process` among the `shown` operations.
+fn successful_renewals<'a>(words: &Words<'a>, shown: &[usize], process: u64) -> Vec<&'a Recorded> {
+    shown
+        .iter()
+        .map(|&op| words.relaxed(op))
+        .filter(|op| op.process == process && has_renewed(op))
+        .collect()
+}
+
+/// The first release after `grant` by the same process, among the `shown` operations.
+fn next_release<'a>(words: &Words<'a>, shown: &[usize], grant: usize) -> Option<&'a Recorded> {
+    let holder = words.relaxed(grant).process;
+    shown
+        .iter()
+        .filter(|&&op| op > grant)
+        .map(|&op| words.relaxed(op))
+        .find(|op| op.input.f == Function::Release && op.process == holder)
+}
+
+/// Adds `delay` to the time of `event`. Returns `None` if it has no time, or on overflow.
+fn delayed_by(mut event: Origin, delay: Duration) -> Option<Origin> {
+    let nanoseconds = u64::try_from(delay.as_nanos()).ok()?;
+    event.time = Some(event.time?.checked_add(nanoseconds)?);
+    Some(event)
 }
 
 /// The headline if no more specific one applies. It blames an operation that `missed` an update, or
@@ -379,27 +457,23 @@ fn fallback_headline(
     named: &[usize],
     missed: Option<MissedOperation>,
 ) -> String {
-    // Blame the operation that missed an update only if it is the last one shown. An earlier one
-    // may be wrong only given a later one.
+    // Blame only the last operation shown, because an earlier one may be right on its own.
     if let Some(miss) = missed
         && named.last() == Some(&(miss.observer as usize))
     {
-        return format!(
-            "{}, but had to come after {}",
-            words.deed(miss.observer as usize),
-            words.doing(miss.missed as usize)
-        );
+        let stale_answer = words.deed(miss.observer as usize);
+        let missed_update = words.doing(miss.missed as usize);
+        return format!("{stale_answer}, but had to come after {missed_update}");
     }
 
-    if let [only] = acquires(words, named)[..]
-        && is_refusal(words.relaxed(only))
+    if let [only_acquire] = acquires(words, named)[..]
+        && is_refusal(words.relaxed(only_acquire))
     {
-        return format!(
-            "{}, but no process can have held it then",
-            words.deed_at(only)
-        );
+        let refusal = words.deed_at(only_acquire);
+        return format!("{refusal}, but no process can have held it then");
     }
 
-    let deeds: Vec<String> = named.iter().map(|&op| words.deed_at(op)).collect();
-    format!("\"{promise}\" cannot explain that {}", deeds.join(", and "))
+    let descriptions: Vec<String> = named.iter().map(|&op| words.deed_at(op)).collect();
+    let what_happened = descriptions.join(", and ");
+    format!("\"{promise}\" cannot explain that {what_happened}")
 }

@@ -62,57 +62,71 @@ pub(super) struct ViewChoices {
 }
 
 impl ViewChoices {
-    /// Takes one step towards satisfying a clause, which demands one of its edges. If only one edge
-    /// fits the graph, whatever was guessed, it is added as proved. Otherwise the first that fits
-    /// is added as a guess, if `may_guess`. If none fits, the latest guess in the way is taken
-    /// back.
+    /// Takes one step of a backtracking search towards satisfying `clause`, which demands that the
+    /// graph contain at least one of its edges. Fails if that is impossible.
     pub(super) fn satisfy_clause(
         &mut self,
         graph: &mut ViewGraph<'_>,
         mut clause: Clause,
         may_guess: bool,
     ) -> Result<ClauseStep, Failure> {
-        // Look for edges that fit. Two are enough to know that none of them is forced.
-        let mut fitting = Vec::new();
+        match self.evaluate_clause(graph, &mut clause) {
+            ClauseStatus::Forced(edge) => {
+                let proof = self.store_lemma(graph, clause);
+                graph.insert(edge, EdgeReason::Proved(proof));
+                Ok(ClauseStep::Added)
+            }
+            ClauseStatus::NeedsGuess(edge) if may_guess => {
+                let wrong_answer = clause.operations[0];
+                self.guess(graph, edge, wrong_answer);
+                Ok(ClauseStep::Added)
+            }
+            ClauseStatus::Satisfied | ClauseStatus::NeedsGuess(_) => Ok(ClauseStep::Nothing),
+            ClauseStatus::Conflict => self.backtrack(graph, clause),
+        }
+    }
+
+    /// Finds out which edges of `clause` can still be added, and notes in it why others cannot.
+    fn evaluate_clause(&self, graph: &mut ViewGraph<'_>, clause: &mut Clause) -> ClauseStatus {
+        let mut first_possible = None;
         for &edge in &clause.edges {
             if graph.has(edge) {
-                return Ok(ClauseStep::Nothing);
+                return ClauseStatus::Satisfied;
             }
-            match self.reasons_against(graph, edge) {
-                Some(reasons) => clause.given.extend(reasons),
-                None => fitting.push(edge),
-            }
-            if fitting.len() > 1 {
-                break;
+            if let Some(reasons) = self.reasons_against(graph, edge) {
+                clause.given.extend(reasons);
+            } else if let Some(first) = first_possible {
+                // Two possible edges are enough to know that neither is forced.
+                return ClauseStatus::NeedsGuess(first);
+            } else {
+                first_possible = Some(edge);
             }
         }
 
-        let wrong_answer = clause.operations[0];
-        let missed = clause.missed;
-        let rests_on_no_guess = !clause
-            .given
-            .iter()
-            .any(|reason| matches!(reason, EdgeReason::Guessed(_)));
-        match fitting[..] {
-            [only] if rests_on_no_guess => {
-                graph.insert(only, EdgeReason::Proved(self.store_lemma(graph, clause)));
-            }
-            [first, ..] if may_guess => self.guess(graph, first, wrong_answer),
-            [_, ..] => return Ok(ClauseStep::Nothing),
-            [] => {
-                // No edge fits. If no guess is to blame for that, the promise is broken.
-                let lemma = self.store_lemma(graph, clause);
-                if let Some(step) = self.retract_latest_guess(graph, lemma) {
-                    return Ok(step);
-                }
-                return Err(Failure::Broken(Suspects {
-                    operations: self.operations_of_proof(lemma),
-                    missed,
-                    headline: None,
-                }));
-            }
+        let is_guess = |reason: &EdgeReason| matches!(reason, EdgeReason::Guessed(_));
+        match first_possible {
+            Some(edge) if clause.given.iter().any(is_guess) => ClauseStatus::NeedsGuess(edge),
+            Some(edge) => ClauseStatus::Forced(edge),
+            None => ClauseStatus::Conflict,
         }
-        Ok(ClauseStep::Added)
+    }
+
+    /// Takes back the latest guess that blocks `clause`. If there is none, the promise is broken.
+    fn backtrack(
+        &mut self,
+        graph: &mut ViewGraph<'_>,
+        clause: Clause,
+    ) -> Result<ClauseStep, Failure> {
+        let missed = clause.missed;
+        let conflict = self.store_lemma(graph, clause);
+        if let Some(step) = self.retract_latest_guess(graph, conflict) {
+            return Ok(step);
+        }
+        Err(Failure::Broken(Suspects {
+            operations: self.operations_of_proof(conflict),
+            missed,
+            headline: None,
+        }))
     }
 
     /// Guesses an edge that no clause demands, if it fits.
@@ -129,43 +143,40 @@ impl ViewChoices {
         fits
     }
 
-    /// The reasons why `edge` cannot be added, or `None` if it can. It may close a cycle, or
-    /// complete a lemma: a set of guesses that were found to be incompatible. Of several lemmas
-    /// this takes the one with the oldest guesses, which backtracks furthest.
+    /// The reasons why `edge` cannot be added, or `None` if it can. It must neither repeat a
+    /// combination of guesses that has failed before, nor close a cycle.
     fn reasons_against(
         &self,
         graph: &mut ViewGraph<'_>,
         edge: ViewEdge,
     ) -> Option<Vec<EdgeReason>> {
-        graph.attempt.visit(8);
-        // An edge that was never guessed is in no lemma.
-        let Some(&this_guess) = self.numbers.get(&edge) else {
-            return graph.cycle(edge);
-        };
+        const LOOKUP_COST: usize = 8;
+        graph.attempt.visit(LOOKUP_COST);
 
-        // A lemma rules the edge out if all its other guesses are in the graph. It is as old as the
-        // latest of them.
-        let other_guesses = |lemma: u32| {
-            let guesses = self.lemmas[lemma as usize].guesses.iter().copied();
-            guesses.filter(move |&guess| guess != this_guess)
-        };
-        let oldest = self.guesses[this_guess as usize]
-            .lemmas
-            .iter()
-            .filter_map(|&lemma| {
-                let time = self.latest_guess_time(graph, other_guesses(lemma))?;
-                Some((time, lemma))
-            })
-            .min();
-        let Some((_, lemma)) = oldest else {
-            return graph.cycle(edge);
-        };
+        if let Some(&guess) = self.numbers.get(&edge)
+            && let Some(conflict) = self.oldest_conflict(graph, guess)
+        {
+            let guesses = self.other_guesses(conflict, guess).map(EdgeReason::Guessed);
+            return Some(guesses.chain([EdgeReason::Proved(conflict)]).collect());
+        }
+        graph.cycle(edge)
+    }
 
-        let reasons = other_guesses(lemma)
-            .map(EdgeReason::Guessed)
-            .chain([EdgeReason::Proved(lemma)])
-            .collect();
-        Some(reasons)
+    /// Finds a lemma that rules out `guess` because all its other guesses are in the graph. Prefers
+    /// the one with the oldest guesses, which backtracks furthest.
+    fn oldest_conflict(&self, graph: &ViewGraph<'_>, guess: u32) -> Option<u32> {
+        let lemmas = &self.guesses[guess as usize].lemmas;
+        let conflicts = lemmas.iter().filter_map(|&lemma| {
+            let time = self.latest_guess_time(graph, self.other_guesses(lemma, guess))?;
+            Some((time, lemma))
+        });
+        conflicts.min().map(|(_, lemma)| lemma)
+    }
+
+    /// The guesses of `lemma`, except for `excluded`.
+    fn other_guesses(&self, lemma: u32, excluded: u32) -> impl Iterator<Item = u32> {
+        let guesses = self.lemmas[lemma as usize].guesses.iter().copied();
+        guesses.filter(move |&guess| guess != excluded)
     }
 
     /// Returns when the latest of some guesses was made, or `None` if one of them is not in the
@@ -258,4 +269,16 @@ impl ViewChoices {
         }
         sorted_once(operations)
     }
+}
+
+/// What the current graph leaves of a clause's choices.
+enum ClauseStatus {
+    /// The graph has one of the edges already.
+    Satisfied,
+    /// Only this edge can be added, whatever was guessed.
+    Forced(ViewEdge),
+    /// This is the first edge that can be added, but it is not forced.
+    NeedsGuess(ViewEdge),
+    /// No edge can be added.
+    Conflict,
 }

@@ -68,48 +68,55 @@ pub(super) struct ViewGraph<'a> {
 }
 
 impl<'a> ViewGraph<'a> {
-    /// A graph without edges, whose nodes start in this `order`. `key_of` gives the number of a
-    /// node's key if the node is an update, and `None` otherwise.
+    /// Creates a graph without edges, whose nodes start in this topological `order`. `key_of` gives
+    /// the key that a node updates, if any.
     pub(super) fn new(
         attempt: &'a Attempt<'a>,
         order: Vec<u32>,
         key_of: &dyn Fn(u32) -> Option<u32>,
     ) -> Self {
-        // Note each node's position in the order, and each update's rank among those of its key.
-        let mut positions = vec![0; order.len()];
-        let mut ranks = vec![None; order.len()];
-        let mut updates: Vec<Vec<u32>> = Vec::new();
-        for (position, &node) in (0..).zip(&order) {
-            positions[node as usize] = position;
-            if let Some(key) = key_of(node) {
-                updates.resize(updates.len().max(key as usize + 1), Vec::new());
-                ranks[node as usize] = Some(UpdateRank {
-                    key,
-                    rank: narrow(updates[key as usize].len()),
-                });
-                updates[key as usize].push(node);
-            }
-        }
-        let update_positions = updates
-            .iter()
-            .map(|nodes| nodes.iter().map(|&node| positions[node as usize]).collect())
-            .collect();
-
-        let incoming = vec![Vec::new(); order.len()];
-        let next_towards_start = vec![None; order.len()];
-        ViewGraph {
-            update_positions,
+        let node_count = order.len();
+        let mut graph = ViewGraph {
             attempt,
-            incoming,
             order,
-            positions,
-            next_ranks: vec![0; updates.len()],
-            updates,
-            ranks,
+            incoming: vec![Vec::new(); node_count],
+            positions: vec![0; node_count],
+            ranks: vec![None; node_count],
+            next_towards_start: vec![None; node_count],
+            updates: Vec::new(),
+            update_positions: Vec::new(),
+            next_ranks: Vec::new(),
             reached: Vec::new(),
-            next_towards_start,
             queues: Default::default(),
+        };
+        graph.index_nodes(key_of);
+        graph
+    }
+
+    /// Fills the lookup tables: the position of each node, and the updates of each key.
+    fn index_nodes(&mut self, key_of: &dyn Fn(u32) -> Option<u32>) {
+        for (position, &node) in (0..).zip(&self.order) {
+            self.positions[node as usize] = position;
+            let Some(key) = key_of(node) else { continue };
+
+            let key_count = self.updates.len().max(key as usize + 1);
+            self.updates.resize(key_count, Vec::new());
+            let rank = narrow(self.updates[key as usize].len());
+            self.ranks[node as usize] = Some(UpdateRank { key, rank });
+            self.updates[key as usize].push(node);
         }
+
+        self.next_ranks = vec![0; self.updates.len()];
+        self.update_positions = self
+            .updates
+            .iter()
+            .map(|nodes| self.positions_of(nodes))
+            .collect();
+    }
+
+    /// The position of each of `nodes` in the topological order.
+    fn positions_of(&self, nodes: &[u32]) -> Vec<u32> {
+        nodes.iter().map(|&node| self.position(node)).collect()
     }
 
     pub(super) fn position(&self, node: u32) -> u32 {
@@ -150,50 +157,53 @@ impl<'a> ViewGraph<'a> {
         edges.all(|(edge, _)| self.position(edge.from) < self.position(edge.to))
     }
 
-    /// Marks the ancestors of `start` that stand at `min_position` or later in the topological
-    /// order, each with its path to `start`. Promised edges are followed first, then proved and
-    /// then guessed ones, so that a path rests on few guesses and its proof names few operations.
+    /// Walks the graph backwards from `start`, as far as `min_position` in the topological order.
+    /// Marks each node that it reaches, and remembers the path from there to `start`.
     pub(super) fn mark_ancestors(&mut self, start: u32, min_position: u32, goal: WalkGoal) {
-        // Forget the last walk, and enter the start by an edge from itself.
+        self.begin_walk(start);
+        while let Some((edge, reason)) = self.queues.iter_mut().find_map(VecDeque::pop_front) {
+            let node = edge.from;
+            if self.has_reached(node) {
+                continue;
+            }
+            self.next_towards_start[node as usize] = Some((edge.to, reason));
+            self.reached.push(node);
+
+            if goal == WalkGoal::ReachMinPosition && self.position(node) == min_position {
+                break;
+            }
+            self.enqueue_incoming_edges(node, start, min_position, goal);
+        }
+    }
+
+    /// Forgets the last walk, and enters `start` by an edge from itself.
+    fn begin_walk(&mut self, start: u32) {
         for node in self.reached.drain(..) {
             self.next_towards_start[node as usize] = None;
         }
-        let first = ViewEdge {
+        self.queues.iter_mut().for_each(VecDeque::clear);
+
+        let self_loop = ViewEdge {
             from: start,
             to: start,
             shows: true,
         };
-        self.queues.iter_mut().for_each(VecDeque::clear);
-        self.queues[0].push_back((first, EdgeReason::Promised));
+        let reason = EdgeReason::Promised;
+        self.queues[queue_index(reason)].push_back((self_loop, reason));
+    }
 
-        // The queues are in the order of their priorities.
-        while let Some((edge, reason)) = self.queues.iter_mut().find_map(VecDeque::pop_front) {
-            let ViewEdge { from: node, to, .. } = edge;
-            if self.has_reached(node) {
-                continue;
-            }
-            self.next_towards_start[node as usize] = Some((to, reason));
-            self.reached.push(node);
-            if goal == WalkGoal::ReachMinPosition && self.position(node) == min_position {
-                break;
-            }
-
-            self.attempt.visit(1 + self.incoming[node as usize].len());
-            for &(edge, reason) in &self.incoming[node as usize] {
-                let is_in_range = self.position(edge.from) >= min_position;
-                let may_follow = match goal {
-                    WalkGoal::ReachMinPosition => is_in_range,
-                    // What `start` sees directly counts however far back it is.
-                    WalkGoal::FindVisible => edge.shows && (is_in_range || node == start),
-                };
-                if may_follow && !self.has_reached(edge.from) {
-                    let priority = match reason {
-                        EdgeReason::Promised => 0,
-                        EdgeReason::Proved(_) => 1,
-                        EdgeReason::Guessed(_) => 2,
-                    };
-                    self.queues[priority].push_back((edge, reason));
-                }
+    /// Queues the edges into `node` that the walk from `start` still has to follow.
+    fn enqueue_incoming_edges(&mut self, node: u32, start: u32, min_position: u32, goal: WalkGoal) {
+        self.attempt.visit(1 + self.incoming[node as usize].len());
+        for &(edge, reason) in &self.incoming[node as usize] {
+            let is_in_range = self.position(edge.from) >= min_position;
+            let may_follow = match goal {
+                WalkGoal::ReachMinPosition => is_in_range,
+                // What `start` sees directly counts however far back it is.
+                WalkGoal::FindVisible => edge.shows && (is_in_range || node == start),
+            };
+            if may_follow && !self.has_reached(edge.from) {
+                self.queues[queue_index(reason)].push_back((edge, reason));
             }
         }
     }
@@ -275,5 +285,15 @@ impl<'a> ViewGraph<'a> {
 
     pub(super) fn remove(&mut self, edge: ViewEdge) {
         self.incoming[edge.to as usize].retain(|&(known, _)| known != edge);
+    }
+}
+
+/// The queue in which an edge waits during a walk. Lower queues are emptied first, so that a path
+/// rests on few guesses and its proof names few operations.
+fn queue_index(reason: EdgeReason) -> usize {
+    match reason {
+        EdgeReason::Promised => 0,
+        EdgeReason::Proved(_) => 1,
+        EdgeReason::Guessed(_) => 2,
     }
 }

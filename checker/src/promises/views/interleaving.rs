@@ -75,38 +75,37 @@ struct NumberedRegisters {
 }
 
 impl NumberedRegisters {
-    /// Numbers the keys and values of a history of registers, and reduces each operation to the
-    /// value that it must find and the one that it writes. `None` if values are appended or added
-    /// to, or an answer does not fit its call.
+    /// Converts a history of registers to a compact form, with numbers for its keys and values.
+    /// Returns `None` if values are appended or added to, or an answer does not fit its call.
     fn new(initial: &Value, all: &[Recorded]) -> Option<Self> {
         let mut registers = NumberedRegisters::default();
-        let mut keys = FxHashMap::default();
+        let mut key_numbers = FxHashMap::default();
         for (op, follows) in all.iter().zip(predecessors(all)) {
-            let new_key = narrow(keys.len());
-            let key = *keys.entry(key_of(&op.input)).or_insert(new_key);
-            if key == new_key {
-                let first = registers.intern_value(key, initial);
-                registers.initial.push(first);
-            }
+            let key = *key_numbers
+                .entry(key_of(&op.input))
+                .or_insert_with(|| registers.add_register(initial));
 
             let (input, output) = decode_one::<Cell>(op).ok()?;
-            let writes = match &input {
-                In::Write(new) => Some(new),
-                In::Cas(_, new) if !matches!(output, Some(Out::NotSwapped(_))) => Some(new),
-                In::Remove if output != Some(Out::Was(false)) => Some(&Value::Null),
-                _ => None,
-            };
-            let access = InterleavedOp {
+            let written = written_value(&input, output.as_ref());
+            let compact_op = InterleavedOp {
                 key,
                 demand: registers.required_value(key, &input, output.as_ref())?,
-                writes: writes.map(|value| registers.intern_value(key, value)),
+                writes: written.map(|value| registers.intern_value(key, value)),
                 called: op.called,
                 returned: op.returned.unwrap_or(NEVER),
                 follows,
             };
-            registers.ops.push(access);
+            registers.ops.push(compact_op);
         }
         Some(registers)
+    }
+
+    /// Adds a register that starts as `initial`, and returns the number of its key.
+    fn add_register(&mut self, initial: &Value) -> u32 {
+        let key = narrow(self.initial.len());
+        let value = self.intern_value(key, initial);
+        self.initial.push(value);
+        key
     }
 
     fn intern_value(&mut self, key: u32, value: &Value) -> u32 {
@@ -158,6 +157,16 @@ impl NumberedRegisters {
             passes.course.apply(&mut state, update, &mut order);
         }
         Some(order)
+    }
+}
+
+/// The value that an operation writes if it takes effect. A remove writes null.
+fn written_value<'a>(input: &'a In, output: Option<&Out>) -> Option<&'a Value> {
+    match input {
+        In::Write(new) => Some(new),
+        In::Cas(_, new) if !matches!(output, Some(Out::NotSwapped(_))) => Some(new),
+        In::Remove if !matches!(output, Some(Out::Was(false))) => Some(&Value::Null),
+        _ => None,
     }
 }
 

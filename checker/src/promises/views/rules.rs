@@ -85,74 +85,86 @@ impl PromiseRules<'_> {
         sorted
     }
 
-    /// The graph of the edges that the promise demands before any answer is looked at, with its
-    /// nodes as close to `order` as those allow. Every edge orders two nodes, and some also make
-    /// the later node see the earlier one, with all that this sees.
+    /// Builds the graph of the ordering constraints that the promise imposes whatever the answers
+    /// are, with its nodes as close to `order` as those allow. If `pairs` of `(earlier, later)`
+    /// operations are given, they are the constraints instead.
     pub(super) fn graph<'a>(
         &self,
         attempt: &'a Attempt<'a>,
-        mut order: Vec<u32>,
+        order: Vec<u32>,
         pairs: Option<&[Pair]>,
     ) -> ViewGraph<'a> {
-        // Under a session guarantee, an operation is three nodes: what its session hands to it, its
-        // view, and its effect.
-        if !spans_keys(self.promise) {
-            order = order
-                .iter()
-                .flat_map(|&op| [self.session_node(op), self.view_node(op), op])
-                .collect();
-        }
-        let mut graph = ViewGraph::new(attempt, order, &|node| {
-            let facts = self.facts.get(node as usize)?;
-            self.is_update(node).then_some(facts.key.number)
-        });
-        let mut link =
-            |from, to, shows| graph.insert(ViewEdge { from, to, shows }, EdgeReason::Promised);
+        let nodes = self.nodes_of(order);
+        let mut graph = ViewGraph::new(attempt, nodes, &|node| self.updated_key(node));
 
-        // Given pairs take the place of the sessions.
         if let Some(pairs) = pairs {
             // If the budget runs out here, the missing edges do no harm: the search gives up at its
             // first step.
-            for &(first, then) in pairs.iter().take_while(|_| attempt.may_go_on().is_ok()) {
-                link(first, then, SEES);
+            for &(earlier, later) in pairs.iter().take_while(|_| attempt.may_go_on().is_ok()) {
+                link(&mut graph, earlier, later, SEES);
             }
             return graph;
         }
 
-        let is_timed = heeds_real_time(self.promise);
-        for (op, previous) in (0..).zip(predecessors(self.all)) {
-            // An update that has an answer takes effect after its view.
-            if !spans_keys(self.promise)
-                && !self.facts[op as usize].needs.is_empty()
-                && self.is_update(op)
-            {
-                link(self.view_node(op), op, ONLY_FOLLOWS);
-            }
-
-            // The promise says what a session passes on from one operation to the next.
-            let Some(previous) = previous else { continue };
-            let (from, to) = match self.promise {
-                Promise::ReadYourWrites => (previous, self.view_node(op)),
-                Promise::MonotonicReads => (self.view_node(previous), self.view_node(op)),
-                Promise::MonotonicWrites => (previous, op),
-                Promise::WritesFollowReads => (self.view_node(previous), op),
-                _ => {
-                    link(previous, op, SEES);
-                    continue;
-                }
-            };
-            link(self.session_node(previous), self.session_node(op), SEES);
-            link(from, self.session_node(op), SEES);
-            link(self.session_node(op), to, SEES);
-            if is_timed && matches!(attempt.model.contents(), Contents::Value | Contents::Set) {
-                link(previous, op, ONLY_FOLLOWS);
-            }
-        }
-
-        if is_timed && attempt.model.contents() == Contents::Value {
-            self.link_updates_in_real_time(attempt, &mut link);
+        self.link_sessions(&mut graph);
+        if heeds_real_time(self.promise) && attempt.model.contents() == Contents::Value {
+            self.link_updates_in_real_time(&mut graph);
         }
         graph
+    }
+
+    /// The nodes of `operations`, in order. Under a session guarantee each has three: what its
+    /// session hands to it, its view, and its effect.
+    fn nodes_of(&self, operations: Vec<u32>) -> Vec<u32> {
+        if spans_keys(self.promise) {
+            return operations;
+        }
+        operations
+            .iter()
+            .flat_map(|&op| [self.session_node(op), self.view_node(op), op])
+            .collect()
+    }
+
+    /// The number of the key that `node` updates, if it is the effect of an update.
+    fn updated_key(&self, node: u32) -> Option<u32> {
+        let facts = self.facts.get(node as usize)?;
+        self.is_update(node).then_some(facts.key.number)
+    }
+
+    /// Adds the edges within each client session.
+    fn link_sessions(&self, graph: &mut ViewGraph<'_>) {
+        for (op, previous) in (0u32..).zip(predecessors(self.all)) {
+            // An update that has an answer takes effect after its view.
+            let has_answer = !self.facts[op as usize].needs.is_empty();
+            if !spans_keys(self.promise) && has_answer && self.is_update(op) {
+                link(graph, self.view_node(op), op, ONLY_FOLLOWS);
+            }
+            if let Some(previous) = previous {
+                self.link_consecutive(graph, previous, op);
+            }
+        }
+    }
+
+    /// Adds the edges for what a session passes on from its `previous` operation to `op`.
+    fn link_consecutive(&self, graph: &mut ViewGraph<'_>, previous: u32, op: u32) {
+        let (from, to) = match self.promise {
+            Promise::ReadYourWrites => (previous, self.view_node(op)),
+            Promise::MonotonicReads => (self.view_node(previous), self.view_node(op)),
+            Promise::MonotonicWrites => (previous, op),
+            Promise::WritesFollowReads => (self.view_node(previous), op),
+            _ => return link(graph, previous, op, SEES),
+        };
+
+        // Go through the session's nodes, so that its later operations inherit the constraint.
+        let session = self.session_node(op);
+        link(graph, self.session_node(previous), session, SEES);
+        link(graph, from, session, SEES);
+        link(graph, session, to, SEES);
+
+        let contents = graph.attempt.model.contents();
+        if heeds_real_time(self.promise) && matches!(contents, Contents::Value | Contents::Set) {
+            link(graph, previous, op, ONLY_FOLLOWS);
+        }
     }
 
     fn is_update(&self, op: u32) -> bool {
@@ -164,16 +176,17 @@ impl PromiseRules<'_> {
     }
 
     /// Orders the updates of the only key by real time.
-    fn link_updates_in_real_time(
-        &self,
-        attempt: &Attempt<'_>,
-        link: &mut dyn FnMut(u32, u32, bool),
-    ) {
+    fn link_updates_in_real_time(&self, graph: &mut ViewGraph<'_>) {
         let updates = (0..narrow(self.all.len())).filter(|&op| self.is_update(op));
         // If the budget runs out here, the missing edges do no harm: the search gives up at its
         // first step.
-        for (first, then) in in_real_time(attempt, self.all, updates).unwrap_or_default() {
-            link(first, then, ONLY_FOLLOWS);
+        for (first, then) in in_real_time(graph.attempt, self.all, updates).unwrap_or_default() {
+            link(graph, first, then, ONLY_FOLLOWS);
         }
     }
+}
+
+/// Adds an edge that the promise demands. `shows` is [`SEES`] or [`ONLY_FOLLOWS`].
+fn link(graph: &mut ViewGraph<'_>, from: u32, to: u32, shows: bool) {
+    graph.insert(ViewEdge { from, to, shows }, EdgeReason::Promised);
 }

@@ -16,6 +16,10 @@ use crate::sorting::Sorting;
 
 /// What the budget is charged for sorting the writes that may explain an answer, for each of them.
 const VISITS_TO_SORT_A_BASE: usize = 16;
+/// What the budget is charged for a view or a clause, and for each of its updates or repairs.
+const FIXED_VISITS: usize = 16;
+const VISITS_PER_UPDATE: usize = 2;
+const VISITS_PER_REPAIR: usize = 8;
 
 /// How a repair departs from real time, the likeliest first. Real systems serve stale reads more
 /// often than they reorder updates, and never show future updates.
@@ -86,23 +90,13 @@ impl<'a> Sight<'a> {
         min_position: u32,
     ) -> Self {
         let facts = &rules.facts[op as usize];
-        // Charge the budget, and more so if all updates of the key will be looked at.
-        let is_whole = min_position == 0;
-        let visited = if is_whole { facts.key.updates.len() } else { 0 };
-        graph.attempt.visit(16 + 2 * visited);
+        graph.attempt.visit(cost_of_view(facts, min_position));
 
         // In a total order an operation sees all that is before it, so only the other promises need
-        // a walk.
+        // a walk through the graph.
         if rules.promise != Promise::Sequential {
-            // A write that the answer must show may be far back. If no edge shows it directly, it
-            // is taken for unseen and gets one, which costs less than the walk to it.
-            let required_write = if is_whole { None } else { only_source(facts) };
-            let walk_back_to = graph
-                .updates(facts.key.number, min_position, u32::MAX)
-                .iter()
-                .find(|&&update| Some(update) != required_write)
-                .map_or(u32::MAX, |&update| graph.position(update));
-            graph.mark_ancestors(rules.view_node(op), walk_back_to, WalkGoal::FindVisible);
+            let limit = walk_limit(graph, facts, min_position);
+            graph.mark_ancestors(rules.view_node(op), limit, WalkGoal::FindVisible);
         }
 
         Sight {
@@ -181,49 +175,52 @@ impl<'a> Sight<'a> {
         seen.max_by_key(|&base| self.position(base))
     }
 
-    /// Checks that the visible updates end as `need` demands. Returns a list of alternative repairs
-    /// for each mismatch, and so none if the answer is right.
+    /// Checks that the visible updates end as `need` demands. A read of "abc", say, must see a
+    /// write of "a" (the base), and after it exactly the appends of "b" and "c" (the tail).
     ///
-    /// Take a read of "abc", where "a" was written and "b" and "c" were appended. Every write of
-    /// "a" is a possible *base*, and the two appends are the *tail*. The read must see a base and
-    /// then exactly the tail. Any other visible update after the base is an *intruder*.
+    /// Returns a list of alternative repairs for each mismatch, and so none if the answer is right.
     pub(super) fn repairs_for_ending(&self, need: &Ending) -> Vec<Vec<Repair>> {
-        // The whole tail must be visible, and in its order.
+        // Fix the tail first, because the other checks rely on its order.
         let tail_repairs = self.repairs_for_tail(need);
         if !tail_repairs.is_empty() {
             return tail_repairs;
         }
 
-        // An answer that only the initial state gives must see no update at all.
         let seen = self.seen(&need.among);
-        if need.from_start && need.bases.is_empty() && need.tail.is_empty() {
-            return match self.best_to_hide(&seen) {
-                Some(update) => vec![vec![Repair::Hide(update)]],
-                None => Vec::new(),
-            };
-        }
+        let must_see_nothing = need.from_start && need.bases.is_empty() && need.tail.is_empty();
+        let repairs = if must_see_nothing {
+            self.best_to_hide(&seen)
+                .map(|update| vec![Repair::Hide(update)])
+        } else {
+            self.repairs_for_interrupted_tail(need, &seen)
+                .or_else(|| self.repairs_for_base(need, &seen))
+        };
+        repairs.into_iter().collect()
+    }
 
-        // No other visible update may come after the first one of the tail.
-        if let Some(&first) = need.tail.first()
-            && let Some(intruder) = self.first_intruder(need, &seen, Some(first))
-        {
-            let mut repairs = vec![Repair::Hide(intruder)];
-            if !need.bases.is_empty() {
-                repairs.push(Repair::Before(intruder, first));
-            }
-            return vec![repairs];
+    /// The ways to get rid of a `seen` update that comes within or after the tail, if there is one.
+    fn repairs_for_interrupted_tail(&self, need: &Ending, seen: &[u32]) -> Option<Vec<Repair>> {
+        let tail_start = *need.tail.first()?;
+        let intruder = self.first_intruder(need, seen, Some(tail_start))?;
+        let mut repairs = vec![Repair::Hide(intruder)];
+        if !need.bases.is_empty() {
+            repairs.push(Repair::Before(intruder, tail_start));
         }
+        Some(repairs)
+    }
 
-        // The tail must directly follow a base write, or the start if the answer allows that.
-        let base = self.last_seen_base(need);
-        let has_base = need.from_start || base.is_some();
-        let intruder = self.first_intruder(need, &seen, base);
+    /// The ways to make the tail directly follow a base write, or the initial state if the answer
+    /// allows that. Returns `None` if it already does.
+    fn repairs_for_base(&self, need: &Ending, seen: &[u32]) -> Option<Vec<Repair>> {
+        let current_base = self.last_seen_base(need);
+        let has_base = need.from_start || current_base.is_some();
+        let intruder = self.first_intruder(need, seen, current_base);
         if has_base && intruder.is_none() {
-            return Vec::new();
+            return None;
         }
 
-        // Hide the intruder, or let the answer rest on a base that comes after it.
-        let bases = self.nearest_bases(need, &seen);
+        // Hide the update in between, or let the answer rest on a base that comes after it.
+        let bases = self.nearest_bases(need, seen);
         let mut repairs = Vec::with_capacity(bases.len() + 1);
         if has_base && let Some(intruder) = intruder {
             repairs.push(Repair::Hide(intruder));
@@ -234,7 +231,7 @@ impl<'a> Sight<'a> {
                 _ => Repair::Show(base),
             });
         }
-        vec![repairs]
+        Some(repairs)
     }
 
     /// Lists the one repair for each update of the tail that is invisible or out of order.
@@ -350,47 +347,56 @@ impl<'a> Sight<'a> {
         need.total - counted.map(|&update| self.amount(update)).sum::<i128>()
     }
 
-    /// The alternative changes to the visible updates that move their sum towards the answer;
-    /// `None` if the sum is right.
-    ///
-    /// If the need has an update `until`, that must be visible, and only the updates before it
-    /// count. An update can then also enter or leave the sum by moving past that one.
+    /// Lists the alternative ways to bring the sum of the visible updates closer to the answer, as
+    /// for a read of a counter. Returns `None` if the sum is right.
     pub(super) fn repairs_for_sum(&self, need: &Sum) -> Option<Vec<Repair>> {
+        // If the sum stops at a certain update, that update has to be visible first.
         if let Some(end) = need.until
             && !self.sees(end)
         {
             return Some(vec![Repair::Show(end)]);
         }
-        let shortfall_sign = self.shortfall(need).signum();
-        if shortfall_sign == 0 || (shortfall_sign > 0 && need.or_less) {
+        let shortfall = self.shortfall(need);
+        if shortfall == 0 || (shortfall > 0 && need.or_less) {
             return None;
         }
 
-        // An unseen update helps if its amount has the sign of the shortfall.
-        let helps = |op: u32| self.amount(op).signum() == shortfall_sign;
-        let mut repairs: Vec<Repair> = self
-            .unseen_updates()
-            .into_iter()
-            .filter(|&update| helps(update))
-            .map(Repair::Show)
-            .collect();
-
-        // A seen update can leave the sum if it harms, or enter it if it helps.
-        for op in self.seen_updates().into_iter().rev() {
-            if Some(op) == need.until {
-                continue;
-            }
-            let is_in_sum = self.is_counted_in(need, op);
-            match (is_in_sum, helps(op)) {
-                (true, false) => {
-                    repairs.extend(need.until.map(|end| Repair::Before(end, op)));
-                    repairs.push(Repair::Hide(op));
-                }
-                (false, true) => repairs.extend(need.until.map(|end| Repair::Before(op, end))),
-                _ => {}
+        let mut repairs = Vec::new();
+        for update in self.unseen_updates() {
+            if self.counters_shortfall(update, shortfall) {
+                repairs.push(Repair::Show(update));
             }
         }
+        self.add_sum_repairs_for_seen_updates(need, shortfall, &mut repairs);
         Some(repairs)
+    }
+
+    /// Whether counting `update` moves a sum in the direction in which it falls short.
+    fn counters_shortfall(&self, update: u32, shortfall: i128) -> bool {
+        self.amount(update).signum() == shortfall.signum()
+    }
+
+    /// Adds the repairs that take an unhelpful visible update out of the sum, or bring a helpful
+    /// one in. Moving it past the update at which the sum stops does either.
+    fn add_sum_repairs_for_seen_updates(
+        &self,
+        need: &Sum,
+        shortfall: i128,
+        repairs: &mut Vec<Repair>,
+    ) {
+        for update in self.seen_updates().into_iter().rev() {
+            if Some(update) == need.until {
+                continue;
+            }
+            let is_counted = self.is_counted_in(need, update);
+            let helps = self.counters_shortfall(update, shortfall);
+            if is_counted && !helps {
+                repairs.extend(need.until.map(|end| Repair::Before(end, update)));
+                repairs.push(Repair::Hide(update));
+            } else if helps && !is_counted {
+                repairs.extend(need.until.map(|end| Repair::Before(update, end)));
+            }
+        }
     }
 
     /// The edges that make a wrong sum right as a replica would have: by the next updates in order,
@@ -451,31 +457,33 @@ impl<'a> Sight<'a> {
         Some(ViewEdge { from, to, shows })
     }
 
-    /// Turns alternative `repairs` into a clause for the search: a list of edges, the most
-    /// plausible first, one of which must be added. The edges of `fallback` are further ways out,
-    /// and come last.
+    /// Turns alternative `repairs` into a clause: a list of edges, one of which the search must
+    /// add. The most plausible come first, and those of `fallback` last.
     pub(super) fn clause(&self, mut repairs: Vec<Repair>, fallback: &Clause) -> Clause {
-        self.graph.attempt.visit(16 + 8 * repairs.len());
+        let cost = FIXED_VISITS + VISITS_PER_REPAIR * repairs.len();
+        self.graph.attempt.visit(cost);
 
         repairs.order_by(|&repair| self.anomaly_of(repair) as u32);
+        let edges = repairs.iter().filter_map(|&repair| self.edge(repair));
 
         let mut clause = fallback.clone();
+        clause.edges.splice(..0, edges);
+        self.add_evidence(&mut clause, &repairs);
         clause
-            .edges
-            .splice(..0, repairs.iter().filter_map(|&repair| self.edge(repair)));
+    }
 
-        // Without a total order no edge hides an update, so the clause rests on the edges that show
-        // it.
+    /// Notes in `clause` what explains the violation if none of `repairs` turns out to be possible.
+    fn add_evidence(&self, clause: &mut Clause, repairs: &[Repair]) {
         let mut hidden = Vec::new();
-        for repair in repairs {
+        for &repair in repairs {
             let Repair::Hide(node) = repair else { continue };
             hidden.push(self.rules.operation(node));
+            // Without a total order no edge hides an update, so blame the edges that show it.
             if self.rules.promise != Promise::Sequential {
                 clause.given.extend(self.graph.reasons_on_path(node));
             }
         }
 
-        // If the clause cannot be satisfied, these operations explain the violation.
         clause.missed = match hidden[..] {
             [missed] => Some(MissedOperation {
                 observer: self.op,
@@ -485,7 +493,6 @@ impl<'a> Sight<'a> {
         };
         clause.operations.push(self.op);
         clause.operations.extend(hidden);
-        clause
     }
 
     fn anomaly_of(&self, repair: Repair) -> RepairAnomaly {
@@ -501,4 +508,26 @@ impl<'a> Sight<'a> {
             _ => RepairAnomaly::None,
         }
     }
+}
+
+/// What the budget is charged for a view. It is more if all updates of the key are looked at.
+fn cost_of_view(facts: &OperationFacts, min_position: u32) -> usize {
+    if min_position == 0 {
+        FIXED_VISITS + VISITS_PER_UPDATE * facts.key.updates.len()
+    } else {
+        FIXED_VISITS
+    }
+}
+
+/// The position back to which a walk must go to find the key's updates from `min_position` on.
+fn walk_limit(graph: &ViewGraph<'_>, facts: &OperationFacts, min_position: u32) -> u32 {
+    // A write that the answer must show may be far back. If no edge shows it directly, it is taken
+    // for unseen and gets one, which costs less than the walk to it.
+    let is_whole = min_position == 0;
+    let required_write = if is_whole { None } else { only_source(facts) };
+    graph
+        .updates(facts.key.number, min_position, u32::MAX)
+        .iter()
+        .find(|&&update| Some(update) != required_write)
+        .map_or(u32::MAX, |&update| graph.position(update))
 }

@@ -43,51 +43,63 @@ enum WatchRule {
     Removal,
 }
 
-/// Checks a store with revisions and watches, such as etcd. Violations go to `inspection`. An error
-/// says why the history cannot pass even without one.
+/// Checks the history of an etcd-like store, where each update gets a revision number and clients
+/// can watch keys for changes. Violations are reported to `inspection`.
+///
+/// Returns an error if the check is inconclusive, for example because the history is malformed.
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
-    let names = [
-        ACKNOWLEDGED,
-        DELIVERED,
-        DIVERGED,
-        UNEXPLAINED,
-        DUPLICATED,
-        UNTIMELY,
-        DISORDERED,
-        UNWANTED,
-        GAPS,
-        MISREAD,
-        MISREMOVED,
-        COMPACTED,
-        NEVER_WATCHED,
-        EXCUSED,
-    ];
-    inspection.census.begin("changes", &names);
+    inspection.census.begin("changes", COUNTER_NAMES);
     shapes::check(inspection.history)?;
 
-    // Find the changes of each revision: first from the updates, and then from watches and reads.
+    // Reconstruct what changed at each revision. An update that timed out reports no revision, so
+    // fill in the rest from what watches and reads returned.
     let progress = progress::RevisionProgress::track(inspection);
-    let mut store = StoreChanges::acknowledged(&progress, inspection)?;
-    let mut watches = readers::check_answers(&mut store, inspection)?;
-    store.match_unacknowledged(&progress, inspection)?;
+    let mut changes = StoreChanges::acknowledged(&progress, inspection)?;
+    let mut watches = readers::check_answers(&mut changes, inspection)?;
+    changes.match_unacknowledged(&progress, inspection)?;
 
-    // Each watch must have delivered all changes of its keys.
-    let keys = keys::KeyOrder::build(&store.all);
+    // Check that each watch delivered all changes of its keys.
+    let keys = keys::KeyOrder::build(&changes.all);
     inspection.keys = keys.names.len();
     coverage::number_keys(inspection.history, &keys, &mut watches);
-    coverage::find_gaps(&store.all, &keys, &watches, inspection)?;
-    let awaited = coverage::first_pending_revision(&store.all, &keys, &watches, inspection);
+    coverage::find_gaps(&changes.all, &keys, &watches, inspection)?;
+    let undelivered = coverage::first_pending_revision(&changes.all, &keys, &watches, inspection);
 
-    // Each read and each removal must fit the state that the changes give the store.
-    let unseen = unseen::UnseenChanges::of(&store, &keys, &watches, &progress);
-    states::replay(&unseen, inspection)?;
+    // Check that reads and removes agree with those changes, allowing for unobserved ones.
+    let unobserved = unseen::UnseenChanges::of(&changes, &keys, &watches, &progress);
+    states::replay(&unobserved, inspection)?;
 
-    // A history that has tested nothing does not pass.
-    let lack = if inspection.census.number(ACKNOWLEDGED) == 0 {
+    ensure_watches_were_tested(inspection, undelivered)
+}
+
+/// The statistics that the report lists, in order.
+const COUNTER_NAMES: &[&str] = &[
+    ACKNOWLEDGED,
+    DELIVERED,
+    DIVERGED,
+    UNEXPLAINED,
+    DUPLICATED,
+    UNTIMELY,
+    DISORDERED,
+    UNWANTED,
+    GAPS,
+    MISREAD,
+    MISREMOVED,
+    COMPACTED,
+    NEVER_WATCHED,
+    EXCUSED,
+];
+
+/// Fails if the history exercised watches too little for a pass to mean anything.
+fn ensure_watches_were_tested(
+    inspection: &Inspection<'_>,
+    undelivered_revision: Option<i64>,
+) -> Result<(), Reason> {
+    let problem = if inspection.census.number(ACKNOWLEDGED) == 0 {
         "no update was acknowledged with its revision".to_owned()
     } else if inspection.census.number(DELIVERED) == 0 {
         "no watch delivered an event".to_owned()
-    } else if let Some(revision) = awaited {
+    } else if let Some(revision) = undelivered_revision {
         format!(
             "no watch came as far as the acknowledged revision {revision}, whose events may be \
              lost or still on their way. End the test with a quiet time, and then watch every key \
@@ -96,5 +108,5 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     } else {
         return Ok(());
     };
-    Err(Reason::Untested(lack))
+    Err(Reason::Untested(problem))
 }

@@ -72,9 +72,8 @@ fn shown_revision(history: &CompactHistory, op: u32) -> Option<i64> {
 }
 
 impl RevisionProgress {
-    /// Notes the highest revision that answers had shown at each moment. Accuses the updates and
-    /// reads that found the store at a lower revision than was shown before their call, such as a
-    /// write that got revision 5 after a read had returned revision 7.
+    /// Records the highest revision that clients had seen at each moment, and reports operations
+    /// that went back in time, such as a write that got revision 5 after a read had returned 7.
     pub(super) fn track(inspection: &mut Inspection<'_>) -> Self {
         let history = inspection.history;
         let mut shown = operations(history)
@@ -83,34 +82,12 @@ impl RevisionProgress {
             highest_shown: HighestBefore::build(history, &mut shown),
         };
 
-        for (op, operation) in operations(history) {
-            let Some(found) = found_revision(history, op) else {
-                continue;
-            };
-            let Some(higher) = progress.higher_seen_before(history, op, found) else {
-                continue;
-            };
-
-            // An update makes the revision after the one that it found.
-            let revision = if operation.action == Action::Read {
-                found
-            } else {
-                found + 1
-            };
-            let reached = higher.number;
-            let earlier = higher.op;
-            inspection.census.count(UNTIMELY, &|| Some(revision.into()));
-            inspection.accuse(WatchRule::RealTime as u8, &|| {
-                let excerpt = excerpt(history, &[earlier, op], &[reached], None);
-                let late = subject_and_verb(history, &excerpt, op);
-                let when = excerpt.call_time_text(op);
-                let early = subject_and_verb(history, &excerpt, earlier);
-                let returned = excerpt.returned(earlier);
-                excerpt.into_counterexample(format!(
-                    "{late} revision {revision} with a call at {when}, but before that {early} \
-                     revision {reached} {returned}"
-                ))
-            });
+        for (op, _) in operations(history) {
+            if let Some(revision) = found_revision(history, op)
+                && let Some(higher) = progress.higher_seen_before(history, op, revision)
+            {
+                report_outdated_revision(op, revision, higher, inspection);
+            }
         }
         progress
     }
@@ -133,43 +110,80 @@ impl RevisionProgress {
         past.map_or(0, |past| past.number.saturating_add(1))
     }
 
-    /// The removes that found no key, each with the revisions between which it took effect. Such a
-    /// remove reports no revision, so its bounds are the highest one shown before its call and the
-    /// lowest one that a later call found. `inferred_revisions` covers the
-    /// updates that did not report theirs.
+    /// Works out between which revisions each remove that found no key took effect. Such a remove
+    /// reports no revision, so the operations before and after it have to tell.
+    ///
+    /// `inferred_revisions` has the revisions of the updates that did not report theirs.
     pub(super) fn bound_removes_of_absent_keys(
         &self,
         history: &CompactHistory,
         inferred_revisions: &FxHashMap<u32, i64>,
     ) -> Vec<(u32, RevisionBounds)> {
-        let false_id = history.values().find(&Value::Bool(false));
-        let mut removes = operations(history)
-            .filter(|(_, row)| {
-                row.action == Action::Remove
-                    && row.fate == Fate::Completed
-                    && Some(row.answer) == false_id
-            })
-            .peekable();
+        let mut removes = removes_that_found_nothing(history).peekable();
         if removes.peek().is_none() {
+            // Save the cost of building the index.
             return Vec::new();
         }
 
-        // An update found the store at most at the revision before its own.
-        let mut found = operations(history).filter_map(|(op, _)| {
-            let revision = match found_revision(history, op) {
-                Some(revision) => revision,
-                None => inferred_revisions.get(&op)? - 1,
-            };
-            Some(NumberedOp::new(revision, op))
-        });
-        let lowest_found = LowestAfter::build(history, &mut found);
-
+        let lowest_found = index_later_revisions(history, inferred_revisions);
         removes
-            .map(|(op, _)| {
+            .map(|op| {
                 let past = self.highest_shown.before(history, op);
                 let next = lowest_found.after(history, op);
                 (op, RevisionBounds { past, next })
             })
             .collect()
     }
+}
+
+/// Reports that `op` found the store at revision `found` after an `earlier` one saw a higher one.
+fn report_outdated_revision(
+    op: u32,
+    found: i64,
+    earlier: NumberedOp,
+    inspection: &mut Inspection<'_>,
+) {
+    let history = inspection.history;
+    // An update makes the revision after the one that it found.
+    let is_read = row(history, op).action == Action::Read;
+    let revision = if is_read { found } else { found + 1 };
+    let higher_revision = earlier.number;
+
+    inspection.census.count(UNTIMELY, &|| Some(revision.into()));
+    inspection.accuse(WatchRule::RealTime as u8, &|| {
+        let excerpt = excerpt(history, &[earlier.op, op], &[higher_revision], None);
+        let action = subject_and_verb(history, &excerpt, op);
+        let call_time = excerpt.call_time_text(op);
+        let earlier_action = subject_and_verb(history, &excerpt, earlier.op);
+        let earlier_time = excerpt.returned(earlier.op);
+        excerpt.into_counterexample(format!(
+            "{action} revision {revision} with a call at {call_time}, but before that \
+             {earlier_action} revision {higher_revision} {earlier_time}"
+        ))
+    });
+}
+
+/// The remove operations that answered `false`, meaning that the key did not exist.
+fn removes_that_found_nothing(history: &CompactHistory) -> impl Iterator<Item = u32> {
+    let false_id = history.values().find(&Value::Bool(false));
+    operations(history)
+        .filter(|(_, row)| row.action == Action::Remove && row.fate == Fate::Completed)
+        .filter(move |(_, row)| Some(row.answer) == false_id)
+        .map(|(op, _)| op)
+}
+
+/// Builds an index of the lowest revision at which any later call found the store.
+fn index_later_revisions(
+    history: &CompactHistory,
+    inferred_revisions: &FxHashMap<u32, i64>,
+) -> LowestAfter {
+    let mut found = operations(history).filter_map(|(op, _)| {
+        let revision = match found_revision(history, op) {
+            Some(revision) => revision,
+            // An update found the store at most at the revision before its own.
+            None => inferred_revisions.get(&op)? - 1,
+        };
+        Some(NumberedOp::new(revision, op))
+    });
+    LowestAfter::build(history, &mut found)
 }

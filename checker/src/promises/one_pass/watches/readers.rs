@@ -1,5 +1,6 @@
 //! Follows each watch and each read through its answer.
 
+use testimony_core::CompactHistory;
 use testimony_core::compact::Action;
 
 use super::changes::StoreChanges;
@@ -13,10 +14,8 @@ use super::{COMPACTED, DELIVERED, DISORDERED, UNWANTED, WatchRule};
 use crate::promises::one_pass::inspection::{Inspection, operations};
 use crate::spec::verdict::Reason;
 
-/// Goes through the answers of all watches and reads. Enters every event into `store`, and accuses
-/// those that are unwanted, repeated or out of order. Returns the revisions that each watch covers.
-///
-/// An answer lists notices. Each is an event, or a bookmark that only names a revision.
+/// Validates what each watch and read returned, and records the changes that they show in `store`.
+/// Returns the range of revisions that each watch covered.
 pub(super) fn check_answers(
     store: &mut StoreChanges<'_>,
     inspection: &mut Inspection<'_>,
@@ -25,76 +24,120 @@ pub(super) fn check_answers(
     let mut watches = Vec::new();
     for (op, row) in operations(history).filter(|(_, row)| is_answered_watch_or_read(row)) {
         inspection.check_stop()?;
-        let answer = answer_of(history, op);
-        let is_watch = row.action == Action::Watch;
-        let keys = KeyRange::of(history, op).expect("the shapes were checked");
-        let asked_from = if is_watch {
-            asked_revision(history, op)
+        if row.action == Action::Watch {
+            watches.push(check_watch(op, store, inspection));
         } else {
-            None
-        };
-
-        let mut previous = None;
-        let mut events = 0;
-        let mut last_revision = -1;
-        for notice in notices_in(&answer) {
-            let mut is_repeated = false;
-            if let Some(change) = notice.change() {
-                let recorded = store.record_observed(notice.revision, change, op, inspection);
-                if is_watch && let Some(recorded) = recorded {
-                    is_repeated = recorded.note_delivery(op);
-                }
-            }
-
-            let fault = if let Some(why) = why_unwanted(notice, &keys, asked_from) {
-                Some((UNWANTED, why))
-            } else if is_repeated {
-                Some((DISORDERED, "it had that event already".to_owned()))
-            } else if is_watch && let Some(previous) = previous {
-                disorder(previous, notice)
-            } else {
-                None
-            };
-            if let Some((category, why)) = fault {
-                accuse_notice(
-                    op,
-                    previous.unwrap_or(notice),
-                    notice,
-                    category,
-                    &why,
-                    inspection,
-                );
-            }
-
-            if is_watch && notice.event.is_some() {
-                inspection.census.count(DELIVERED, &|| None);
-                events += 1;
-            }
-            previous = Some(notice);
-            last_revision = last_revision.max(notice.revision);
-        }
-
-        let mut first_revision =
-            asked_from.or_else(|| notices_in(&answer).next().map(implied_start));
-        // A watch that was refused after a compaction owes no events.
-        if let Some(oldest) = compacted(&answer) {
-            inspection.census.count(COMPACTED, &|| None);
-            first_revision = None;
-            last_revision = oldest - 1;
-        }
-
-        if is_watch {
-            watches.push(WatchSpan {
-                op,
-                events,
-                first: first_revision.unwrap_or(i64::MAX),
-                last: last_revision,
-                // The keys get their numbers once all changes are known.
-                keys: 0..0,
-            });
+            check_read(op, store, inspection);
         }
     }
     Ok(watches)
+}
+
+/// Records the entries that a read returned in `store`, and reports those outside its key range.
+fn check_read(op: u32, store: &mut StoreChanges<'_>, inspection: &mut Inspection<'_>) {
+    let answer = answer_of(inspection.history, op);
+    let keys = KeyRange::of(inspection.history, op).expect("the shapes were checked");
+    for entry in notices_in(&answer) {
+        if let Some(change) = entry.change() {
+            store.record_observed(entry.revision, change, op, inspection);
+        }
+        if let Some(why) = why_unwanted(entry, &keys, None) {
+            accuse_notice(op, entry, entry, UNWANTED, &why, inspection);
+        }
+    }
+}
+
+/// Validates the notifications that a watch received, and returns the revisions that it covered.
+fn check_watch(
+    op: u32,
+    store: &mut StoreChanges<'_>,
+    inspection: &mut Inspection<'_>,
+) -> WatchSpan {
+    let answer = answer_of(inspection.history, op);
+    let mut watch = WatchValidator::new(inspection.history, op);
+
+    // A watch that was refused after a compaction owes no events, so its span stays empty.
+    if let Some(oldest_available) = compacted(&answer) {
+        inspection.census.count(COMPACTED, &|| None);
+        watch.span.last = oldest_available - 1;
+        return watch.span;
+    }
+
+    for notice in notices_in(&answer) {
+        watch.check(notice, store, inspection);
+        watch.advance(notice, inspection);
+    }
+
+    let observed_start = notices_in(&answer).next().map(implied_start);
+    if let Some(start) = watch.requested_start.or(observed_start) {
+        watch.span.first = start;
+    }
+    watch.span
+}
+
+/// Follows one watch through its notices: events, and bookmarks that only name a revision.
+struct WatchValidator<'a> {
+    requested_keys: KeyRange,
+    requested_start: Option<i64>,
+    previous: Option<Notice<'a>>,
+    span: WatchSpan,
+}
+
+impl<'a> WatchValidator<'a> {
+    /// Starts before the first notice of the watch `op`, with an empty span of revisions.
+    fn new(history: &CompactHistory, op: u32) -> Self {
+        WatchValidator {
+            requested_keys: KeyRange::of(history, op).expect("the shapes were checked"),
+            requested_start: asked_revision(history, op),
+            previous: None,
+            span: WatchSpan {
+                op,
+                events: 0,
+                first: i64::MAX,
+                last: -1,
+                // The keys get their numbers once all changes are known.
+                keys: 0..0,
+            },
+        }
+    }
+
+    /// Records `notice` in `store`, and reports it if it is unwanted, repeated or out of order.
+    fn check(
+        &self,
+        notice: Notice<'a>,
+        store: &mut StoreChanges<'_>,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let op = self.span.op;
+        let mut is_repeated = false;
+        if let Some(change) = notice.change()
+            && let Some(record) = store.record_observed(notice.revision, change, op, inspection)
+        {
+            is_repeated = record.note_delivery(op);
+        }
+
+        let before = self.previous.unwrap_or(notice);
+        if let Some(why) = why_unwanted(notice, &self.requested_keys, self.requested_start) {
+            accuse_notice(op, before, notice, UNWANTED, &why, inspection);
+        } else if is_repeated {
+            let why = "it had that event already";
+            accuse_notice(op, before, notice, DISORDERED, why, inspection);
+        } else if let Some(previous) = self.previous
+            && let Some((category, why)) = disorder(previous, notice)
+        {
+            accuse_notice(op, previous, notice, category, &why, inspection);
+        }
+    }
+
+    /// Counts `notice` as received, and extends the span to its revision.
+    fn advance(&mut self, notice: Notice<'a>, inspection: &mut Inspection<'_>) {
+        if notice.event.is_some() {
+            inspection.census.count(DELIVERED, &|| None);
+            self.span.events += 1;
+        }
+        self.previous = Some(notice);
+        self.span.last = self.span.last.max(notice.revision);
+    }
 }
 
 /// Says why a notice is outside the keys or the revisions that were asked for, if it is.

@@ -174,43 +174,62 @@ impl KeyRange {
 /// recorder's mistake.
 pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
     for (op, operation) in operations(history) {
-        let answer = answer_of(history, op);
-        let is_list = || {
-            matches!(answer, Value::List(_)) && notices_in(&answer).count() == items(&answer).len()
+        let validation = match operation.action {
+            Action::Watch | Action::Read => validate_watch_or_read(history, op),
+            _ => validate_update(history, op),
         };
-
-        let problem = match operation.action {
-            Action::Watch | Action::Read if KeyRange::of(history, op).is_none() => {
-                "the `key` of a watch or a read is a prefix, or a pair [start, end] of strings"
-            }
-            Action::Watch
-                if is_answered_watch_or_read(operation)
-                    && !is_list()
-                    && compacted(&answer).is_none() =>
-            {
-                "the `result` of a watch is a list of events [revision, key, value] and bookmarks \
-                 [revision], or else {\"compacted\": revision}"
-            }
-            Action::Read
-                if is_answered_watch_or_read(operation)
-                    && !(is_list() && read_revision(history, op).is_some()) =>
-            {
-                "a read returns a list of [revision, key, value], which ends with the store's \
-                 [revision] unless the read names one"
-            }
-            Action::Watch | Action::Read => continue,
-            _ if changes_of(history, op).is_none() => {
-                "a write or a remove has a string as its `key`, and a batch has no key and a map \
-                 from keys to values as its `value`"
-            }
-            _ if !matches!(answer, Value::Null | Value::Bool(_) | Value::Int(0..)) => {
-                "the `result` of a remove is its revision, or false if the key was absent"
-            }
-            _ => continue,
-        };
-
-        let line = history.operation(op as usize).call.line;
-        return Err(Reason::NotUnderstood(format!("line {line}: {problem}")));
+        if let Err(problem) = validation {
+            let line = history.operation(op as usize).call.line;
+            return Err(Reason::NotUnderstood(format!("line {line}: {problem}")));
+        }
     }
     Ok(())
+}
+
+/// Checks the format of a watch or a read. The error describes the expected format.
+fn validate_watch_or_read(history: &CompactHistory, op: u32) -> Result<(), &'static str> {
+    if KeyRange::of(history, op).is_none() {
+        return Err(
+            "the `key` of a watch or a read is a prefix, or a pair [start, end] of strings",
+        );
+    }
+    let operation = row(history, op);
+    if !is_answered_watch_or_read(operation) {
+        return Ok(());
+    }
+
+    let answer = answer_of(history, op);
+    match operation.action {
+        Action::Watch if is_list_of_notices(&answer) || compacted(&answer).is_some() => Ok(()),
+        Action::Watch => Err(
+            "the `result` of a watch is a list of events [revision, key, value] and bookmarks \
+             [revision], or else {\"compacted\": revision}",
+        ),
+        Action::Read if is_list_of_notices(&answer) && read_revision(history, op).is_some() => {
+            Ok(())
+        }
+        _ => Err(
+            "a read returns a list of [revision, key, value], which ends with the store's \
+             [revision] unless the read names one",
+        ),
+    }
+}
+
+/// Checks the format of a write, a remove or a batch. The error describes the expected format.
+fn validate_update(history: &CompactHistory, op: u32) -> Result<(), &'static str> {
+    if changes_of(history, op).is_none() {
+        return Err(
+            "a write or a remove has a string as its `key`, and a batch has no key and a map \
+             from keys to values as its `value`",
+        );
+    }
+    match answer_of(history, op) {
+        Value::Null | Value::Bool(_) | Value::Int(0..) => Ok(()),
+        _ => Err("the `result` of a remove is its revision, or false if the key was absent"),
+    }
+}
+
+/// Whether `answer` is a list in which every item is an event or a bookmark.
+fn is_list_of_notices(answer: &Value) -> bool {
+    matches!(answer, Value::List(_)) && notices_in(answer).count() == items(answer).len()
 }

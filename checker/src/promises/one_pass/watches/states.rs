@@ -10,8 +10,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::Value;
 use testimony_core::compact::Action;
+use testimony_core::{CompactHistory, Value};
 
 use super::changes::{ChangeRecord, OpenUpdate};
 use super::evidence::{AccusedKey, excerpt, subject_and_verb};
@@ -23,6 +23,7 @@ use super::shapes::{
 use super::unseen::{ChangeKind, KeptChanges, UnseenChanges};
 use super::{MISREAD, MISREMOVED, WatchRule};
 use crate::promises::one_pass::census::EXCUSED;
+use crate::promises::one_pass::excerpt::Excerpt;
 use crate::promises::one_pass::inspection::{Inspection, key, operations, row};
 use crate::promises::one_pass::order::NumberedOp;
 use crate::sorting::Sorting;
@@ -79,6 +80,8 @@ struct NeededChange {
 struct StoreReplay<'a> {
     unseen: &'a UnseenChanges<'a>,
     changes: &'a [ChangeRecord],
+    /// The index of the first change that has not been applied yet.
+    next_change: u32,
     states: Vec<KeyState>,
     /// The keys that exist.
     existing_keys: BTreeSet<u32>,
@@ -89,74 +92,65 @@ struct StoreReplay<'a> {
     assumed: FxHashMap<ChangeKind, Vec<NeededChange>>,
 }
 
-/// Replays the known changes in the order of their revisions. Accuses the reads that show another
-/// state, the removals of absent keys, and the removes that found nothing although their key
-/// existed. An unseen change, which no answer shows but an update of unknown revision may have
-/// made, can excuse each of these.
+/// Replays the store's changes in revision order, and reports each read or remove whose result
+/// contradicts the store's contents at its revision, unless an `unseen` change can explain it.
 pub(super) fn replay<'a>(
     unseen: &'a UnseenChanges<'a>,
     inspection: &mut Inspection<'_>,
 ) -> Result<(), Reason> {
-    let history = inspection.history;
-    let mut replay = StoreReplay {
-        unseen,
-        changes: &unseen.store.all,
-        states: vec![KeyState::default(); unseen.keys.names.len()],
-        existing_keys: BTreeSet::new(),
-        reads: Vec::new(),
-        assumed: FxHashMap::default(),
-    };
+    let mut store = StoreReplay::new(unseen);
+    let suspect_removes = store.removes_of_absent_keys(inspection)?;
 
-    // Sort the answers by the revision of the state that they show.
-    let removes_that_found_nothing = replay.removes_of_absent_keys(inspection)?;
+    for answer in reads_and_removes_by_revision(inspection.history, &suspect_removes) {
+        let revision = answer.number;
+        store.advance_to(revision, inspection)?;
+        match suspect_removes.get(&answer.op) {
+            Some(&removal) => store.require_absent_key(removal, inspection),
+            None => store.check_read(revision, answer.op, inspection),
+        }
+    }
+
+    // Replay the remaining changes too, because one of them may remove an absent key.
+    store.advance_to(i64::MAX, inspection)
+}
+
+/// Lists all answered reads and the given `removes`, sorted by the revision to check them at.
+fn reads_and_removes_by_revision(
+    history: &CompactHistory,
+    removes: &FxHashMap<u32, NeededChange>,
+) -> Vec<NumberedOp> {
     let reads = operations(history)
         .filter(|(_, row)| row.action == Action::Read && is_answered_watch_or_read(row))
         .filter_map(|(op, _)| Some(NumberedOp::new(read_revision(history, op)?, op)));
-    let remove_deadlines = removes_that_found_nothing
+    let remove_deadlines = removes
         .values()
         .map(|need| NumberedOp::new(need.deadline, need.op));
     let mut answers: Vec<_> = reads.chain(remove_deadlines).collect();
     answers.sort_unstable();
-
-    // Before each answer, bring the state up to its revision.
-    let mut changes = (0..).zip(replay.changes).peekable();
-    for NumberedOp {
-        number: revision,
-        op,
-    } in answers
-    {
-        while let Some((index, change)) = changes.next_if(|(_, next)| next.revision <= revision) {
-            inspection.check_stop()?;
-            replay.apply(index, change, inspection);
-        }
-        inspection.check_stop()?;
-
-        match removes_that_found_nothing.get(&op) {
-            None => replay.check_read(revision, op, inspection),
-            // The remove found nothing, so an unseen removal must have come before it.
-            Some(&need) if replay.existing_keys.contains(&need.kind.key) => {
-                let state_before = replay.states[need.kind.key as usize];
-                replay.assume_or_accuse(
-                    NeededChange {
-                        state_before,
-                        ..need
-                    },
-                    inspection,
-                );
-            }
-            Some(_) => {}
-        }
-    }
-
-    // The changes after the last answer may still remove absent keys.
-    for (index, change) in changes {
-        inspection.check_stop()?;
-        replay.apply(index, change, inspection);
-    }
-    inspection.check_stop()
+    answers
 }
 
-impl StoreReplay<'_> {
+/// A remove that found no key, although the known changes say that the key existed throughout.
+struct SuspectRemove {
+    /// The unobserved removal that would explain the answer.
+    need: NeededChange,
+    key_changed_during_call: bool,
+}
+
+impl<'a> StoreReplay<'a> {
+    /// Starts with an empty store.
+    fn new(unseen: &'a UnseenChanges<'a>) -> Self {
+        StoreReplay {
+            unseen,
+            changes: &unseen.store.all,
+            next_change: 0,
+            states: vec![KeyState::default(); unseen.keys.names.len()],
+            existing_keys: BTreeSet::new(),
+            reads: Vec::new(),
+            assumed: FxHashMap::default(),
+        }
+    }
+
     fn change(&self, state: KeyState) -> Option<&ChangeRecord> {
         state.last.map(|at| &self.changes[at as usize])
     }
@@ -191,44 +185,66 @@ impl StoreReplay<'_> {
         }
     }
 
-    /// Applies the known change at `index` to the state of its key. It
-    /// first checks that the change can follow from that state, and from what the replay has
-    /// assumed so far.
-    fn apply(&mut self, index: u32, record: &ChangeRecord, inspection: &mut Inspection<'_>) {
-        let history = inspection.history;
-        let key = self.unseen.keys.of_change[index as usize];
-        let kind = ChangeKind {
-            key,
-            removes: record.is_removal(),
-        };
-        let is_acknowledged = record.is_acknowledged(history);
-
-        if kind.removes && !self.existing_keys.contains(&key) && !self.may_write_null(record) {
-            // The removal of an absent key needs an unseen write before it.
-            let need =
-                self.needed_change(ChangeKind::write(key), record.revision - 1, record.shown_by);
-            self.assume_or_accuse(need, inspection);
+    /// Applies the remaining changes up to and including `revision`.
+    fn advance_to(&mut self, revision: i64, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+        let changes = self.changes;
+        while let Some(change) = changes.get(self.next_change as usize)
+            && change.revision <= revision
+        {
+            inspection.check_stop()?;
+            self.apply(self.next_change, change, inspection);
+            self.next_change += 1;
         }
+        inspection.check_stop()
+    }
 
-        // A change that was not acknowledged uses up a candidate: an update of unknown revision. If
-        // none is left because the replay spent one to excuse an earlier answer, accuse that
-        // answer.
-        if !is_acknowledged {
-            if let Some(need) = self.last_assumed(kind)
-                && !self.has_candidate_for(kind, record.revision)
-            {
-                self.accuse(need, inspection);
-            }
-            self.states[key as usize].use_candidate(kind);
+    /// Applies the change at `index` to the replayed store, and reports it if it is impossible.
+    fn apply(&mut self, index: u32, record: &ChangeRecord, inspection: &mut Inspection<'_>) {
+        let key = self.unseen.keys.of_change[index as usize];
+        let removes = record.is_removal();
+
+        // Only a key that exists can be removed, so an unobserved write must have created it.
+        if removes && !self.existing_keys.contains(&key) && !self.may_write_null(record) {
+            let deadline = record.revision - 1;
+            let write = self.needed_change(ChangeKind::write(key), deadline, record.shown_by);
+            self.assume_or_accuse(write, inspection);
+        }
+        if !record.is_acknowledged(inspection.history) {
+            self.attribute_to_open_update(ChangeKind { key, removes }, record.revision, inspection);
         }
 
         let state = &mut self.states[key as usize];
         state.last = Some(index);
         state.confirmed_by = None;
-        if kind.removes {
+        if removes {
             self.existing_keys.remove(&key);
         } else {
             self.existing_keys.insert(key);
+        }
+    }
+
+    /// Uses up an update of unknown revision as the cause of an unacknowledged change. If none is
+    /// left because one was spent to explain an earlier answer, reports that answer.
+    fn attribute_to_open_update(
+        &mut self,
+        kind: ChangeKind,
+        revision: i64,
+        inspection: &mut Inspection<'_>,
+    ) {
+        if let Some(assumption) = self.last_assumed(kind)
+            && !self.has_candidate_for(kind, revision)
+        {
+            self.accuse(assumption, inspection);
+        }
+        self.states[kind.key as usize].use_candidate(kind);
+    }
+
+    /// Checks a remove that found nothing. If its key exists, an unobserved `removal` came first.
+    fn require_absent_key(&mut self, mut removal: NeededChange, inspection: &mut Inspection<'_>) {
+        let key = removal.kind.key;
+        if self.existing_keys.contains(&key) {
+            removal.state_before = self.states[key as usize];
+            self.assume_or_accuse(removal, inspection);
         }
     }
 
@@ -287,53 +303,65 @@ impl StoreReplay<'_> {
         true
     }
 
-    /// Checks the read `op` against the replayed state at its `revision`. It has to list the last
-    /// change of each key of its range that exists, and nothing else. Only its first mistake is
-    /// accused.
+    /// Checks that the range read `op` returned exactly what the store held at `revision`: the
+    /// latest version of each key, once. Only its first mistake is reported.
     fn check_read(&mut self, revision: i64, op: u32, inspection: &mut Inspection<'_>) {
-        let history = inspection.history;
-        let keys = self.unseen.keys;
-        let answer = answer_of(history, op);
-
-        // Each entry must be the last change of its key, be no removal, and be listed once.
+        let answer = answer_of(inspection.history, op);
         let mut listed_keys = FxHashSet::default();
-        for notice in notices_in(&answer) {
-            let Some((name, value)) = notice.event else {
-                continue;
-            };
-            let key = keys.number(name);
-            let state = key.map(|key| self.states[key as usize]).unwrap_or_default();
-            let last = self.change(state);
-            let is_last = last.is_some_and(|last| last.revision == notice.revision);
-            let is_current = is_last && *value != Value::Null;
-            let Some(key) = key.filter(|key| is_current && !listed_keys.contains(key)) else {
-                inspection.census.count(MISREAD, &|| Some(Value::str(name)));
-                inspection.accuse(WatchRule::Read as u8, &|| {
-                    self.wrong_entry(revision, op, name, notice, last)
-                });
-                return;
+        for entry in notices_in(&answer) {
+            let Some(name) = entry.key() else { continue };
+            let key = match self.key_if_up_to_date(entry) {
+                Some(key) if !listed_keys.contains(&key) => key,
+                _ => return self.report_wrong_entry(revision, op, name, entry, inspection),
             };
             listed_keys.insert(key);
             self.states[key as usize].confirmed_by = Some(op);
 
-            // If the key was assumed to be removed, this read refutes that.
-            if let Some(need) = self.last_assumed(ChangeKind::removal(key))
+            // The key still exists, so an earlier answer that relied on its removal was wrong.
+            if let Some(removal) = self.last_assumed(ChangeKind::removal(key))
                 && !self.existing_keys.contains(&key)
             {
-                self.existing_keys.insert(key);
-                let state_before = self.states[key as usize];
-                self.accuse(
-                    NeededChange {
-                        state_before,
-                        ..need
-                    },
-                    inspection,
-                );
-                return;
+                return self.refute_assumed_removal(removal, inspection);
             }
         }
-
         self.check_unlisted_keys(revision, op, &listed_keys, inspection);
+    }
+
+    /// The number of the entry's key, if the entry is that key's last change and is no removal.
+    fn key_if_up_to_date(&self, entry: Notice<'_>) -> Option<u32> {
+        let (name, value) = entry.event?;
+        let key = self.unseen.keys.number(name)?;
+        let last = self.change(self.states[key as usize])?;
+        (last.revision == entry.revision && *value != Value::Null).then_some(key)
+    }
+
+    /// Restores a key that was wrongly taken for removed, and reports the answer that lacked it.
+    fn refute_assumed_removal(
+        &mut self,
+        mut removal: NeededChange,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let key = removal.kind.key;
+        self.existing_keys.insert(key);
+        removal.state_before = self.states[key as usize];
+        self.accuse(removal, inspection);
+    }
+
+    /// Reports that the read `op` at `revision` returned a wrong `entry` for the key `name`.
+    fn report_wrong_entry(
+        &self,
+        revision: i64,
+        op: u32,
+        name: &Arc<str>,
+        entry: Notice<'_>,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let key = self.unseen.keys.number(name);
+        let last = key.and_then(|key| self.change(self.states[key as usize]));
+        inspection.census.count(MISREAD, &|| Some(Value::str(name)));
+        inspection.accuse(WatchRule::Read as u8, &|| {
+            self.wrong_entry(revision, op, name, entry, last)
+        });
     }
 
     /// Checks the keys in the range of the read `op` that its answer does not list.
@@ -365,84 +393,109 @@ impl StoreReplay<'_> {
         }
     }
 
-    /// Checks the removes that reported their key as absent although the known changes say that it
-    /// existed. If the key changed during the call, the remove is judged here. For the others it
-    /// returns the unobserved removal that each needs.
+    /// Finds the remove operations that answered "no such key" although the key seemed to exist.
+    /// Such an answer is right only if another client removed the key unobserved.
+    ///
+    /// Those that raced with a change of their key are checked at once. The others are returned,
+    /// by operation, for the caller to check.
     fn removes_of_absent_keys(
         &self,
         inspection: &mut Inspection<'_>,
     ) -> Result<FxHashMap<u32, NeededChange>, Reason> {
-        let history = inspection.history;
-        let keys = self.unseen.keys;
+        let progress = self.unseen.progress;
         let inferred_revisions = &self.unseen.store.inferred_revisions;
-        let removes = self
-            .unseen
-            .progress
-            .bound_removes_of_absent_keys(history, inferred_revisions);
-        let mut needs = FxHashMap::default();
+        let removes = progress.bound_removes_of_absent_keys(inspection.history, inferred_revisions);
+        let mut deferred = FxHashMap::default();
         if removes.is_empty() {
-            return Ok(needs);
+            return Ok(deferred);
         }
 
-        // The indices of the changes, by key and then by revision.
-        let mut by_key: Vec<u32> = (0..narrow(self.changes.len())).collect();
-        by_key.order_by(|&at: &u32| keys.of_change[at as usize]);
-
+        let changes_by_key = self.changes_by_key();
         for (op, bounds) in removes {
             inspection.check_stop()?;
-            let Some(Value::Str(name)) = key(history, op) else {
+            let Some(suspect) = self.as_suspect_remove(op, bounds, &changes_by_key) else {
                 continue;
             };
-            let Some(key) = keys.number(&name) else {
-                continue;
-            };
-
-            // Find the key's changes during the call, and its last one before.
-            let [revision_at_call, deadline] = bounds.revisions();
-            let start = self.first_change_above(&by_key, key, revision_at_call);
-            let end = self.first_change_above(&by_key, key, deadline).max(start);
-            let during_call = &by_key[start..end];
-            let last = by_key[..start]
-                .last()
-                .copied()
-                .filter(|&at| keys.of_change[at as usize] == key);
-            let state_at_call = KeyState {
-                last,
-                ..KeyState::default()
-            };
-
-            // The answer is right if the key was absent before the call, or removed during it.
-            let was_absent = self
-                .change(state_at_call)
-                .is_none_or(ChangeRecord::is_removal);
-            if was_absent || self.has_removal_in_time_for(op, during_call) {
-                continue;
+            if suspect.key_changed_during_call {
+                self.check_change_is_possible(suspect.need, inspection);
+            } else {
+                deferred.insert(op, suspect.need);
             }
+        }
+        Ok(deferred)
+    }
 
-            // Only a removal that no operation shows can explain the answer.
-            let kind = ChangeKind::removal(key);
-            let need = NeededChange {
-                kind,
-                state_before: state_at_call,
+    /// The indices of all changes, sorted by key and then by revision.
+    fn changes_by_key(&self) -> Vec<u32> {
+        let mut indices: Vec<u32> = (0..narrow(self.changes.len())).collect();
+        indices.order_by(|&index: &u32| self.unseen.keys.of_change[index as usize]);
+        indices
+    }
+
+    /// Examines a remove that answered "no such key". Returns `None` if the known changes explain
+    /// that answer, and otherwise the unobserved removal that must have come first.
+    fn as_suspect_remove(
+        &self,
+        op: u32,
+        bounds: RevisionBounds,
+        changes_by_key: &[u32],
+    ) -> Option<SuspectRemove> {
+        let key = self.key_number_of(op)?;
+
+        // Find the state of the key when the call began, and its changes during the call.
+        let [revision_at_call, deadline] = bounds.revisions();
+        let start = self.first_change_above(changes_by_key, key, revision_at_call);
+        let end = self.first_change_above(changes_by_key, key, deadline);
+        let state_before = self.state_after(key, &changes_by_key[..start]);
+        let during_call = changes_by_key.get(start..end).unwrap_or_default();
+
+        // The answer is right if the key was absent before the call, or removed during it.
+        let previous_change = self.change(state_before);
+        let was_absent = previous_change.is_none_or(ChangeRecord::is_removal);
+        if was_absent || self.has_removal_in_time_for(op, during_call) {
+            return None;
+        }
+
+        Some(SuspectRemove {
+            need: NeededChange {
+                kind: ChangeKind::removal(key),
+                state_before,
                 deadline,
                 op,
                 bounds,
-            };
-            if during_call.is_empty() {
-                needs.insert(op, need);
-            } else if self.any_invoked_in_time_for(op, self.unseen.candidate_updates(kind))
-                && self.unseen.has_free_revision(
-                    key,
-                    self.earliest_next_revision(state_at_call)..=deadline,
-                    None,
-                )
-            {
-                inspection.census.count(EXCUSED, &|| None);
-            } else {
-                self.accuse(need, inspection);
-            }
+            },
+            key_changed_during_call: !during_call.is_empty(),
+        })
+    }
+
+    /// The number of the key that `op` names, if any known change touches that key.
+    fn key_number_of(&self, op: u32) -> Option<u32> {
+        match key(self.unseen.history, op) {
+            Some(Value::Str(name)) => self.unseen.keys.number(&name),
+            _ => None,
         }
-        Ok(needs)
+    }
+
+    /// The state of `key` after the changes at `indices`, of which its own come last.
+    fn state_after(&self, key: u32, indices: &[u32]) -> KeyState {
+        let is_of_key = |&index: &u32| self.unseen.keys.of_change[index as usize] == key;
+        KeyState {
+            last: indices.last().copied().filter(is_of_key),
+            ..KeyState::default()
+        }
+    }
+
+    /// Reports the answer that needs a change, unless an update can have made it unobserved.
+    fn check_change_is_possible(&self, need: NeededChange, inspection: &mut Inspection<'_>) {
+        let key = need.kind.key;
+        let revisions = self.earliest_next_revision(need.state_before)..=need.deadline;
+        if self.any_invoked_in_time_for(need.op, self.unseen.candidate_updates(need.kind))
+            && self.unseen.has_free_revision(key, revisions, None)
+        {
+            inspection.census.count(EXCUSED, &|| None);
+        } else {
+            self.accuse(need, inspection);
+        }
     }
 
     /// Returns where the changes of `key` above `revision` begin in `by_key`, which has the indices
@@ -521,46 +574,54 @@ impl StoreReplay<'_> {
                 .has_free_revision(need.kind.key, revisions, Some(kept))
     }
 
-    /// The counterexample for an answer that needs a change of `key` which no update can have made.
-    /// Either a read or a remove missed a key that existed, and needs a removal; or a key was
-    /// removed while it was absent, and needs a write.
+    /// Builds the failure report for an answer that implies a change of `key` which no update can
+    /// have made, such as a read that lacks a key that was never removed.
     fn unexplained(&self, need: NeededChange, key: &Arc<str>) -> Counterexample {
-        let history = self.unseen.history;
-        let revision = need.deadline;
-        let op = need.op;
-
         let evidence = self.evidence_against(need);
         let last = self.change(need.state_before);
+        let excerpt = self.excerpt_for_key(need.op, key, last, &evidence);
+
+        let what_happened = self.describe_answer(need, key, &excerpt);
+        let why_impossible = self.why_impossible(need);
+        excerpt.into_counterexample(format!("{what_happened}, but {why_impossible}"))
+    }
+
+    /// Cuts the history down to the `evidence` that `op` contradicts the `last` change of `key`.
+    fn excerpt_for_key(
+        &self,
+        op: u32,
+        key: &Arc<str>,
+        last: Option<&ChangeRecord>,
+        evidence: &KeptChanges,
+    ) -> Excerpt {
+        let history = self.unseen.history;
         let is_own_witness = last.is_some_and(|change| change.shown_by == op);
-        let accused = AccusedKey {
+        let accused = Some(AccusedKey {
             key,
             is_own_witness,
-        };
-        let excerpt = excerpt(
-            history,
-            &evidence.operations,
-            &evidence.revisions,
-            Some(accused),
-        );
+        });
+        excerpt(history, &evidence.operations, &evidence.revisions, accused)
+    }
 
-        let process = excerpt.process(op);
-        let when = excerpt.call_time_text(op);
-        let claim = if !need.kind.removes {
+    /// Describes the answer that needs a change, as in "p1 found no x to remove at 0.400 s".
+    fn describe_answer(&self, need: NeededChange, key: &str, excerpt: &Excerpt) -> String {
+        let history = self.unseen.history;
+        if !need.kind.removes {
             // Only the removal of an absent key needs an unseen write.
-            let did = subject_and_verb(history, &excerpt, op);
-            let when = excerpt.returned(op);
-            format!(
-                "{did} revision {} with the removal of {key} {when}",
-                revision + 1
-            )
-        } else if row(history, op).action == Action::Read {
+            let action = subject_and_verb(history, excerpt, need.op);
+            let revision = need.deadline + 1;
+            let when = excerpt.returned(need.op);
+            return format!("{action} revision {revision} with the removal of {key} {when}");
+        }
+
+        let process = excerpt.process(need.op);
+        let when = excerpt.call_time_text(need.op);
+        if row(history, need.op).action == Action::Read {
+            let revision = need.deadline;
             format!("{process} read revision {revision} at {when} and found no {key}")
         } else {
             format!("{process} found no {key} to remove at {when}")
-        };
-
-        let why = self.why_impossible(need);
-        excerpt.into_counterexample(format!("{claim}, but {why}"))
+        }
     }
 
     /// Collects the operations and revisions that show that a needed change cannot have been made.
@@ -606,8 +667,7 @@ impl StoreReplay<'_> {
         why + &others
     }
 
-    /// The counterexample for the read `op` at `revision`, whose `entry` for `key` is not the key's
-    /// `last` change, or is a removal, or is listed twice.
+    /// Builds the failure report for the read `op`, which returned a wrong `entry` for `key`.
     fn wrong_entry(
         &self,
         revision: i64,
@@ -616,29 +676,15 @@ impl StoreReplay<'_> {
         entry: Notice<'_>,
         last: Option<&ChangeRecord>,
     ) -> Counterexample {
-        // Show the read together with the key's last change.
-        let mut revisions = Vec::new();
-        let mut shown = Vec::new();
-        if let Some(last) = last {
-            revisions.push(last.revision);
-            shown.push(last.shown_by);
+        // Show the key's last change too, because that decides what the read should have returned.
+        let mut evidence = KeptChanges::default();
+        if let Some(change) = last {
+            evidence.keep(NumberedOp::new(change.revision, change.shown_by));
         }
-        let is_own_witness = shown.contains(&op);
-        shown.push(op);
-        let accused = AccusedKey {
-            key,
-            is_own_witness,
-        };
-        let excerpt = excerpt(self.unseen.history, &shown, &revisions, Some(accused));
+        evidence.operations.push(op);
+        let excerpt = self.excerpt_for_key(op, key, last, &evidence);
 
-        let why = match last.filter(|last| last.revision == entry.revision) {
-            Some(last) if last.is_removal() => {
-                "that revision removed it, and a read lists only the keys that exist".to_owned()
-            }
-            Some(_) => "it had listed that key already".to_owned(),
-            None => last_change(last),
-        };
-
+        let why = why_entry_is_wrong(entry, last);
         let process = excerpt.process(op);
         let when = excerpt.call_time_text(op);
         excerpt.into_counterexample(format!(
@@ -646,6 +692,17 @@ impl StoreReplay<'_> {
              {why}",
             entry.revision
         ))
+    }
+}
+
+/// Says whether a read's `entry` is a removal, a duplicate, or not its key's `last` change.
+fn why_entry_is_wrong(entry: Notice<'_>, last: Option<&ChangeRecord>) -> String {
+    match last.filter(|last| last.revision == entry.revision) {
+        Some(last) if last.is_removal() => {
+            "that revision removed it, and a read lists only the keys that exist".to_owned()
+        }
+        Some(_) => "it had listed that key already".to_owned(),
+        None => last_change(last),
     }
 }
 

@@ -51,6 +51,21 @@ impl KeptChanges {
         self.operations.push(sighting.op);
         self.revisions.push(sighting.number);
     }
+
+    /// Keeps a watch, with the revisions that show that it covered `revision`.
+    fn keep_watch(&mut self, history: &CompactHistory, watch: u32, revision: i64) {
+        self.operations.push(watch);
+        self.revisions
+            .extend(revisions_spanning(history, watch, revision));
+    }
+
+    /// Keeps the sorted `updates`, from the last one down to the revision `lowest`.
+    fn keep_down_to(&mut self, lowest: i64, updates: &[NumberedOp]) {
+        let newest_first = updates.iter().rev();
+        for &update in newest_first.take_while(|update| update.number >= lowest) {
+            self.keep(update);
+        }
+    }
 }
 
 /// The updates that may have made unobserved changes, and the revisions that are free for them.
@@ -130,50 +145,45 @@ impl<'a> UnseenChanges<'a> {
         })
     }
 
-    /// Whether a key can have changed at one of these revisions without any answer showing it. That
-    /// takes a revision which no known update has, and which no watch of the key covers. `evidence`
-    /// collects, for a counterexample, the watches and updates that rule out the revisions tried.
+    /// Whether `key` can have changed at one of `revisions` without any client noticing.
+    ///
+    /// If `evidence` is given, it collects the operations that rule revisions out, for a report.
     pub(super) fn has_free_revision(
         &self,
         key: u32,
         revisions: RangeInclusive<i64>,
         mut evidence: Option<&mut KeptChanges>,
     ) -> bool {
-        let index = self.index.get_or_init(|| WatchIndex::build(self.watches));
-        let occupied_revisions = self.occupied_revisions();
-
-        // Go down from the highest revision, and skip each stretch that is ruled out.
-        let (lowest, mut revision) = revisions.into_inner();
+        let watches = self.index.get_or_init(|| WatchIndex::build(self.watches));
+        let lowest = *revisions.start();
+        let mut revision = *revisions.end();
         while revision >= lowest {
-            if let Some(watch) = index.covering(key, revision) {
-                // This watch would have delivered the change.
+            if let Some(watch) = watches.covering(key, revision) {
+                // This watch would have delivered the change, so skip all that it covers.
                 if let Some(evidence) = &mut evidence {
-                    evidence.operations.push(watch.op);
-                    evidence
-                        .revisions
-                        .extend(revisions_spanning(self.history, watch.op, revision));
+                    evidence.keep_watch(self.history, watch.op, revision);
                 }
                 revision = watch.first - 1;
-            } else if let Ok(end) =
-                occupied_revisions.binary_search_by_key(&revision, |update| update.number)
-            {
-                // Other updates have made this run of revisions.
-                let run = &occupied_revisions[run_start(occupied_revisions, end)..=end];
+            } else if let Some(updates) = self.consecutive_updates_ending_at(revision) {
+                // A revision belongs to one update only, so skip those that are taken.
                 if let Some(evidence) = &mut evidence {
-                    for update in run
-                        .iter()
-                        .rev()
-                        .take_while(|update| update.number >= lowest)
-                    {
-                        evidence.keep(*update);
-                    }
+                    evidence.keep_down_to(lowest, updates);
                 }
-                revision = run[0].number - 1;
+                revision = updates[0].number - 1;
             } else {
                 return true;
             }
         }
         false
+    }
+
+    /// The known updates whose revisions lead up to `revision` without a gap; `None` if it is free.
+    fn consecutive_updates_ending_at(&self, revision: i64) -> Option<&[NumberedOp]> {
+        let updates = self.occupied_revisions();
+        let end = updates
+            .binary_search_by_key(&revision, |update| update.number)
+            .ok()?;
+        Some(&updates[run_start(updates, end)..=end])
     }
 
     /// Keeps the updates that may make a kind of change, what shows when they were invoked, and the

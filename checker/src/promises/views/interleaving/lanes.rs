@@ -16,6 +16,8 @@ use crate::decide::timeline::NEVER;
 
 /// How many spares are tried for a value, and how many values for a chain of spares.
 const SPARES_TRIED: usize = 8;
+/// The work that is counted for looking up the spares of one value.
+const SPARE_LOOKUP_COST: usize = 4;
 /// The prices of using a spare, and of losing a value that only a spare can bring back. A lane that
 /// is on time has a lateness of 32.
 const SPARE_PRICE: u64 = 2;
@@ -98,13 +100,12 @@ pub(super) struct SessionLanes<'a> {
 }
 
 impl<'a> SessionLanes<'a> {
-    /// Indexes `ops` for the search, given how many `keys` and `values` they have. The completed
-    /// operations are chained into lanes, which keep the order of each session. An update of
-    /// unknown outcome is in no lane: it is a spare, which the search may use once, or never.
+    /// Prepares `ops` for the search, by chaining them into lanes: lists that keep the order of
+    /// each client session.
     pub(super) fn new(
         ops: &'a [InterleavedOp],
-        keys: usize,
-        values: usize,
+        key_count: usize,
+        value_count: usize,
         leeway: Leeway,
     ) -> Self {
         let mut lanes = SessionLanes {
@@ -114,41 +115,49 @@ impl<'a> SessionLanes<'a> {
             next: vec![END; ops.len()],
             slots: vec![0; ops.len()],
             spares: 0,
-            spares_by_key: vec![Vec::new(); keys],
-            uses_by_value: vec![ValueUses::default(); values],
+            spares_by_key: vec![Vec::new(); key_count],
+            uses_by_value: vec![ValueUses::default(); value_count],
             update_returns: Vec::new(),
             usual_duration: 1,
             work_done: ops.len(),
             bytes: 0,
         };
+        lanes.index_operations();
+        lanes.join_sessions(leeway.lag);
+        lanes
+    }
 
+    /// Enters every operation into the lookup tables, and measures their usual duration.
+    fn index_operations(&mut self) {
         let mut durations = Vec::new();
-        for (number, op) in (0..).zip(ops) {
-            if op.returned == NEVER {
-                if let Some(value) = op.writes {
-                    lanes.register_spare(number, op.key, value);
-                }
-                continue;
+        for (number, op) in (0..).zip(self.ops) {
+            if op.returned != NEVER {
+                self.register_completed(number, op);
+                durations.push(op.returned - op.called);
+            } else if let Some(value) = op.writes {
+                // An update of unknown outcome is in no lane, since it may happen once or never.
+                self.register_spare(number, op.key, value);
             }
-            if let ValueDemand::Is(value) = op.demand {
-                lanes.uses_by_value[value as usize].readers.push(number);
-            }
-            if let Some(value) = op.writes {
-                lanes.uses_by_value[value as usize].writers.push(number);
-                lanes.update_returns.push(op.returned);
-            }
-            if let Some(before) = op.follows {
-                lanes.next[before as usize] = number;
-            }
-            durations.push(op.returned - op.called);
         }
+        self.update_returns.sort_unstable();
 
         // The search measures how late a lane is in units of the median duration.
         durations.sort_unstable();
-        lanes.usual_duration += durations.get(durations.len() / 2).unwrap_or(&0);
-        lanes.update_returns.sort_unstable();
-        lanes.join_sessions(leeway.lag);
-        lanes
+        self.usual_duration += durations.get(durations.len() / 2).unwrap_or(&0);
+    }
+
+    /// Indexes a completed operation by the values that it uses, and links it into its session.
+    fn register_completed(&mut self, number: u32, op: &InterleavedOp) {
+        if let ValueDemand::Is(value) = op.demand {
+            self.uses_by_value[value as usize].readers.push(number);
+        }
+        if let Some(value) = op.writes {
+            self.uses_by_value[value as usize].writers.push(number);
+            self.update_returns.push(op.returned);
+        }
+        if let Some(previous) = op.follows {
+            self.next[previous as usize] = number;
+        }
     }
 
     /// Indexes an update of unknown outcome, and gives it the next bit in the set of used spares.
@@ -292,9 +301,8 @@ impl<'a> SessionLanes<'a> {
         writer.is_some_and(|writer| writer.called <= reader.returned.saturating_add(self.slack))
     }
 
-    /// Adds to `updates` the spares that may give the key of `blocked` the value that this
-    /// operation waits for. A spare is an update of unknown outcome. It must be unused, have been
-    /// called by `deadline`, and be able to happen now.
+    /// Finds spares (updates of unknown outcome) that may write the value that `blocked` waits for.
+    /// Adds to `updates` those that were called by `deadline` and can happen now.
     fn add_spares(
         &mut self,
         state: &LaneState,
@@ -303,30 +311,66 @@ impl<'a> SessionLanes<'a> {
         updates: &mut Vec<u32>,
     ) {
         let mut wanted_values = vec![blocked.demand];
-        for tried in 0..SPARES_TRIED {
-            let candidates = match wanted_values.get(tried) {
-                Some(&ValueDemand::Is(value)) => &self.uses_by_value[value as usize].spares,
-                Some(_) => &self.spares_by_key[blocked.key as usize],
-                None => return,
+        for index in 0..SPARES_TRIED {
+            let Some(&wanted) = wanted_values.get(index) else {
+                return;
             };
+            self.work_done += SPARE_LOOKUP_COST;
 
-            self.work_done += 4;
-            for spare in self.unused_spares(state, candidates, deadline) {
+            for spare in self.available_spares(state, blocked.key, wanted, deadline) {
                 let op = self.ops[spare as usize];
-                let is_next_in_session = op
-                    .follows
-                    .is_none_or(|before| self.has_happened(state, before));
-                if !is_next_in_session {
-                    continue;
-                }
                 if op.is_legal(&state.values) {
                     updates.push(spare);
                 } else if !wanted_values.contains(&op.demand) {
-                    // An unknown compare-and-set may in turn need another spare.
+                    // This compare-and-set waits for a value itself, so look for that one too.
                     wanted_values.push(op.demand);
                 }
             }
         }
+    }
+
+    /// The latest unused spares that may give `key` the `wanted` value, were called by `deadline`,
+    /// and are next in their sessions.
+    fn available_spares(
+        &self,
+        state: &LaneState,
+        key: u32,
+        wanted: ValueDemand,
+        deadline: u32,
+    ) -> impl Iterator<Item = u32> {
+        let candidates = match wanted {
+            ValueDemand::Is(value) => &self.uses_by_value[value as usize].spares,
+            ValueDemand::Any | ValueDemand::IsNot(_) => &self.spares_by_key[key as usize],
+        };
+        self.unused_spares(state, candidates, deadline)
+            .filter(move |&spare| self.is_next_in_session(state, spare))
+    }
+
+    /// Whether the operation before `op` in its session, if any, has happened.
+    fn is_next_in_session(&self, state: &LaneState, op: u32) -> bool {
+        let previous = self.ops[op as usize].follows;
+        previous.is_none_or(|previous| self.has_happened(state, previous))
+    }
+
+    /// Rates the `update` that leads from `state` to `next`. Returns `None` for a dead end, where
+    /// it overwrites a value that is still needed and that nothing can bring back.
+    fn rate_update(&self, update: u32, state: &LaneState, next: &LaneState) -> Option<Offer<u32>> {
+        let op = self.ops[update as usize];
+        let is_spare = op.returned == NEVER;
+        let mut price = if is_spare { SPARE_PRICE } else { 0 };
+
+        let old_value = state.values[op.key as usize];
+        if op.writes != Some(old_value) {
+            price += self.price_of_losing(next, old_value)?;
+        }
+
+        Some(Offer {
+            choice: update,
+            advances: !is_spare,
+            price,
+            penalty: self.lateness(next),
+            fingerprint: FxBuildHasher.hash_one((&next.heads, &next.values)),
+        })
     }
 
     /// Lists the updates that may happen next and were called by `deadline`: the first waiting
@@ -384,12 +428,8 @@ impl Course for SessionLanes<'_> {
     type State = LaneState;
     type Move = u32;
 
-    /// Offers each update that may happen next, with a price by which the search ranks it. It is
-    /// the next operation of a lane, or a spare (an update of unknown outcome) that unblocks a
-    /// lane.
-    ///
-    /// At `effort` 0, spares are tried only for an operation that is due and that no completed
-    /// write can unblock. Returns the penalty for asking again, if more effort may find more.
+    /// Adds to `offers` each update that may happen next, rated so that the search can rank them.
+    /// Returns the penalty for asking again with more `effort`, if that may find more.
     fn offer(
         &mut self,
         state: &LaneState,
@@ -400,32 +440,16 @@ impl Course for SessionLanes<'_> {
         // give or take the slack.
         let first_return = self.heads(state).map(|op| op.returned).min()?;
         let deadline = first_return.saturating_add(self.slack);
-        let updates = self.possible_updates(state, effort, deadline);
 
-        let mut order = Vec::new();
-        for update in updates {
-            let op = self.ops[update as usize];
+        let mut scratch_order = Vec::new();
+        for update in self.possible_updates(state, effort, deadline) {
             let mut next = state.clone();
-            self.apply(&mut next, update, &mut order);
-
-            // Overwriting a value that a waiting operation needs has a price. If nothing can bring
-            // the value back, the update is a dead end.
-            let overwritten = state.values[op.key as usize];
-            let loss = if op.writes == Some(overwritten) {
-                Some(0)
-            } else {
-                self.price_of_losing(&next, overwritten)
-            };
-            let Some(loss) = loss else { continue };
-            let is_spare = op.returned == NEVER;
-            offers.push(Offer {
-                choice: update,
-                advances: !is_spare,
-                price: loss + if is_spare { SPARE_PRICE } else { 0 },
-                penalty: self.lateness(&next),
-                fingerprint: FxBuildHasher.hash_one((&next.heads, &next.values)),
-            });
+            self.apply(&mut next, update, &mut scratch_order);
+            offers.extend(self.rate_update(update, state, &next));
         }
+
+        // At effort 0, updates of unknown outcome are tried only for an operation that is due and
+        // that no completed write can unblock.
         let may_find_more = effort == 0 && self.spares > 0;
         may_find_more.then_some(HASTE_PENALTY)
     }
