@@ -15,6 +15,9 @@ use crate::promises::timed::{call_time, return_time};
 /// none; in nanoseconds.
 const QUIET_MIN: u64 = 1_000_000_000;
 
+const NO_READ_AFTER_UPDATES: &str = "no read completed after the last update. End the test with a \
+                                     quiet time, and then read every key at every node";
+
 /// Where the updates of a history end: at a return, or at the call of one of unknown outcome.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct LastUpdates {
@@ -97,57 +100,36 @@ impl FinalStretch {
         }
     }
 
-    /// Finds where the final reads begin: those that follow the last update and a quiet time, and
-    /// so must show the converged state. Counts them in the census.
+    /// Finds where the final reads begin: those that came so long after the last update that the
+    /// replicas must have converged. Also counts them for the report.
     ///
     /// # Errors
     /// Says why there are none, and what helps.
     pub(super) fn find(inspection: &mut Inspection<'_>) -> Result<Self, String> {
         let history = inspection.history;
-        let circumstances = inspection.circumstances;
         let updates = LastUpdates::find(history);
-        let reads_after_updates = updates.later_reads(history);
-        let advice = "End the test with a quiet time, and then read every key at every node";
-        let no_read_error = || format!("no read completed after the last update. {advice}");
-        if reads_after_updates.is_empty() {
-            return Err(no_read_error());
+        let later_reads = updates.later_reads(history);
+        if later_reads.is_empty() {
+            return Err(NO_READ_AFTER_UPDATES.to_owned());
         }
 
         // An index that the caller names overrides the quiet time.
-        let (from, quiet_start) = match circumstances.final_from {
-            Some(index) => {
-                let first = *reads_after_updates
-                    .iter()
-                    .find(|&&op| history.index(op as usize) >= index)
-                    .ok_or_else(no_read_error)?;
-                (first, row(history, first).called)
-            }
-            None => {
-                let marked_final: Vec<u32> = reads_after_updates
-                    .iter()
-                    .copied()
-                    .filter(|&op| is_marked_after_heal(inspection, op))
-                    .collect();
-
-                // If no read came late enough, one that is marked as final is taken at its word.
-                let from = match first_read_after_quiet_time(
-                    inspection,
-                    &reads_after_updates,
-                    &marked_final,
-                ) {
-                    Ok(from) => from,
-                    Err(why) => *marked_final.first().ok_or(why)?,
-                };
-                let quiet_start = updates.end.unwrap_or(0).min(row(history, from).called);
-                (from, quiet_start)
-            }
+        let named_index = inspection.circumstances.final_from;
+        let first_read = match named_index {
+            Some(index) => first_read_from_index(history, &later_reads, index)?,
+            None => first_late_or_marked_read(inspection, &later_reads)?,
         };
+        let first_call = row(history, first_read).called;
+        let quiet_start = match named_index {
+            Some(_) => first_call,
+            None => updates.end.unwrap_or(0).min(first_call),
+        };
+
         let stretch = FinalStretch {
-            from,
+            from: first_read,
             updates,
             quiet_start,
         };
-
         stretch.count_reads(inspection);
         Ok(stretch)
     }
@@ -170,6 +152,31 @@ impl FinalStretch {
     }
 }
 
+/// Finds the first of the `reads` whose index in the history is at least `index`.
+fn first_read_from_index(
+    history: &CompactHistory,
+    reads: &[u32],
+    index: u64,
+) -> Result<u32, String> {
+    reads
+        .iter()
+        .copied()
+        .find(|&op| history.index(op as usize) >= index)
+        .ok_or_else(|| NO_READ_AFTER_UPDATES.to_owned())
+}
+
+/// Finds the first of the `reads` after the quiet time. If none came late enough, one that is
+/// marked as final is taken at its word.
+fn first_late_or_marked_read(inspection: &Inspection<'_>, reads: &[u32]) -> Result<u32, String> {
+    let marked_final: Vec<u32> = reads
+        .iter()
+        .copied()
+        .filter(|&op| is_marked_after_heal(inspection, op))
+        .collect();
+    first_read_after_quiet_time(inspection, reads, &marked_final)
+        .or_else(|why| marked_final.first().copied().ok_or(why))
+}
+
 /// Whether a read is marked as final, and follows the last heal. A mark can shorten the quiet time,
 /// but correct replicas may differ for as long as a fault lasts.
 fn is_marked_after_heal(inspection: &Inspection<'_>, read: u32) -> bool {
@@ -182,71 +189,91 @@ fn is_marked_after_heal(inspection: &Inspection<'_>, read: u32) -> bool {
     is_healed && circumstances.marked.binary_search(&index).is_ok()
 }
 
-/// Finds the first read that was invoked after the quiet time, which replicas get to converge after
-/// the last update or heal. A read that is `marked` as final need wait only the least time that the
-/// promise allows. The error says why no read qualifies.
+/// Finds the first read that began after the replicas had been given time to converge, counted from
+/// the last update or fault. The error tells the user why no read qualifies.
 fn first_read_after_quiet_time(
     inspection: &Inspection<'_>,
-    reads_after_updates: &[u32],
-    marked: &[u32],
+    reads: &[u32],
+    reads_marked_final: &[u32],
 ) -> Result<u32, String> {
     let history = inspection.history;
-    let circumstances = inspection.circumstances;
-    if circumstances.healed_at == u64::MAX {
-        return Err(
-            "a fault was never healed, so no read is final. Heal every fault before the \
-                    last reads"
-                .to_owned(),
-        );
-    }
-
-    let promised_wait = inspection.promise.quiet_time();
-    let called = |op: u32| call_time(history, op as usize);
-
-    // Measure the wait up to the last read of a whole object. A `contains` counts only if there is
-    // no such read.
-    let last_read = reads_after_updates
-        .iter()
-        .rfind(|&&op| row(history, op).action != Action::Contains)
-        .or(reads_after_updates.last());
-    let Some(last_call) = last_read.and_then(|&op| called(op)) else {
-        return match promised_wait {
-            Some(Duration::ZERO) => Ok(reads_after_updates[0]),
-            _ => Err(
-                "the history has no times, which would show its final reads. If the reads \
-                      after the last update are final, promise \"eventual 0s\""
-                    .to_owned(),
-            ),
-        };
+    require_faults_healed(inspection)?;
+    let promised_wait = inspection.promise.quiet_time().map(saturating_nanos);
+    let Some(last_call) = last_read_call_time(history, reads) else {
+        return first_read_without_times(reads, promised_wait);
     };
 
+    // Unless the user names a wait, give the replicas half of the time up to the last read.
     let quiet_start = quiet_start_time(inspection);
-    let longest = last_call.saturating_sub(quiet_start);
-    let promised_wait =
-        promised_wait.map(|quiet| u64::try_from(quiet.as_nanos()).unwrap_or(u64::MAX));
+    let longest_wait = last_call.saturating_sub(quiet_start);
+    let required_wait = promised_wait.unwrap_or((longest_wait / 2).max(QUIET_MIN));
+    let first_late = first_call_after_wait(history, reads, quiet_start, required_wait);
 
-    // Unless the promise names a wait, the final reads are those in the second half of the time
-    // after the last update or heal, and no earlier than `QUIET_MIN` into it.
-    let quiet = promised_wait.unwrap_or((longest / 2).max(QUIET_MIN));
-    let first_after = |reads: &[u32], wait: u64| {
-        reads
-            .iter()
-            .copied()
-            .find(|&op| called(op).is_some_and(|time| time >= quiet_start.saturating_add(wait)))
-    };
-    let first_late = first_after(reads_after_updates, quiet);
-    let first_marked = first_after(marked, promised_wait.unwrap_or(QUIET_MIN));
+    // A read that the test marked as final need wait only the minimum.
+    let least_wait = promised_wait.unwrap_or(QUIET_MIN);
+    let first_marked = first_call_after_wait(history, reads_marked_final, quiet_start, least_wait);
 
     let first = first_late.into_iter().chain(first_marked).min();
-    first.ok_or_else(|| {
-        let longest = longest / 1_000_000;
-        let quiet = quiet / 1_000_000;
-        format!(
-            "no read is final: the last one was invoked {longest} ms after the last update or \
-             heal, and the quiet time is {quiet} ms. Wait longer before the last reads, or name a \
-             shorter time, as in --promise \"eventual {longest}ms\""
-        )
-    })
+    first.ok_or_else(|| describe_short_wait(longest_wait, required_wait))
+}
+
+/// Fails if a fault lasted until the end of the history.
+fn require_faults_healed(inspection: &Inspection<'_>) -> Result<(), String> {
+    if inspection.circumstances.healed_at == u64::MAX {
+        let why = "a fault was never healed, so no read is final. Heal every fault before the \
+                   last reads";
+        return Err(why.to_owned());
+    }
+    Ok(())
+}
+
+/// Converts a duration to nanoseconds, or to `u64::MAX` if they do not fit.
+fn saturating_nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// When the last read of a whole object began. A `contains` counts only if there is no such read.
+fn last_read_call_time(history: &CompactHistory, reads: &[u32]) -> Option<u64> {
+    let last_read = reads
+        .iter()
+        .rfind(|&&op| row(history, op).action != Action::Contains)
+        .or(reads.last())?;
+    call_time(history, *last_read as usize)
+}
+
+/// Picks the first final read of a history without times, which works only if no wait is required.
+fn first_read_without_times(reads: &[u32], promised_wait: Option<u64>) -> Result<u32, String> {
+    if promised_wait == Some(0) {
+        return Ok(reads[0]);
+    }
+    let why = "the history has no times, which would show its final reads. If the reads \
+               after the last update are final, promise \"eventual 0s\"";
+    Err(why.to_owned())
+}
+
+/// Finds the first of the `reads` that began at least `wait` nanoseconds after `start`.
+fn first_call_after_wait(
+    history: &CompactHistory,
+    reads: &[u32],
+    start: u64,
+    wait: u64,
+) -> Option<u32> {
+    let earliest = start.saturating_add(wait);
+    reads
+        .iter()
+        .copied()
+        .find(|&op| call_time(history, op as usize).is_some_and(|time| time >= earliest))
+}
+
+/// Tells the user that the test did not wait long enough before its last read.
+fn describe_short_wait(longest_nanos: u64, required_nanos: u64) -> String {
+    let longest = Duration::from_nanos(longest_nanos).as_millis();
+    let required = Duration::from_nanos(required_nanos).as_millis();
+    format!(
+        "no read is final: the last one was invoked {longest} ms after the last update or \
+         heal, and the quiet time is {required} ms. Wait longer before the last reads, or name a \
+         shorter time, as in --promise \"eventual {longest}ms\""
+    )
 }
 
 /// Returns the time at which the last update ended or the last fault was healed, plus the error of

@@ -34,6 +34,8 @@ struct LeaseHold {
 #[derive(Default)]
 struct LeasedLock {
     holds: Vec<LeaseHold>,
+    /// By client: the index of its present hold.
+    current_holds: FxHashMap<u64, usize>,
     refusals: Vec<TimeBounds>,
     /// When each acquire of unknown outcome was invoked.
     unknown_acquires: Vec<u64>,
@@ -77,12 +79,10 @@ fn times_tell_the_order(history: &CompactHistory, slack: u64) -> bool {
 }
 
 impl LeasedLock {
-    /// Gathers the holds and refusals of one lock. A hold lasts from a granted acquire to its
-    /// release, or at least until `lease` nanoseconds after the call that acquired or last renewed
-    /// it. Each return counts as `slack` later, for the error of the clocks.
+    /// Works out when one lock was held and when it was refused. `lease` is the lock's time to
+    /// live, and `slack` allows for clock errors; both are in nanoseconds.
     ///
-    /// `None` leaves the lock to the search: a call has no time or belongs to no hold, or its
-    /// client had an unknown outcome before.
+    /// Returns `None` if the calls cannot be timed or paired up, which leaves them to the search.
     fn gather(
         history: &CompactHistory,
         operations: &[u32],
@@ -90,62 +90,83 @@ impl LeasedLock {
         slack: u64,
     ) -> Option<Self> {
         let mut lock = LeasedLock::default();
-        // By client: the index of its present hold.
-        let mut current_holds = FxHashMap::default();
         let mut clients_with_unknown_outcome = FxHashSet::default();
 
         for &op in operations {
-            let operation = row(history, op);
-            let client = history.client(op);
-            let (called, end) = history.times(op as usize);
-            let called = called?;
-            let latest = match end {
-                Some(end) if operation.fate.happened() => end.saturating_add(slack),
-                _ => u64::MAX,
-            };
-            let call_span = TimeBounds {
-                earliest: called,
-                latest,
-            };
-            let expiry = called.saturating_add(lease);
-
             // After an unknown outcome, a client's releases cannot be paired with its acquires.
+            let client = history.client(op);
             if clients_with_unknown_outcome.contains(&client) {
                 return None;
             }
-            if operation.fate == Fate::Unknown {
+            if row(history, op).fate == Fate::Unknown {
                 clients_with_unknown_outcome.insert(client);
             }
 
-            match (operation.action, operation.fate, answer(history, op)) {
-                (Action::Acquire, Fate::Unknown, _) => lock.unknown_acquires.push(called),
-                (Action::Acquire, _, Value::Bool(false)) => lock.refusals.push(call_span),
-                (Action::Acquire, _, Value::Null | Value::Bool(true) | Value::Int(_)) => {
-                    current_holds.insert(client, lock.holds.len());
-                    lock.holds.push(LeaseHold {
-                        token: history.values().integer(operation.answer),
-                        granted: call_span,
-                        ended: TimeBounds {
-                            earliest: expiry,
-                            latest: u64::MAX,
-                        },
-                    });
-                }
-                (Action::Renew, Fate::Unknown, _) | (Action::Renew, _, Value::Bool(false)) => {}
-                (Action::Renew, ..) => {
-                    let hold = *current_holds.get(&client)?;
-                    lock.holds[hold].ended.earliest = expiry;
-                }
-                (Action::Release, _, Value::Null | Value::Bool(true)) => {
-                    let hold = current_holds.remove(&client)?;
-                    let ended = &mut lock.holds[hold].ended;
-                    ended.earliest = ended.earliest.min(called);
-                    ended.latest = call_span.latest;
-                }
+            let call = time_bounds_of(history, op, slack)?;
+            let expiry = call.earliest.saturating_add(lease);
+            match row(history, op).action {
+                Action::Acquire => lock.record_acquire(history, op, call, expiry)?,
+                Action::Renew => lock.record_renewal(history, op, expiry)?,
+                Action::Release => lock.record_release(history, op, call)?,
                 _ => return None,
             }
         }
         Some(lock)
+    }
+
+    /// Records an acquire, which begins a hold if it was granted. `None` if its answer is invalid.
+    fn record_acquire(
+        &mut self,
+        history: &CompactHistory,
+        op: u32,
+        call: TimeBounds,
+        expiry: u64,
+    ) -> Option<()> {
+        let acquire = row(history, op);
+        match answer(history, op) {
+            _ if acquire.fate == Fate::Unknown => self.unknown_acquires.push(call.earliest),
+            Value::Bool(false) => self.refusals.push(call),
+            Value::Null | Value::Bool(true) | Value::Int(_) => {
+                self.current_holds
+                    .insert(history.client(op), self.holds.len());
+                self.holds.push(LeaseHold {
+                    token: history.values().integer(acquire.answer),
+                    granted: call,
+                    ended: TimeBounds {
+                        earliest: expiry,
+                        latest: u64::MAX,
+                    },
+                });
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// Extends the client's hold to `expiry` if the renewal succeeded. `None` if it then has none.
+    fn record_renewal(&mut self, history: &CompactHistory, op: u32, expiry: u64) -> Option<()> {
+        if row(history, op).fate != Fate::Unknown && answer(history, op) != Value::Bool(false) {
+            let hold = *self.current_holds.get(&history.client(op))?;
+            self.holds[hold].ended.earliest = expiry;
+        }
+        Some(())
+    }
+
+    /// Ends the client's hold. `None` if it has none, or if the release was refused.
+    fn record_release(
+        &mut self,
+        history: &CompactHistory,
+        op: u32,
+        call: TimeBounds,
+    ) -> Option<()> {
+        if !matches!(answer(history, op), Value::Null | Value::Bool(true)) {
+            return None;
+        }
+        let hold = self.current_holds.remove(&history.client(op))?;
+        let ended = &mut self.holds[hold].ended;
+        ended.earliest = ended.earliest.min(call.earliest);
+        ended.latest = call.latest;
+        Some(())
     }
 
     /// Whether the holds fit one after another with rising fencing tokens, and the lock can have
@@ -217,4 +238,17 @@ impl LeasedLock {
         }
         by_gap
     }
+}
+
+/// When an operation can have taken effect, if it has a time. Its return counts as `slack` later.
+fn time_bounds_of(history: &CompactHistory, op: u32, slack: u64) -> Option<TimeBounds> {
+    let (called, end) = history.times(op as usize);
+    let latest = match end {
+        Some(end) if row(history, op).fate.happened() => end.saturating_add(slack),
+        _ => u64::MAX,
+    };
+    Some(TimeBounds {
+        earliest: called?,
+        latest,
+    })
 }

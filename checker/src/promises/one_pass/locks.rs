@@ -43,6 +43,14 @@ struct HeldSpan {
     last: u32,
 }
 
+impl HeldSpan {
+    /// Whether `until` comes before `from`, as with equal times. The hold is then only known to
+    /// have existed at some moment between the two.
+    fn is_brief(&self) -> bool {
+        self.until < self.from
+    }
+}
+
 /// The grants and releases of one lock by one process.
 #[derive(Default)]
 struct HolderState {
@@ -91,6 +99,16 @@ impl PermitCounts {
         self.possible += change.possible;
         self.granted += change.granted;
     }
+
+    /// Whether `limit` permits may be held, counting acquires of unknown outcome.
+    fn may_reach(self, limit: usize) -> bool {
+        self.possible.cast_unsigned() >= limit
+    }
+
+    /// Whether `limit` permits may be held by acknowledged acquires alone.
+    fn grants_reach(self, limit: usize) -> bool {
+        self.granted.cast_unsigned() >= limit
+    }
 }
 
 /// The beginning or the end of a [`HeldSpan`].
@@ -102,42 +120,45 @@ struct SpanBoundary {
     span: usize,
 }
 
-/// Checks each semaphore or reentrant lock: only a holder releases it, it never has more holders
-/// than permits, and it refuses an acquire only if it may be full. Violations go to `inspection`.
-/// An error says why the history cannot pass even without one.
+/// Checks each semaphore or reentrant lock, and reports violations to `inspection`. Returns an
+/// error if the check is inconclusive.
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
-    let history = inspection.history;
-    if operations(history).any(|(_, row)| row.action == Action::Renew) {
+    if operations(inspection.history).any(|(_, row)| row.action == Action::Renew) {
         let why = "only a lease can be renewed: promise \"lease 10s\"";
         return Err(Reason::NotCovered(why.to_owned()));
     }
 
-    let names = [GRANTED, TOO_MANY, REFUSED, EXCUSED];
-    inspection.census.begin("acquires", &names);
-    let permits = match inspection.promise {
-        Promise::Semaphore(permits) => permits as usize,
-        _ => 1,
-    };
-
-    for operations in inspection.operations_by_key() {
+    let categories = [GRANTED, TOO_MANY, REFUSED, EXCUSED];
+    inspection.census.begin("acquires", &categories);
+    for lock_operations in inspection.operations_by_key() {
         inspection.check_stop()?;
-        let mut lock = LockHolds {
-            history,
-            operations: &operations,
-            is_reentrant: inspection.promise == Promise::Reentrant,
-            certain: Vec::new(),
-            possible: Vec::new(),
-            refusals: Vec::new(),
-        };
-        lock.pair_acquires_with_releases(inspection);
-        lock.check_permit_limit(permits, inspection)?;
-        lock.check_refusals(permits, inspection)?;
+        check_lock(&lock_operations, inspection)?;
     }
 
     if inspection.census.number(GRANTED) == 0 {
         return Err(Reason::Untested("no acquire was granted".to_owned()));
     }
     Ok(())
+}
+
+/// Checks one lock: only a holder releases it, it never has more holders than permits, and it
+/// refuses an acquire only if it may be full.
+fn check_lock(operations: &[u32], inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+    let permits = match inspection.promise {
+        Promise::Semaphore(permits) => permits as usize,
+        _ => 1,
+    };
+    let mut lock = LockHolds {
+        history: inspection.history,
+        operations,
+        is_reentrant: inspection.promise == Promise::Reentrant,
+        certain: Vec::new(),
+        possible: Vec::new(),
+        refusals: Vec::new(),
+    };
+    lock.pair_acquires_with_releases(inspection);
+    lock.check_permit_limit(permits, inspection)?;
+    lock.check_refusals(permits, inspection)
 }
 
 /// The beginnings and ends of some spans, in order. A brief hold ends before it begins.
@@ -183,46 +204,48 @@ impl LockHolds<'_> {
         for &op in self.operations {
             let operation = row(history, op);
             let holder = holders.entry(history.client(op)).or_default();
-            // The process holds nothing, so a counterexample needs none of its earlier calls.
+            // If the process holds nothing, a counterexample needs none of its earlier calls.
             if holder.possible.is_empty() && holder.unknown_releases == 0 {
                 holder.first = op;
             }
 
             let is_refused = Some(operation.answer) == false_id;
-            match (operation.action, operation.fate) {
-                (Action::Acquire, _) if is_refused => {
-                    self.record_refusal(holder, op, inspection);
-                }
-                (Action::Acquire, Fate::Unknown) => holder.possible.push(op),
-                (Action::Acquire, _) => {
-                    inspection.census.count(GRANTED, &|| None);
-                    holder.granted += 1;
-                    holder.possible.push(op);
-                    // An earlier release of unknown outcome may free this permit at once.
-                    if holder.granted <= holder.unknown_releases {
-                        self.hold_briefly(holder, op, op);
-                    }
-                }
+            let is_unknown = operation.fate == Fate::Unknown;
+            match operation.action {
+                Action::Acquire if is_refused => self.record_refusal(holder, op, inspection),
+                Action::Acquire if is_unknown => holder.possible.push(op),
+                Action::Acquire => self.record_grant(holder, op, inspection),
                 // All other operations are releases.
-                (_, Fate::Unknown) => holder.unknown_releases += 1,
-                _ => {
-                    if !is_refused {
-                        self.release(holder, op, inspection);
-                    }
-                }
+                _ if is_unknown => holder.unknown_releases += 1,
+                _ if is_refused => {}
+                _ => self.release(holder, op, inspection),
             }
-
-            // Begin or end a certain hold if their number has changed. A release of unknown outcome
-            // may still free a permit that is granted later.
-            let certainly_held = holder.granted.saturating_sub(holder.unknown_releases);
-            if certainly_held > holder.certain.len() {
-                holder.certain.push(op);
-            } else if certainly_held < holder.certain.len() {
-                self.end_certain_hold(holder, Some(op));
-            }
+            self.update_certain_holds(holder, op);
         }
 
         self.end_unreleased_holds(holders);
+    }
+
+    /// Records a successful acquire.
+    fn record_grant(&mut self, holder: &mut HolderState, op: u32, inspection: &mut Inspection<'_>) {
+        inspection.census.count(GRANTED, &|| None);
+        holder.granted += 1;
+        holder.possible.push(op);
+        // An earlier release of unknown outcome may free this permit at once.
+        if holder.granted <= holder.unknown_releases {
+            self.hold_briefly(holder, op, op);
+        }
+    }
+
+    /// Begins or ends a hold if `op` has changed how many permits its process certainly has.
+    fn update_certain_holds(&mut self, holder: &mut HolderState, op: u32) {
+        // A release of unknown outcome may still free a permit that is granted later.
+        let certainly_held = holder.granted.saturating_sub(holder.unknown_releases);
+        if certainly_held > holder.certain.len() {
+            holder.certain.push(op);
+        } else if certainly_held < holder.certain.len() {
+            self.end_certain_hold(holder, Some(op));
+        }
     }
 
     /// Records each permit that was never released as held for ever.
@@ -327,126 +350,142 @@ impl LockHolds<'_> {
         self.possible.extend(span);
     }
 
-    /// Sweeps over the certain holds, and accuses each one that begins while all permits are held.
-    ///
-    /// A hold is certain `from` the return of its acquire `until` the call of its release. If
-    /// `until` comes first, as with equal times, the hold is brief: it is only known to have
-    /// existed at some moment between the two.
+    /// Reports each permit that was granted while all `permits` were certainly taken.
     fn check_permit_limit(
         &self,
         permits: usize,
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
-        let client = |span: &HeldSpan| self.history.client(span.acquire);
         let mut ongoing: FxHashSet<usize> = FxHashSet::default();
-
         for boundary in sorted_boundaries(&self.certain) {
             inspection.check_stop()?;
             let hold = self.certain[boundary.span];
-            let is_brief = hold.until < hold.from;
 
-            if !is_brief && boundary.is_end {
+            if hold.is_brief() {
+                // Such a hold is certain at no single moment, so it never counts as ongoing. Judge
+                // it once, at its end, which sorts first.
+                if boundary.is_end && self.brief_hold_exceeds_limit(hold, &ongoing, permits) {
+                    self.report_excess_hold(hold, &ongoing, permits, inspection);
+                }
+            } else if boundary.is_end {
                 ongoing.remove(&boundary.span);
-                continue;
-            }
-            if is_brief && !boundary.is_end {
-                // A brief hold was judged at its end, which comes first.
-                continue;
-            }
-
-            // A brief hold conflicts only with other processes' holds that last through all its
-            // possible moments. Its `depth` counts the permits of its own process.
-            let conflicting_holds = || {
-                ongoing.iter().map(|&at| self.certain[at]).filter(|span| {
-                    client(span) != client(&hold) && (!is_brief || span.until > hold.from)
-                })
-            };
-            let exceeds_limit = if is_brief {
-                ongoing.len() + hold.depth > permits
-                    && conflicting_holds().count() + hold.depth > permits
             } else {
-                ongoing.len() >= permits
-            };
-
-            if exceeds_limit {
-                inspection.census.count(TOO_MANY, &|| None);
-                inspection.accuse(LockRule::WithinLimit as u8, &|| {
-                    self.too_many_holders(hold, conflicting_holds().collect(), permits)
-                });
-            }
-
-            if !is_brief {
+                if ongoing.len() >= permits {
+                    self.report_excess_hold(hold, &ongoing, permits, inspection);
+                }
                 ongoing.insert(boundary.span);
             }
         }
         Ok(())
     }
 
-    /// Checks each refused acquire. It is legal only if all permits may have been held at some
-    /// moment during the call.
-    ///
-    /// One sweep over the starts and ends of the possible holds counts the permits in two ways: all
-    /// that are `possible`, and only those that an acknowledged acquire was `granted`.
+    /// Whether the `ongoing` holds leave too few permits for the process of a brief `hold`.
+    fn brief_hold_exceeds_limit(
+        &self,
+        hold: HeldSpan,
+        ongoing: &FxHashSet<usize>,
+        permits: usize,
+    ) -> bool {
+        let own_permits = hold.depth;
+        // Try the upper bound first, because it needs no pass over the holds.
+        ongoing.len() + own_permits > permits
+            && self.conflicting_holds(hold, ongoing).count() + own_permits > permits
+    }
+
+    /// Lists the `ongoing` holds of other processes that certainly overlap `hold`. If that is
+    /// brief, they must last through all its possible moments.
+    fn conflicting_holds(
+        &self,
+        hold: HeldSpan,
+        ongoing: &FxHashSet<usize>,
+    ) -> impl Iterator<Item = HeldSpan> {
+        let client = self.history.client(hold.acquire);
+        ongoing
+            .iter()
+            .map(move |&index| self.certain[index])
+            .filter(move |other| self.history.client(other.acquire) != client)
+            .filter(move |other| !hold.is_brief() || other.until > hold.from)
+    }
+
+    /// Reports that `hold` began while the `ongoing` holds left no permit for it.
+    fn report_excess_hold(
+        &self,
+        hold: HeldSpan,
+        ongoing: &FxHashSet<usize>,
+        permits: usize,
+        inspection: &mut Inspection<'_>,
+    ) {
+        inspection.census.count(TOO_MANY, &|| None);
+        inspection.accuse(LockRule::WithinLimit as u8, &|| {
+            let others = self.conflicting_holds(hold, ongoing).collect();
+            self.too_many_holders(hold, others, permits)
+        });
+    }
+
+    /// Reports each acquire that was refused although a permit was free throughout the call.
     fn check_refusals(
         &self,
         permits: usize,
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
-        let history = self.history;
         let boundaries = sorted_boundaries(&self.possible);
-        let mut total = PermitCounts::default();
-        let mut by_client = FxHashMap::<u64, PermitCounts>::default();
-        let mut next_boundary = 0;
+        let mut sweep = PermitSweep {
+            remaining: &boundaries,
+            ..PermitSweep::default()
+        };
 
-        for &RefusedAcquire { op, own_permits } in &self.refusals {
+        for &refusal in &self.refusals {
             inspection.check_stop()?;
-            let refusal = row(history, op);
-            let client = history.client(op);
-
-            // Sweep on to the call of the refused acquire.
-            while let Some(boundary) = boundaries
-                .get(next_boundary)
-                .filter(|boundary| boundary.position < refusal.called)
-            {
-                let (holder, change) = self.change_at(boundary);
-                total.add(change);
-                by_client.entry(holder).or_default().add(change);
-                next_boundary += 1;
-            }
-
-            // The client's own permits count by the order of its calls, and not by their positions.
-            let own_by_position = by_client.get(&client).copied().unwrap_or_default();
-            let mut held_permits = PermitCounts {
-                possible: total.possible - own_by_position.possible + own_permits.possible,
-                granted: total.granted - own_by_position.granted + own_permits.granted,
-            };
-
-            // Follow the other clients' holds until the refusal returns.
-            let is_full = |held_permits: isize| held_permits.cast_unsigned() >= permits;
-            let mut may_be_full = is_full(held_permits.possible);
-            let mut is_full_by_grants = is_full(held_permits.granted);
-            for boundary in &boundaries[next_boundary..] {
-                if is_full_by_grants || boundary.position > refusal.returned {
-                    break;
-                }
-                let (holder, change) = self.change_at(boundary);
-                if holder == client {
-                    continue;
-                }
-                held_permits.add(change);
-                may_be_full |= is_full(held_permits.possible);
-                is_full_by_grants |= is_full(held_permits.granted);
-            }
-
             inspection.census.count(REFUSED, &|| None);
-            if !may_be_full {
-                inspection.accuse(LockRule::RefusedIfFull as u8, &|| self.needless_refusal(op));
-            } else if !is_full_by_grants {
-                // Only acquires of unknown outcome explain the refusal.
-                inspection.census.count(EXCUSED, &|| None);
+            sweep.advance_to(row(self.history, refusal.op).called, self);
+            match self.occupancy_during(refusal, &sweep, permits) {
+                LockOccupancy::Full => {}
+                LockOccupancy::FullWithUnknownAcquires => {
+                    inspection.census.count(EXCUSED, &|| None)
+                }
+                LockOccupancy::NeverFull => {
+                    let counterexample = || self.needless_refusal(refusal.op);
+                    inspection.accuse(LockRule::RefusedIfFull as u8, &counterexample);
+                }
             }
         }
         Ok(())
+    }
+
+    /// How full the lock can have become during a refused acquire. `sweep` stands at its call.
+    fn occupancy_during(
+        &self,
+        refusal: RefusedAcquire,
+        sweep: &PermitSweep<'_>,
+        permits: usize,
+    ) -> LockOccupancy {
+        let client = self.history.client(refusal.op);
+        let returned = row(self.history, refusal.op).returned;
+
+        // The client's own permits count by the order of its calls, and not by their positions.
+        let mut held = sweep.held_by_others_than(client);
+        held.add(refusal.own_permits);
+
+        // Follow the other clients' holds until the refusal returns.
+        let mut may_be_full = held.may_reach(permits);
+        for boundary in sweep.remaining {
+            if held.grants_reach(permits) || boundary.position > returned {
+                break;
+            }
+            let (holder, change) = self.change_at(boundary);
+            if holder != client {
+                held.add(change);
+                may_be_full |= held.may_reach(permits);
+            }
+        }
+
+        if !may_be_full {
+            LockOccupancy::NeverFull
+        } else if held.grants_reach(permits) {
+            LockOccupancy::Full
+        } else {
+            LockOccupancy::FullWithUnknownAcquires
+        }
     }
 
     /// The client at a boundary of a possible hold, and how the boundary changes the held permits.
@@ -488,46 +527,49 @@ impl LockHolds<'_> {
         mut others: Vec<HeldSpan>,
         permits: usize,
     ) -> Counterexample {
-        others.sort_unstable_by_key(|span| span.acquire);
-        let spans: Vec<_> = others
-            .iter()
-            .chain([&excess])
-            .map(|span| (span.first, span.last))
-            .collect();
+        others.sort_unstable_by_key(|hold| hold.acquire);
+        let all_holds = others.iter().chain([&excess]);
+        let spans: Vec<_> = all_holds.map(|hold| (hold.first, hold.last)).collect();
         let excerpt = self.excerpt(&spans, excess.acquire);
 
+        // If the acquire has an unknown outcome, it is the release that shows the grant.
+        let verb = match row(self.history, excess.acquire).action {
+            Action::Acquire => "acquired",
+            _ => "acquired and released",
+        };
+        let process = excerpt.process(excess.acquire);
+        let lock = excerpt.object(excess.acquire);
+        let when = excerpt.returned(excess.acquire);
+        let still_held = self.describe_holders(&excerpt, excess, &others, permits);
+        excerpt.into_counterexample(format!("{process} {verb} {lock} {when}, but {still_held}"))
+    }
+
+    /// Says which processes held the lock when `excess` began, as in "p1 still held it".
+    fn describe_holders(
+        &self,
+        excerpt: &Excerpt,
+        excess: HeldSpan,
+        others: &[HeldSpan],
+        permits: usize,
+    ) -> String {
         // The accused process itself holds the permits that the others do not.
         let holders: Vec<_> = others
             .iter()
             .chain(std::iter::repeat(&excess))
             .take(permits.min(NAMED_MAX))
-            .map(|span| excerpt.process(span.acquire))
+            .map(|hold| excerpt.process(hold.acquire))
             .collect();
-        let what = if self.is_reentrant {
+
+        if self.is_reentrant {
             format!("{} still held it", holders[0])
         } else if permits == 1 {
             format!("{} still held its only permit", holders[0])
         } else if permits <= NAMED_MAX {
-            format!(
-                "all its {permits} permits were still held, by {}",
-                holders.join(", ")
-            )
+            let names = holders.join(", ");
+            format!("all its {permits} permits were still held, by {names}")
         } else {
             format!("all its {permits} permits were still held")
-        };
-
-        let process = excerpt.process(excess.acquire);
-        let lock = excerpt.object(excess.acquire);
-        // If the acquire has an unknown outcome, it is the release that shows the grant.
-        let deed = match row(self.history, excess.acquire).action {
-            Action::Acquire => "acquired",
-            _ => "acquired and released",
-        };
-        let headline = format!(
-            "{process} {deed} {lock} {}, but {what}",
-            excerpt.returned(excess.acquire)
-        );
-        excerpt.into_counterexample(headline)
+        }
     }
 
     fn stray_release(&self, first: u32, op: u32) -> Counterexample {
@@ -573,5 +615,45 @@ impl LockHolds<'_> {
         let lock = excerpt.object(op);
         let when = excerpt.call_time_text(op);
         excerpt.into_counterexample(format!("{process} was refused {lock} at {when}, but {why}"))
+    }
+}
+
+/// Whether all permits of a lock can have been taken at some moment of a call.
+enum LockOccupancy {
+    NeverFull,
+    /// The lock was full only if acquires of unknown outcome succeeded.
+    FullWithUnknownAcquires,
+    Full,
+}
+
+/// Counts the permits that may be held, while it moves forwards through a history.
+#[derive(Default)]
+struct PermitSweep<'a> {
+    /// The boundaries of the possible holds that are still ahead.
+    remaining: &'a [SpanBoundary],
+    total: PermitCounts,
+    by_client: FxHashMap<u64, PermitCounts>,
+}
+
+impl PermitSweep<'_> {
+    /// Applies all boundaries before `position`.
+    fn advance_to(&mut self, position: Position, lock: &LockHolds<'_>) {
+        while let [boundary, later @ ..] = self.remaining
+            && boundary.position < position
+        {
+            let (holder, change) = lock.change_at(boundary);
+            self.total.add(change);
+            self.by_client.entry(holder).or_default().add(change);
+            self.remaining = later;
+        }
+    }
+
+    /// The permits of all clients but this one.
+    fn held_by_others_than(&self, client: u64) -> PermitCounts {
+        let own = self.by_client.get(&client).copied().unwrap_or_default();
+        PermitCounts {
+            possible: self.total.possible - own.possible,
+            granted: self.total.granted - own.granted,
+        }
     }
 }

@@ -38,61 +38,94 @@ pub fn shortcut(
     budget: &Budget,
 ) -> Option<Shortcut> {
     let promise = promise.fitting(history.model()).ok()?;
-    if !matches!(promise, Promise::Lease(_)) && !promise.is_of_delivery() {
+    let is_supported = matches!(promise, Promise::Lease(_)) || promise.is_of_delivery();
+    if !is_supported {
         return None;
     }
 
-    let initial = circumstances.initial;
     let circumstances = Circumstances {
         budget: Some(budget),
         ..circumstances
     };
     let mut inspection = Inspection::of(history, promise, circumstances);
+    let findings = check_lease_or_delivery(&mut inspection)?;
+    Some(complete_with_linearizability(findings, &inspection))
+}
 
-    let mut failing_verdict = None;
-    let mut other_promises = Vec::new();
-    let mut undelivered = None;
-    if let Err(reason) = inspection.reserve(history.len(), BYTES_PER_OPERATION) {
-        failing_verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
-    } else if let Promise::Lease(lease) = promise {
-        // This tries only one order of the holds. If that fails, the search has to decide.
-        if !leases::are_kept(&mut inspection, lease) {
-            return None;
-        }
-    } else {
-        let keys = inspection.operations_by_key();
-        let decide = |promise| delivery::decide_keys(history, initial, promise, &keys);
-        // The weaker promise of delivery is reported beside the verdict.
-        if promise == Promise::AtLeastOnceAcked {
-            let standing = match decide(Promise::AtLeastOnce) {
-                Ok(()) => Standing::Holds,
-                Err(Failure::Broken(_)) => Standing::Broken,
-                Err(Failure::Undecided(_)) => Standing::Undecided,
-            };
-            other_promises.push((Promise::AtLeastOnce, standing));
-        }
-        undelivered = delivery::count(history, initial, promise, &keys);
-        if let Err(failure) = decide(promise) {
-            failing_verdict = Some(verdict_for_failure(failure, &inspection));
-        }
+/// The outcome of the check of a lease or of a queue's deliveries.
+#[derive(Default)]
+struct ShortcutFindings {
+    /// The verdict, unless the promise is kept.
+    failure: Option<Verdict>,
+    weaker_promise: Option<(Promise, Standing)>,
+    undelivered: Option<Undelivered>,
+}
+
+/// Checks the promise if the budget allows it. Returns `None` for a lease that may be broken.
+fn check_lease_or_delivery(inspection: &mut Inspection<'_>) -> Option<ShortcutFindings> {
+    if let Err(reason) = inspection.reserve(inspection.history.len(), BYTES_PER_OPERATION) {
+        return Some(ShortcutFindings {
+            failure: Some(Verdict::Undecided(Exhausted::because(reason))),
+            ..ShortcutFindings::default()
+        });
+    }
+    let Promise::Lease(lease) = inspection.promise else {
+        return Some(check_delivery(inspection));
+    };
+    // This tries only one order of the holds. If that fails, the search has to decide.
+    if !leases::are_kept(inspection, lease) {
+        return None;
+    }
+    Some(ShortcutFindings::default())
+}
+
+/// Checks that the queues delivered their elements as promised.
+fn check_delivery(inspection: &mut Inspection<'_>) -> ShortcutFindings {
+    let history = inspection.history;
+    let promise = inspection.promise;
+    let initial = inspection.circumstances.initial;
+    let keys = inspection.operations_by_key();
+    let mut findings = ShortcutFindings::default();
+
+    // Check the weaker promise too, because it is reported beside the verdict.
+    if promise == Promise::AtLeastOnceAcked {
+        let standing = match delivery::decide_keys(history, initial, Promise::AtLeastOnce, &keys) {
+            Ok(()) => Standing::Holds,
+            Err(Failure::Broken(_)) => Standing::Broken,
+            Err(Failure::Undecided(_)) => Standing::Undecided,
+        };
+        findings.weaker_promise = Some((Promise::AtLeastOnce, standing));
     }
 
-    let (standing, witness) = linearize_briefly(&inspection);
-    other_promises.insert(0, (Promise::Linearizable, standing));
+    findings.undelivered = delivery::count(history, initial, promise, &keys);
+    if let Err(failure) = delivery::decide_keys(history, initial, promise, &keys) {
+        findings.failure = Some(verdict_for_failure(failure, inspection));
+    }
+    findings
+}
+
+/// Builds the result from the `findings`, and adds whether the history is also linearizable.
+fn complete_with_linearizability(
+    findings: ShortcutFindings,
+    inspection: &Inspection<'_>,
+) -> Shortcut {
+    let (standing, witness) = linearize_briefly(inspection);
+    let mut other_promises = vec![(Promise::Linearizable, standing)];
+    other_promises.extend(findings.weaker_promise);
 
     let judgement = Judgement {
-        verdict: failing_verdict.unwrap_or(Verdict::Linearizable(witness)),
-        operations: history.len(),
+        verdict: findings.failure.unwrap_or(Verdict::Linearizable(witness)),
+        operations: inspection.history.len(),
         partitions: inspection.keys,
-        steps: history.len() as u64,
+        steps: inspection.history.len() as u64,
         stored: 0,
         algorithms: vec![Algorithm::Promise],
     };
-    Some(Shortcut {
+    Shortcut {
         judgement,
         other_promises,
-        undelivered,
-    })
+        undelivered: findings.undelivered,
+    }
 }
 
 /// The verdict for a failed check of delivery. Its suspects break the promise on their own, so an
@@ -119,38 +152,44 @@ fn verdict_for_failure(failure: Failure, inspection: &Inspection<'_>) -> Verdict
     verdict
 }
 
-/// Makes a brief attempt at linearizability. Returns whether it holds, is broken or is undecided,
-/// and a witness that is empty unless each key has an order.
+/// Checks linearizability on a small budget. Also returns a legal order of each key's operations,
+/// or an empty witness if none was found.
 fn linearize_briefly(inspection: &Inspection<'_>) -> (Standing, Witness) {
     let history = inspection.history;
-
-    // The mutex model has no renewals, so a history with a lease renewal cannot be linearized.
-    let has_renewals = operations(history).any(|(_, row)| row.action == Action::Renew);
-    let is_within_budget = inspection
-        .reserve(history.len(), BYTES_PER_OPERATION)
-        .is_ok();
-    if has_renewals || !is_within_budget {
-        return (Standing::Undecided, Witness::default());
-    }
-    let Some(budget) = inspection.circumstances.budget else {
+    let Some(budget) = brief_budget(inspection) else {
         return (Standing::Undecided, Witness::default());
     };
 
-    let brief = Budget {
-        steps: budget.steps.min(BRIEF_STEPS * history.len() as u64),
-        ..budget.clone()
-    };
-    let decision = decide_compact(inspection.circumstances.initial, history, &brief);
+    let decision = decide_compact(inspection.circumstances.initial, history, &budget);
     if decision.is_illegal() {
         return (Standing::Broken, Witness::default());
     }
+    let Verdict::Linearizable(witness) = decision.conclude().verdict else {
+        return (Standing::Undecided, Witness::default());
+    };
 
-    match decision.conclude().verdict {
-        // The orders of the keys may not merge into one that keeps each client's calls in order.
-        Verdict::Linearizable(witness) if inspection.keys > 1 && !history.links().is_empty() => {
-            (Standing::Undecided, witness)
-        }
-        Verdict::Linearizable(witness) => (Standing::Holds, witness),
-        _ => (Standing::Undecided, Witness::default()),
+    // The orders of several keys may not merge into one that keeps each client's calls in order.
+    let times_hide_client_order = !history.links().is_empty();
+    if inspection.keys > 1 && times_hide_client_order {
+        return (Standing::Undecided, witness);
     }
+    (Standing::Holds, witness)
+}
+
+/// The budget for a brief check of linearizability, or `None` if that cannot be tried.
+fn brief_budget(inspection: &Inspection<'_>) -> Option<Budget> {
+    let history = inspection.history;
+    // The mutex model has no renewals, so a history with a lease renewal cannot be linearized.
+    if operations(history).any(|(_, row)| row.action == Action::Renew) {
+        return None;
+    }
+    inspection
+        .reserve(history.len(), BYTES_PER_OPERATION)
+        .ok()?;
+
+    let budget = inspection.circumstances.budget?;
+    Some(Budget {
+        steps: budget.steps.min(BRIEF_STEPS * history.len() as u64),
+        ..budget.clone()
+    })
 }

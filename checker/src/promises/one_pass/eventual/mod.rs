@@ -74,64 +74,101 @@ impl<'a> KeyHistory<'a> {
     }
 }
 
-/// Checks each set, counter or register for eventual consistency, or each set by Jepsen's
-/// `set-full`. Violations go to `inspection`. An error says why the history cannot pass even
-/// without one, as when a key has no final read.
+/// Checks that the replicas of each set, counter or register end up with the right contents, and
+/// reports violations to `inspection`. Returns an error if the check is inconclusive.
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
-    let history = inspection.history;
-    let promise = inspection.promise;
-    let contents = history.model().contents();
-    match contents {
-        Contents::Set => sets::begin(&mut inspection.census),
-        _ => {
-            let names = ["updated", LOST, DIVERGED, NEVER_SENT, NEVER_READ, EXCUSED];
-            inspection.census.begin("keys", &names);
-        }
+    begin_statistics(inspection);
+
+    // Jepsen's `set-full` check judges by the last read, so it needs no phase of final reads.
+    if inspection.promise == Promise::SetFull {
+        let coverage = check_each_key(FinalStretch::none(), inspection)?;
+        return require_set_full_tested(inspection, coverage.has_stable_element);
     }
 
-    // Some violations need no final reads, so a lack of them is reported only after the keys.
-    let finals = match promise {
-        Promise::SetFull => Ok(FinalStretch::none()),
-        _ => FinalStretch::find(inspection),
-    };
-    let final_stretch = finals.clone().unwrap_or_else(|_| FinalStretch::none());
+    match FinalStretch::find(inspection) {
+        Ok(final_reads) => {
+            let coverage = check_each_key(final_reads, inspection)?;
+            require_updates_tested(inspection, coverage.unread_update)
+        }
+        Err(why_no_final_reads) => {
+            // Check the keys anyway, because some violations show without final reads.
+            check_each_key(FinalStretch::none(), inspection)?;
+            Err(Reason::Untested(why_no_final_reads))
+        }
+    }
+}
 
+/// Declares what the report counts: the elements of sets, or else whole keys.
+fn begin_statistics(inspection: &mut Inspection<'_>) {
+    if inspection.history.model().contents() == Contents::Set {
+        sets::begin(&mut inspection.census);
+    } else {
+        let categories = ["updated", LOST, DIVERGED, NEVER_SENT, NEVER_READ, EXCUSED];
+        inspection.census.begin("keys", &categories);
+    }
+}
+
+/// How much the reads at the end of a history have tested.
+struct FinalReadCoverage {
+    /// An acknowledged update of a key that has no final read.
+    unread_update: Option<u32>,
+    /// Whether an element was still in its set at the end.
+    has_stable_element: bool,
+}
+
+/// Checks each key by the rules of its data type, and returns how much that has tested.
+fn check_each_key(
+    final_reads: FinalStretch,
+    inspection: &mut Inspection<'_>,
+) -> Result<FinalReadCoverage, Reason> {
     let mut sets = sets::SetInspector::default();
     let mut unread_update = None;
     for operations in inspection.operations_by_key() {
         inspection.check_stop()?;
-        let key_history = KeyHistory::gather(history, operations, final_stretch);
-
-        let first_acknowledged = key_history.acknowledged().next();
-        if key_history.finals.is_empty() {
-            unread_update = unread_update.or(first_acknowledged);
+        let key_history = KeyHistory::gather(inspection.history, operations, final_reads);
+        if key_history.finals.is_empty() && unread_update.is_none() {
+            unread_update = key_history.acknowledged().next();
         }
-        if contents != Contents::Set
-            && let Some(op) = first_acknowledged
-        {
-            inspection.census.count("updated", &|| None);
-            if key_history.finals.is_empty() {
-                inspection.census.count(NEVER_READ, &|| key(history, op));
-            }
-        }
+        check_key(&key_history, &mut sets, inspection)?;
+    }
 
-        match contents {
-            Contents::Set => sets.inspect(&key_history, inspection)?,
-            Contents::Number => {
-                counters::inspect(&key_history, inspection).map_err(Reason::NotCovered)?;
-            }
-            _ => registers::inspect(&key_history, inspection),
+    inspection.census.spread = Spread::of(sets.latencies);
+    Ok(FinalReadCoverage {
+        unread_update,
+        has_stable_element: sets.stable > 0,
+    })
+}
+
+/// Checks one set, counter or register.
+fn check_key(
+    key_history: &KeyHistory<'_>,
+    sets: &mut sets::SetInspector,
+    inspection: &mut Inspection<'_>,
+) -> Result<(), Reason> {
+    match key_history.history.model().contents() {
+        Contents::Set => sets.inspect(key_history, inspection),
+        Contents::Number => {
+            count_key_if_updated(key_history, inspection);
+            counters::inspect(key_history, inspection).map_err(Reason::NotCovered)
+        }
+        _ => {
+            count_key_if_updated(key_history, inspection);
+            registers::inspect(key_history, inspection);
+            Ok(())
         }
     }
-    let last_read_has_element = sets.stable > 0;
-    inspection.census.spread = Spread::of(sets.latencies);
+}
 
-    // A history that has tested nothing does not pass.
-    finals.map_err(Reason::Untested)?;
-    if promise == Promise::SetFull {
-        require_set_full_tested(inspection, last_read_has_element)
-    } else {
-        require_updates_tested(inspection, unread_update)
+/// Counts a key that has an acknowledged update, and also as never read if it has no final read.
+fn count_key_if_updated(key_history: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
+    let history = key_history.history;
+    if let Some(update) = key_history.acknowledged().next() {
+        inspection.census.count("updated", &|| None);
+        if key_history.finals.is_empty() {
+            inspection
+                .census
+                .count(NEVER_READ, &|| key(history, update));
+        }
     }
 }
 

@@ -59,50 +59,22 @@ fn observed_value(history: &CompactHistory, op: u32) -> Option<ValueId> {
     (found != ValueId::ABSENT).then_some(found)
 }
 
-/// Checks one register for eventual consistency, and reports the first rule that it breaks to
-/// `inspection`: every value was written, the writes are not all lost, and the final reads agree.
+/// Checks one register for eventual consistency, and reports the first rule that it breaks.
 pub(super) fn inspect(key_history: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
     let history = key_history.history;
     let initial_value = inspection.circumstances.initial.map(canonical);
     let initial = history.values().find(&initial_value.unwrap_or_default());
     let writers = writers_by_value(key_history, initial);
-    let value_read = |read: u32| row(history, read).answer;
 
-    // Each value that was found must be the initial one, or have a write that came in time.
-    let operations = key_history
-        .reads
-        .iter()
-        .chain(&key_history.probes)
-        .chain(&key_history.updates);
-    for &read in operations {
-        let Some(value) = observed_value(history, read) else {
-            continue;
-        };
-        if Some(value) == initial {
-            continue;
-        }
-        let first_write = writers.get(&value).map(|value_writers| value_writers.first);
-        let writes_value = |other| other != read && written_value(history, other) == value;
-        if first_write.is_some_and(|first| key_history.has_cause(read, first, &writes_value)) {
-            continue;
-        }
-
-        inspection.census.count(NEVER_SENT, &|| key(history, read));
-        let rank = RegisterRule::Written as u8;
-        let is_reported = inspection.accuse(rank, &|| invented(history, read, value, first_write));
-        if is_reported {
-            // If even the first read is wrong, the value may be older than the history.
-            let is_first = key_history.reads.first().is_none_or(|first| read <= *first);
-            inspection.census.may_have_started_filled = is_first;
-        }
+    // Every value that was read must come from somewhere.
+    if let Some(read) = find_unwritten_read(key_history, &writers, initial) {
+        report_unwritten_read(key_history, &read, inspection);
         return;
     }
 
     // After an acknowledged write, no final read may still return the initial value.
-    let finals = &key_history.finals;
-    if let Some(&read) = finals
-        .iter()
-        .find(|&&read| !writers.contains_key(&value_read(read)))
+    let shows_no_write = |read: &u32| !writers.contains_key(&row(history, *read).answer);
+    if let Some(read) = key_history.finals.iter().copied().find(shows_no_write)
         && let Some(write) = key_history.acknowledged().last()
     {
         inspection.census.count(LOST, &|| key(history, read));
@@ -115,49 +87,114 @@ pub(super) fn inspect(key_history: &KeyHistory<'_>, inspection: &mut Inspection<
     check_final_reads_agree(key_history, &writers, inspection);
 }
 
-/// Checks that the final reads of a register return the same value. A read is excused if a write of
-/// unknown outcome may have produced its value while the final reads were under way.
+/// An operation that saw a value which had not been written.
+struct UnwrittenRead {
+    op: u32,
+    value: ValueId,
+    /// The first write of the value, which came too late.
+    first_write: Option<u32>,
+}
+
+/// Finds an operation that saw a value which is neither the initial one nor was written in time.
+fn find_unwritten_read(
+    key_history: &KeyHistory<'_>,
+    writers: &FxHashMap<ValueId, ValueWriters>,
+    initial: Option<ValueId>,
+) -> Option<UnwrittenRead> {
+    let history = key_history.history;
+    let read_only = key_history.reads.iter().chain(&key_history.probes);
+    for &op in read_only.chain(&key_history.updates) {
+        let Some(value) = observed_value(history, op) else {
+            continue;
+        };
+        if Some(value) == initial {
+            continue;
+        }
+        let first_write = writers.get(&value).map(|value_writers| value_writers.first);
+        let writes_value = |other| other != op && written_value(history, other) == value;
+        if !first_write.is_some_and(|first| key_history.has_cause(op, first, &writes_value)) {
+            return Some(UnwrittenRead {
+                op,
+                value,
+                first_write,
+            });
+        }
+    }
+    None
+}
+
+/// Reports that an operation saw a value which had not been written.
+fn report_unwritten_read(
+    key_history: &KeyHistory<'_>,
+    read: &UnwrittenRead,
+    inspection: &mut Inspection<'_>,
+) {
+    let history = key_history.history;
+    let op = read.op;
+    inspection.census.count(NEVER_SENT, &|| key(history, op));
+    let is_reported = inspection.accuse(RegisterRule::Written as u8, &|| {
+        invented(history, op, read.value, read.first_write)
+    });
+    if is_reported {
+        // If even the first read is wrong, the value may be older than the history.
+        let is_first = key_history.reads.first().is_none_or(|first| op <= *first);
+        inspection.census.may_have_started_filled = is_first;
+    }
+}
+
+/// Checks that the reads at the end of the test all found the same value in a register.
 fn check_final_reads_agree(
     key_history: &KeyHistory<'_>,
     writers: &FxHashMap<ValueId, ValueWriters>,
     inspection: &mut Inspection<'_>,
 ) {
     let history = key_history.history;
-    let finals = &key_history.finals;
-    let value_read = |read: u32| row(history, read).answer;
-    let is_excused = |read: u32| {
-        writers
-            .get(&value_read(read))
-            .is_some_and(ValueWriters::may_be_late)
-    };
+    let final_reads = key_history.finals.iter().copied();
 
-    let mut must_agree = finals.iter().copied().filter(|&read| !is_excused(read));
-    if let Some(one) = must_agree.next()
-        && let Some(other) = must_agree.find(|&read| value_read(read) != value_read(one))
-    {
+    // A write that timed out may take effect between two reads, so reads of its value may differ.
+    let must_agree = final_reads.clone().filter(|&read| {
+        let value = row(history, read).answer;
+        !writers.get(&value).is_some_and(ValueWriters::may_be_late)
+    });
+
+    if let Some([one, other]) = find_disagreeing_reads(history, must_agree) {
+        let evidence = reads_with_their_writes(history, [one, other], writers);
         inspection.census.count(DIVERGED, &|| key(history, one));
-        let sources = [one, other]
-            .into_iter()
-            .filter_map(|read| writers.get(&value_read(read)));
-        let mut evidence = vec![one, other];
-        for value_writers in sources {
+        inspection.accuse(RegisterRule::Agreement as u8, &|| {
+            diverged(history, &evidence, one, other)
+        });
+    } else if let Some([one, _]) = find_disagreeing_reads(history, final_reads) {
+        inspection.census.count(EXCUSED, &|| key(history, one));
+    }
+}
+
+/// Returns the first of the `reads`, and the first one that returned another value.
+fn find_disagreeing_reads(
+    history: &CompactHistory,
+    mut reads: impl Iterator<Item = u32>,
+) -> Option<[u32; 2]> {
+    let first = reads.next()?;
+    let other = reads.find(|&read| row(history, read).answer != row(history, first).answer)?;
+    Some([first, other])
+}
+
+/// Lists two reads, and the operations that show where their values came from.
+fn reads_with_their_writes(
+    history: &CompactHistory,
+    reads: [u32; 2],
+    writers: &FxHashMap<ValueId, ValueWriters>,
+) -> Vec<u32> {
+    let mut evidence = reads.to_vec();
+    for read in reads {
+        if let Some(value_writers) = writers.get(&row(history, read).answer) {
             evidence.push(value_writers.last);
             // The early read proves that the write of unknown outcome was not late.
             if value_writers.unknown > 0 {
                 evidence.extend(value_writers.early_read);
             }
         }
-        inspection.accuse(RegisterRule::Agreement as u8, &|| {
-            diverged(history, &evidence, one, other)
-        });
-    } else if finals
-        .iter()
-        .any(|&read| value_read(read) != value_read(finals[0]))
-    {
-        inspection
-            .census
-            .count(EXCUSED, &|| key(history, finals[0]));
     }
+    evidence
 }
 
 /// For each value, its writes, and a read that showed it before the quiet time. A read of the

@@ -145,6 +145,19 @@ fn last_reader_proofs(key_history: &KeyHistory<'_>) -> FxHashMap<Value, u32> {
 }
 
 impl ElementFate {
+    /// Records an add of the element. Of several acknowledged adds, keeps the first to return.
+    fn record_add(&mut self, history: &CompactHistory, op: u32) {
+        let add = row(history, op);
+        if add.fate == Fate::Unknown {
+            self.has_unknown_add = true;
+        } else if !self.is_acknowledged || add.returned <= returned(history, self.update) {
+            self.update = op;
+            self.is_acknowledged = true;
+        }
+        self.adds = self.adds.saturating_add(1);
+        self.first_add = self.first_add.min(op);
+    }
+
     fn may_be_removed(&self) -> bool {
         self.has_completed_remove || self.has_unknown_remove
     }
@@ -173,70 +186,75 @@ impl ElementFate {
 }
 
 impl SetInspector {
-    /// Checks one set, element by element, and reports to `inspection`. Jepsen's `set-full` judges
-    /// an element by the last read alone, and eventual consistency by all final reads. An element
-    /// that those reads have is stable, and the time until reads showed it is measured.
+    /// Checks that one set ends up with the right elements, and reports violations to `inspection`.
     pub(super) fn inspect(
         &mut self,
         key_history: &KeyHistory<'_>,
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
-        let history = key_history.history;
+        self.start_with_initial_elements(inspection)?;
+        self.record_updates(key_history);
 
+        let has_removes = self.elements.iter().any(ElementFate::may_be_removed);
+        let has_contains = !key_history.probes.is_empty();
+        if inspection.promise == Promise::SetFull && (has_removes || has_contains) {
+            let why = "`set-full` knows only adds and reads, and no `remove` or `contains`: \
+                       promise \"eventual\"";
+            return Err(Reason::NotCovered(why.to_owned()));
+        }
+
+        self.record_reads(key_history, inspection)?;
+        self.record_probes(key_history);
+        self.judge_elements(key_history, inspection);
+
+        // Clear the lookup table, because the next set reuses it.
+        for &op in &key_history.updates {
+            self.index_by_value[row(key_history.history, op).argument.at()] = NONE;
+        }
+        Ok(())
+    }
+
+    /// Resets `elements` to the initial ones, which count as added and acknowledged.
+    fn start_with_initial_elements(&mut self, inspection: &Inspection<'_>) -> Result<(), Reason> {
         // All sets share these tables, so the first one makes them.
         if self.index_by_value.is_empty() {
-            self.index_by_value = vec![NONE; history.values().len()];
+            self.index_by_value = vec![NONE; inspection.history.values().len()];
             self.initial =
                 starting_elements(inspection.circumstances.initial).map_err(Reason::NotCovered)?;
             self.initial_indices = self.initial.iter().cloned().zip(0..).collect();
         }
-
-        // Gather what became of each element. An initial one counts as added and acknowledged.
         let initial_fate = ElementFate {
             adds: 1,
             is_acknowledged: true,
             ..UNTOUCHED
         };
         self.elements = vec![initial_fate; self.initial.len()];
-        self.record_updates(key_history);
-        let is_set_full = inspection.promise == Promise::SetFull;
-        let has_removes = self.elements.iter().any(ElementFate::may_be_removed);
-        if is_set_full && (has_removes || !key_history.probes.is_empty()) {
-            let why = "`set-full` knows only adds and reads, and no `remove` or `contains`: \
-                       promise \"eventual\"";
-            return Err(Reason::NotCovered(why.to_owned()));
-        }
-        self.record_reads(key_history, inspection)?;
-        self.record_probes(key_history);
+        Ok(())
+    }
 
+    /// Judges each element, and measures how long the surviving ones took to become visible.
+    fn judge_elements(&mut self, key_history: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
         // The client of the last read must find what it has just added or read itself, even where
         // equal times hide that order.
-        let proofs = if is_set_full {
-            last_reader_proofs(key_history)
-        } else {
-            FxHashMap::default()
+        let proofs = match inspection.promise {
+            Promise::SetFull => last_reader_proofs(key_history),
+            _ => FxHashMap::default(),
         };
         self.judge_inventions(key_history, &proofs, inspection);
+
         for index in 0..self.elements.len() {
-            let element = self.elements[index];
-            if element.is_acknowledged && index >= self.initial.len() {
+            if self.elements[index].is_acknowledged && index >= self.initial.len() {
                 inspection.census.count(ACKNOWLEDGED, &|| None);
             }
-            let is_stable = if is_set_full {
+            let has_survived = if inspection.promise == Promise::SetFull {
                 self.judge_by_last_read(index, key_history, &proofs, inspection)
             } else {
                 self.judge_by_final_reads(index, key_history, inspection)
             };
-            if is_stable {
-                self.record_latency(index, history, &mut inspection.census);
+            if has_survived {
+                self.record_latency(index, key_history.history, &mut inspection.census);
             }
         }
-
-        // Leave the table empty for the next set.
-        for &op in &key_history.updates {
-            self.index_by_value[row(history, op).argument.at()] = NONE;
-        }
-        Ok(())
     }
 
     fn index_of(&self, history: &CompactHistory, value: &Value) -> Option<usize> {
@@ -264,43 +282,34 @@ impl SetInspector {
 
         for &op in &key_history.updates {
             let update = row(history, op);
-            let known_index = self.index_of(history, &history.values().get(update.argument));
-            let index = known_index.unwrap_or_else(|| {
-                self.index_by_value[update.argument.at()] = narrow(self.elements.len());
-                self.elements.push(ElementFate {
-                    update: op,
-                    ..UNTOUCHED
-                });
-                self.elements.len() - 1
-            });
-
+            let index = self.find_or_insert_element(history, op);
             let element = &mut self.elements[index];
-            match (update.action, update.fate) {
-                (Action::Add, Fate::Unknown) => element.has_unknown_add = true,
-                (Action::Add, _) => {
-                    // Of several acknowledged adds, keep the one that returned first.
-                    if !element.is_acknowledged
-                        || update.returned <= returned(history, element.update)
-                    {
-                        element.update = op;
-                        element.is_acknowledged = true;
-                    }
-                }
-                // All other updates are removes, which answer true if they found the element.
-                (_, Fate::Unknown) => element.has_unknown_remove = true,
-                _ => {
-                    element.has_completed_remove = true;
-                    if Some(update.answer) == true_id {
-                        element.removal = op;
-                    }
-                }
-            }
-
             if update.action == Action::Add {
-                element.adds = element.adds.saturating_add(1);
-                element.first_add = element.first_add.min(op);
+                element.record_add(history, op);
+            } else if update.fate == Fate::Unknown {
+                element.has_unknown_remove = true;
+            } else {
+                element.has_completed_remove = true;
+                // A remove answers true if it found the element.
+                if Some(update.answer) == true_id {
+                    element.removal = op;
+                }
             }
         }
+    }
+
+    /// Returns the index of the element that `update` adds or removes, making an entry if needed.
+    fn find_or_insert_element(&mut self, history: &CompactHistory, update: u32) -> usize {
+        let value_id = row(history, update).argument;
+        if let Some(index) = self.index_of(history, &history.values().get(value_id)) {
+            return index;
+        }
+        self.index_by_value[value_id.at()] = narrow(self.elements.len());
+        self.elements.push(ElementFate {
+            update,
+            ..UNTOUCHED
+        });
+        self.elements.len() - 1
     }
 
     /// Notes that the answer of `op` has a value. Returns its index, unless no add explains that.
@@ -388,82 +397,91 @@ impl SetInspector {
         }
     }
 
-    /// Judges the values that an answer has although no add explains them. Eventual consistency
-    /// forbids them. `set-full` allows such a value, but not that the last read lacks it again.
-    ///
-    /// `last_reader_proofs` has the operations by which the client of the last read itself knew of
-    /// a value.
+    /// Judges the values that were found in the set although no client had added them.
     fn judge_inventions(
         &mut self,
         key_history: &KeyHistory<'_>,
         last_reader_proofs: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) {
-        let history = key_history.history;
-        let is_set_full = inspection.promise == Promise::SetFull;
-
-        // Elements of the first read may predate the history, so they are reported last.
-        let mut invented = Vec::new();
-        for (value, op) in std::mem::take(&mut self.invented) {
-            let may_predate = key_history.reads.first().is_none_or(|first| op <= *first);
-            invented.push((may_predate, op, value));
+        let invented = self.take_inventions(key_history);
+        for found in &invented {
+            let example = || Some(found.value.clone());
+            inspection.census.count(NEVER_SENT, &example);
         }
-        invented.sort_unstable();
 
-        let last_read = if is_set_full && !invented.is_empty() {
-            key_history.reads.last()
-        } else {
-            None
-        };
-        let last_answer = last_read
-            .map(|&last_read| answer(history, last_read))
-            .unwrap_or_default();
-        let in_last_read: FxHashSet<&Value> = items(&last_answer).iter().collect();
-
-        for (may_predate, op, value) in invented {
-            inspection.census.count(NEVER_SENT, &|| Some(value.clone()));
-            let rank = if may_predate {
-                RANK_MAY_PREDATE
-            } else {
-                RANK_LOST_OR_INVENTED
-            };
-            let proof = last_reader_proofs.get(&value).copied().unwrap_or(op);
-            if let Some(&last_read) = last_read
-                && !in_last_read.contains(&value)
-                && history.precedes(proof, last_read)
-            {
-                inspection.census.count(LOST, &|| Some(value.clone()));
-                inspection.accuse(RANK_CHANGED_BACK, &|| {
-                    self.lost(key_history, &value, None, Some(proof), last_read, "last")
-                });
-            } else if !is_set_full {
-                let is_reported =
-                    inspection.accuse(rank, &|| self.never_sent(key_history, op, &value));
-                if is_reported {
-                    inspection.census.may_have_started_filled = may_predate;
-                }
+        // `set-full` tolerates such a value, as long as it stays in the set.
+        if inspection.promise == Promise::SetFull {
+            self.report_vanished(&invented, key_history, last_reader_proofs, inspection);
+            return;
+        }
+        for found in &invented {
+            let counterexample = || self.never_sent(key_history, found.seen_by, &found.value);
+            if inspection.accuse(found.rank, &counterexample) {
+                inspection.census.may_have_started_filled = found.rank == RANK_MAY_PREDATE;
             }
         }
     }
 
-    /// Judges the element at `index` by `set-full`, and returns whether it is in the last read. If
-    /// not, it counts as lost or as never read.
-    ///
-    /// A proof is an add or a read that shows that the element was in the set. `last_reader_proofs`
-    /// has those that the client of the last read made just before it.
+    /// Takes the values that no add explains, in the order in which to report them.
+    fn take_inventions(&mut self, key_history: &KeyHistory<'_>) -> Vec<InventedElement> {
+        let mut invented = Vec::new();
+        for (value, seen_by) in std::mem::take(&mut self.invented) {
+            // Elements of the first read may predate the history, so they are reported last.
+            let rank = match key_history.reads.first() {
+                Some(&first_read) if seen_by > first_read => RANK_LOST_OR_INVENTED,
+                _ => RANK_MAY_PREDATE,
+            };
+            invented.push(InventedElement {
+                rank,
+                seen_by,
+                value,
+            });
+        }
+        invented.sort_unstable();
+        invented
+    }
+
+    /// Reports the `invented` values that were seen before the last read, and are missing from it.
+    fn report_vanished(
+        &self,
+        invented: &[InventedElement],
+        key_history: &KeyHistory<'_>,
+        last_reader_proofs: &FxHashMap<Value, u32>,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let last_read = match key_history.reads.last() {
+            Some(&read) if !invented.is_empty() => read,
+            _ => return,
+        };
+        let last_answer = answer(key_history.history, last_read);
+        let in_last_read: FxHashSet<&Value> = items(&last_answer).iter().collect();
+
+        for InventedElement { value, seen_by, .. } in invented {
+            let proof = *last_reader_proofs.get(value).unwrap_or(seen_by);
+            if !in_last_read.contains(value) && key_history.history.precedes(proof, last_read) {
+                inspection.census.count(LOST, &|| Some(value.clone()));
+                inspection.accuse(RANK_CHANGED_BACK, &|| {
+                    self.lost(key_history, value, None, Some(proof), last_read, "last")
+                });
+            }
+        }
+    }
+
+    /// Returns whether the last read of a set contains the element at `index`. Reports a missing
+    /// element as lost if it is known to have been in the set before.
     fn judge_by_last_read(
         &self,
         index: usize,
         key_history: &KeyHistory<'_>,
-        last_reader_proofs: &FxHashMap<Value, u32>,
+        seen_by_last_reader: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) -> bool {
         let history = key_history.history;
         let element = self.elements[index];
+        let example = || Some(self.value(history, index));
         let Some(&last_read) = key_history.reads.last() else {
-            inspection
-                .census
-                .count(NEVER_READ, &|| Some(self.value(history, index)));
+            inspection.census.count(NEVER_READ, &example);
             return false;
         };
         let is_in_last_read = element.last_read_without != last_read;
@@ -471,89 +489,87 @@ impl SetInspector {
             return true;
         }
 
-        // The element is lost only if it was known to be in the set before the last read.
+        // To call the element lost, find an earlier add or read that proves that it was there.
         let value = self.value(history, index);
-        let proof = last_reader_proofs
-            .get(&value)
-            .copied()
-            .unwrap_or(element.proof(history));
-        let is_initial = index < self.initial.len();
-        let was_in_set = is_initial || (proof != NONE && history.precedes(proof, last_read));
-        let category = if was_in_set {
-            let proof = if is_initial { None } else { Some(proof) };
-            inspection.accuse(RANK_LOST_OR_INVENTED, &|| {
-                self.lost(
-                    key_history,
-                    &value,
-                    Some(element.first_add),
-                    proof,
-                    last_read,
-                    "last",
-                )
-            });
-            LOST
+        let own_sighting = seen_by_last_reader.get(&value).copied();
+        let sighting = own_sighting.unwrap_or(element.proof(history));
+        let proof = if index < self.initial.len() {
+            // The set started with the element, so no proof is needed.
+            None
+        } else if sighting != NONE && history.precedes(sighting, last_read) {
+            Some(sighting)
         } else {
-            NEVER_READ
+            inspection.census.count(NEVER_READ, &example);
+            return false;
         };
 
-        inspection.census.count(category, &|| Some(value.clone()));
+        let add = Some(element.first_add);
+        let counterexample = || self.lost(key_history, &value, add, proof, last_read, "last");
+        inspection.accuse(RANK_LOST_OR_INVENTED, &counterexample);
+        inspection.census.count(LOST, &example);
         false
     }
 
-    /// Judges the element at `index` by eventual consistency. Returns whether it was added for
-    /// good, and is in every final read.
+    /// Checks the reads at the end of the test against the adds and removes of the element at
+    /// `index`. Returns whether it was added for good, and all those reads have it.
     fn judge_by_final_reads(
         &self,
         index: usize,
         key_history: &KeyHistory<'_>,
         inspection: &mut Inspection<'_>,
     ) -> bool {
-        let history = key_history.history;
         let element = self.elements[index];
         if element.adds == 0 {
             return false;
         }
-
-        // The final answers are those of the final reads, and of any final `contains`.
-        let [contains_false, contains_true] =
-            self.final_probes.get(&index).copied().unwrap_or_default();
-        let some_lack_it = (element.final_reads_with as usize) < key_history.finals.len()
-            || contains_false.is_some();
         let must_be_present = element.is_acknowledged && !element.may_be_removed();
-        let some_have_it = element.final_reads_with > 0 || contains_true.is_some();
-        let must_be_absent = element.removal != NONE && element.adds == 1;
+        let only_add_was_undone = element.adds == 1 && element.removal != NONE;
         let is_known_added = element.is_acknowledged || element.first_seen_by != NONE;
 
-        let category = if !some_have_it && !some_lack_it {
-            NEVER_READ
-        } else if some_have_it && must_be_absent {
-            // A remove has undone the only add.
-            inspection.accuse(RANK_CHANGED_BACK, &|| self.reappeared(index, key_history));
-            REAPPEARED
-        } else if !some_lack_it {
-            return !element.may_be_removed();
-        } else if must_be_present {
-            inspection.accuse(RANK_LOST_OR_INVENTED, &|| {
-                self.missing_from_final_read(index, key_history)
-            });
-            LOST
-        } else if !some_have_it && element.has_completed_remove {
-            // The element is rightly gone.
-            return false;
-        } else if !some_have_it && !is_known_added {
-            NEVER_READ
-        } else if some_have_it && !element.may_be_late(key_history) {
-            inspection.accuse(RANK_DIVERGED, &|| self.diverged(index, key_history));
-            DIVERGED
-        } else {
+        let category = match self.final_presence(index, key_history) {
+            // Look for violations first: the element came back, was lost, or the reads disagree.
+            FinalPresence::InAll | FinalPresence::InSome if only_add_was_undone => {
+                inspection.accuse(RANK_CHANGED_BACK, &|| self.reappeared(index, key_history));
+                REAPPEARED
+            }
+            FinalPresence::InSome | FinalPresence::InNone if must_be_present => {
+                let counterexample = || self.missing_from_final_read(index, key_history);
+                inspection.accuse(RANK_LOST_OR_INVENTED, &counterexample);
+                LOST
+            }
+            FinalPresence::InSome if !element.may_be_late(key_history) => {
+                inspection.accuse(RANK_DIVERGED, &|| self.diverged(index, key_history));
+                DIVERGED
+            }
+            // The element is rightly there, or rightly gone, so there is nothing to count.
+            FinalPresence::InAll => return !element.may_be_removed(),
+            FinalPresence::InNone if element.has_completed_remove => return false,
             // An update of unknown outcome explains why the element is missing.
-            EXCUSED
+            FinalPresence::InSome => EXCUSED,
+            FinalPresence::InNone if is_known_added => EXCUSED,
+            FinalPresence::InNone | FinalPresence::Unread => NEVER_READ,
         };
 
-        inspection
-            .census
-            .count(category, &|| Some(self.value(history, index)));
+        let example = || Some(self.value(key_history.history, index));
+        inspection.census.count(category, &example);
         false
+    }
+
+    /// How many of the final reads and `contains` calls found the element at `index`.
+    fn final_presence(&self, index: usize, key_history: &KeyHistory<'_>) -> FinalPresence {
+        let reads_with_it = self.elements[index].final_reads_with as usize;
+        let [miss, hit] = self.final_probes.get(&index).copied().unwrap_or_default();
+        let some_have_it = reads_with_it > 0 || hit.is_some();
+        let some_lack_it = reads_with_it < key_history.finals.len() || miss.is_some();
+        if some_have_it && some_lack_it {
+            FinalPresence::InSome
+        } else if some_have_it {
+            FinalPresence::InAll
+        } else if some_lack_it {
+            FinalPresence::InNone
+        } else {
+            FinalPresence::Unread
+        }
     }
 
     /// Builds the counterexample for an acknowledged or initial element that a final answer lacks.
@@ -655,31 +671,19 @@ impl SetInspector {
         which: &str,
     ) -> Counterexample {
         let history = key_history.history;
-        let shown = [add.unwrap_or(NONE), proof.unwrap_or(NONE), read];
-        let excerpt = self.excerpt(history, &shown, value);
+        let evidence = [add.unwrap_or(NONE), proof.unwrap_or(NONE), read];
+        let excerpt = self.excerpt(history, &evidence, value);
 
-        let why = match proof {
-            None => "the set started with it".to_owned(),
-            Some(proof) => {
-                let verb = if row(history, proof).action == Action::Add {
-                    "added"
-                } else {
-                    "read"
-                };
-                format!(
-                    "{} had {verb} it {}",
-                    excerpt.process(proof),
-                    excerpt.returned(proof)
-                )
-            }
-        };
-
+        let element = short(value);
         let process = excerpt.process(read);
         let set = excerpt.object(read);
         let when = excerpt.call_time_text(read);
+        let why = match proof {
+            None => "the set started with it".to_owned(),
+            Some(op) => describe_add_or_read(history, &excerpt, op),
+        };
         excerpt.into_counterexample(format!(
-            "{} is missing from {process}'s {which} read of {set} at {when}, but {why}",
-            short(value)
+            "{element} is missing from {process}'s {which} read of {set} at {when}, but {why}"
         ))
     }
 
@@ -744,4 +748,29 @@ impl SetInspector {
         );
         excerpt.into_counterexample(headline)
     }
+}
+
+/// Which of the final reads of a set have an element.
+enum FinalPresence {
+    InAll,
+    InSome,
+    InNone,
+    Unread,
+}
+
+/// Describes an add or a read of an element, as in "p1 had added it (returned at 1.950 s)".
+fn describe_add_or_read(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> String {
+    let process = excerpt.process(op);
+    match row(history, op).action {
+        Action::Add => format!("{process} had added it {}", excerpt.returned(op)),
+        _ => format!("{process} had read it {}", excerpt.returned(op)),
+    }
+}
+
+/// A value that was found in a set although no add explains it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct InventedElement {
+    rank: u8,
+    seen_by: u32,
+    value: Value,
 }

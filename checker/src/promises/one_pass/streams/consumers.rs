@@ -10,6 +10,7 @@ use super::contents::{Address, Shown, StreamContents};
 use super::moves::ConsumerMoves;
 use super::polls::{batches, message, name};
 use super::{BACKWARDS, SKIPPED, StreamRule};
+use crate::promises::one_pass::excerpt::Excerpt;
 use crate::promises::one_pass::inspection::{Inspection, operations, row};
 use crate::promises::one_pass::order::{HighestInvoked, NumberedOp};
 use crate::sorting::sorted_once;
@@ -55,9 +56,8 @@ struct Producer {
     stream: Option<u32>,
 }
 
-/// Follows each client through its calls. Accuses the polls that skip a message or go back, and the
-/// sends that got a lower offset than the client's previous one. Returns how far the consumers came
-/// in each stream, by which lost messages are found later.
+/// Checks that each client of a Kafka-like log sends and receives in the order of the offsets.
+/// Returns how far the consumers came in each stream, by which lost messages are found later.
 pub(super) fn follow(
     streams: &StreamContents<'_>,
     inspection: &mut Inspection<'_>,
@@ -67,39 +67,38 @@ pub(super) fn follow(
     let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
     let mut last_sends: FxHashMap<Producer, NumberedOp> = FxHashMap::default();
 
-    for (op, operation) in operations(history) {
+    for (op, call) in operations(history) {
         inspection.check_stop()?;
         let client = history.client(op);
-        let stream = streams.stream_of(op);
-
-        match operation.action {
+        match call.action {
             Action::Send => {
+                let stream = streams.stream_of(op);
                 let producer = Producer { client, stream };
                 check_send_order(streams, op, producer, &mut last_sends, inspection);
-            }
-            Action::CommitOffset => {
-                // Consumers may resume right after a committed offset.
-                if let Some(stream) = stream
-                    && let Some(at) = history.values().integer(operation.argument)
-                {
-                    let chosen_starts = &mut progress[stream as usize].chosen_starts;
-                    chosen_starts.push(history, NumberedOp::new(at.saturating_add(1), op));
-                }
             }
             Action::Poll => {
                 let consumer = consumers.entry(client).or_default();
                 consumer.poll(op, streams, &mut progress, inspection);
             }
+            // These calls are only recorded, because they change where a later poll may start.
+            Action::CommitOffset => record_commit(streams, op, &mut progress),
             Action::Assign => consumers.entry(client).or_default().assign(op, streams),
-            Action::Subscribe => {
-                let consumer = consumers.entry(client).or_default();
-                consumer.is_subscribed = true;
-                consumer.moves.may_subscribe |= operation.fate == Fate::Unknown;
-            }
+            Action::Subscribe => consumers.entry(client).or_default().subscribe(call.fate),
             _ => {}
         }
     }
     Ok(progress)
+}
+
+/// Records that consumers may resume right after the offset of a `commit`.
+fn record_commit(streams: &StreamContents<'_>, commit: u32, progress: &mut [PollProgress]) {
+    let history = streams.history;
+    if let Some(stream) = streams.stream_of(commit)
+        && let Some(offset) = history.values().integer(row(history, commit).argument)
+    {
+        let start = NumberedOp::new(offset.saturating_add(1), commit);
+        progress[stream as usize].chosen_starts.push(history, start);
+    }
 }
 
 /// Accuses a `send` that got a lower offset than its producer's last acknowledged one, which
@@ -159,169 +158,246 @@ impl Consumer {
         self.beginning = keys.is_none().then_some(Cursor { next: 0, set_by });
     }
 
-    /// Follows the consumer through the poll `op`, which returns a batch of messages for each
-    /// stream.
+    /// Records a subscription. One of unknown outcome may also begin at any later time.
+    fn subscribe(&mut self, outcome: Fate) {
+        self.is_subscribed = true;
+        self.moves.may_subscribe |= outcome == Fate::Unknown;
+    }
+
+    /// Replays one poll of a Kafka-like consumer, and checks that its messages came in order.
     fn poll(
         &mut self,
-        op: u32,
+        poll: u32,
         streams: &StreamContents<'_>,
         progress: &mut [PollProgress],
         inspection: &mut Inspection<'_>,
     ) {
         let history = streams.history;
-        let operation = row(history, op);
-        let asked_offset = history.values().integer(operation.argument);
-        let named_stream = streams.named_by(op);
-        self.moves.poll(named_stream, asked_offset, operation.fate);
-        if operation.fate == Fate::Unknown {
+        let call = row(history, poll);
+        let asked_offset = history.values().integer(call.argument);
+        let asked_stream = streams.named_by(poll);
+
+        // Record even a poll that timed out, because it may explain a later jump in the offsets.
+        self.moves.poll(asked_stream, asked_offset, call.fate);
+        if call.fate == Fate::Unknown {
             return;
         }
 
-        // A poll that asks for an offset and names no stream moves the consumer in all streams.
-        if asked_offset.is_some() && named_stream.is_none() {
+        // An offset without a stream seeks in all streams, so forget where the consumer was.
+        if asked_offset.is_some() && asked_stream.is_none() {
             self.cursors = FxHashMap::default();
             self.beginning = None;
         }
 
-        for (name, messages) in batches(history, op).unwrap_or_default() {
+        // Check each stream's messages separately, because each stream has its own offsets.
+        for (name, messages) in batches(history, poll).unwrap_or_default() {
             let stream = streams
                 .number(&name)
                 .expect("every polled stream has a number");
-            let progress = &mut progress[stream as usize];
-
-            self.receive_batch(op, stream, items(&messages), streams, progress, inspection);
+            let batch = PolledBatch {
+                poll,
+                stream,
+                asked_offset,
+                messages: items(&messages),
+            };
+            self.receive_batch(&batch, streams, &mut progress[stream as usize], inspection);
         }
     }
 
-    /// Moves the consumer's cursor, which is the offset that it must get next, through the
-    /// `messages` that the poll `op` returned from one stream. A message at another offset is a
-    /// jump, which is accused unless a gap in the offsets or an earlier call of unknown outcome
-    /// explains it.
+    /// Advances a consumer through a batch of polled messages, and reports each place where the
+    /// offsets skip a message or go backwards.
     fn receive_batch(
         &mut self,
-        op: u32,
-        stream: u32,
-        messages: &[Value],
+        batch: &PolledBatch<'_>,
         streams: &StreamContents<'_>,
         progress: &mut PollProgress,
         inspection: &mut Inspection<'_>,
     ) {
-        let history = streams.history;
-        let asked_offset = history.values().integer(row(history, op).argument);
-        let saved_cursor = self.cursors.entry(stream).or_insert(self.beginning);
-        let mut cursor = match asked_offset {
+        let mut cursor = self.cursor_before(batch);
+        let mut highest_offset = None;
+        for (index, offset) in batch.offsets().enumerate() {
+            if let Some(expected) = cursor
+                && let Some(jump) = find_jump(streams, batch, expected, offset)
+            {
+                // Between two polls, a call that timed out may have moved the consumer.
+                let is_between_polls = index == 0 && batch.asked_offset.is_none();
+                let is_excused =
+                    is_between_polls && self.moves.explain(batch.stream, expected.next, offset);
+                if !is_excused {
+                    report_jump(streams, &jump, progress, inspection);
+                }
+            }
+            cursor = Some(Cursor {
+                next: offset + 1,
+                set_by: Some(batch.poll),
+            });
+            highest_offset = highest_offset.max(Some(offset));
+        }
+
+        // Remember how far the consumer came, to check its next poll and to find lost messages.
+        self.save_cursor(batch.stream, cursor);
+        if let Some(offset) = highest_offset {
+            self.record_progress(batch, offset, streams, progress);
+        }
+    }
+
+    /// Where a batch has to begin, if that is known.
+    fn cursor_before(&self, batch: &PolledBatch<'_>) -> Option<Cursor> {
+        match batch.asked_offset {
             Some(next) => Some(Cursor { next, set_by: None }),
             // The system may have moved a subscribed consumer since its last poll.
             None if self.is_subscribed => None,
-            None => *saved_cursor,
-        };
-
-        let mut highest = None;
-        for (offset, _) in messages.iter().filter_map(message) {
-            let is_first_message = highest.is_none();
-            highest = highest.max(Some(offset));
-            let expected = cursor;
-            cursor = Some(Cursor {
-                next: offset + 1,
-                set_by: Some(op),
-            });
-            let Some(expected) = expected else { continue };
-            if offset == expected.next {
-                continue;
-            }
-
-            // Offsets may have gaps, so a jump forwards is wrong only if it passes a message.
-            let skipped =
-                streams.first_message_between(Address::new(stream, expected.next), offset);
-            if skipped.is_none() && offset > expected.next {
-                continue;
-            }
-
-            // A call of unknown outcome may have moved the consumer between two polls.
-            let follows_last_poll = is_first_message && asked_offset.is_none();
-            if follows_last_poll && self.moves.explain(stream, expected.next, offset) {
-                continue;
-            }
-
-            if let Some(first_skipped) = skipped {
-                progress.skipped.push(first_skipped..offset);
-                inspection.census.count(SKIPPED, &|| None);
-            } else {
-                inspection.census.count(BACKWARDS, &|| None);
-            }
-            inspection.accuse(StreamRule::InOrder as u8, &|| {
-                jump_counterexample(streams, op, expected, stream, offset, skipped)
-            });
+            None => *self.cursors.get(&batch.stream).unwrap_or(&self.beginning),
         }
+    }
 
-        // Keep the cursor for the next poll, unless it is only an offset that was asked for.
-        *saved_cursor = cursor.filter(|cursor| cursor.set_by.is_some());
-        if let Some(highest) = highest
-            && asked_offset.is_none()
-        {
-            progress.highest_polled.push(NumberedOp::new(highest, op));
-            if let Some(sought) = self.moves.sought(stream) {
-                progress
-                    .chosen_starts
-                    .push(history, NumberedOp::new(sought, op));
-            }
+    /// Keeps a cursor for the next poll, unless it is only an offset that was asked for.
+    fn save_cursor(&mut self, stream: u32, cursor: Option<Cursor>) {
+        let reached = cursor.filter(|cursor| cursor.set_by.is_some());
+        self.cursors.insert(stream, reached);
+    }
+
+    /// Records that the consumer came to `offset`, unless the poll chose its own start.
+    fn record_progress(
+        &self,
+        batch: &PolledBatch<'_>,
+        offset: i64,
+        streams: &StreamContents<'_>,
+        progress: &mut PollProgress,
+    ) {
+        if batch.asked_offset.is_some() {
+            return;
+        }
+        progress
+            .highest_polled
+            .push(NumberedOp::new(offset, batch.poll));
+        if let Some(sought) = self.moves.sought(batch.stream) {
+            let start = NumberedOp::new(sought, batch.poll);
+            progress.chosen_starts.push(streams.history, start);
         }
     }
 }
 
-/// The counterexample for a poll that returned `offset` while its cursor stood elsewhere. `skipped`
-/// is the offset of a message that it passed over, or `None` if it went backwards.
-fn jump_counterexample(
-    streams: &StreamContents<'_>,
+/// The messages that one poll returned from one stream.
+struct PolledBatch<'a> {
     poll: u32,
-    cursor: Cursor,
     stream: u32,
-    offset: i64,
-    skipped: Option<i64>,
-) -> Counterexample {
-    // Show the poll, the operation that set its cursor, and one that shows the skipped message.
-    let returned_offset = [offset];
-    let previous_offset = [cursor.next.saturating_sub(1)];
-    let skipped_message = skipped.map(|skipped_offset| {
-        (
-            streams.stored[&Address::new(stream, skipped_offset)].shown_by,
-            [skipped_offset],
-        )
-    });
-    let mut shown: Vec<Shown<'_>> = vec![(poll, &returned_offset)];
-    if let Some(op) = cursor.set_by {
-        shown.push((op, &previous_offset));
-    }
-    if let Some((op, offsets)) = &skipped_message {
-        shown.push((*op, offsets));
-    }
-    let excerpt = streams.excerpt(stream, &shown, cursor.set_by.is_none().then_some(poll));
+    asked_offset: Option<i64>,
+    messages: &'a [Value],
+}
 
-    let from = match cursor.set_by {
-        Some(op) if row(streams.history, op).action == Action::Assign => {
-            "after it had gone back to the beginning".to_owned()
-        }
-        Some(_) => format!("right after offset {}", previous_offset[0]),
-        None => format!(
-            "when it asked for the messages from offset {} on",
-            cursor.next
-        ),
-    };
-    let fault = match skipped_message {
-        Some((op, [skipped_offset])) => {
-            let deed = streams.subject_and_verb(&excerpt, op);
-            let message = streams.message_at(Address::new(stream, skipped_offset));
-            format!("the poll skipped a message, since {deed} {message}")
+impl PolledBatch<'_> {
+    /// The offsets of the messages, in the order of their delivery.
+    fn offsets(&self) -> impl Iterator<Item = i64> {
+        self.messages
+            .iter()
+            .filter_map(message)
+            .map(|(offset, _)| offset)
+    }
+}
+
+/// A poll that returned `offset` while the consumer's cursor stood elsewhere.
+struct OffsetJump {
+    poll: u32,
+    stream: u32,
+    expected: Cursor,
+    offset: i64,
+    /// The offset of the first message that the poll passed over, or `None` if it went backwards.
+    skipped: Option<i64>,
+}
+
+/// Returns the jump from `expected` to `offset`, if that skips a message or goes backwards.
+fn find_jump(
+    streams: &StreamContents<'_>,
+    batch: &PolledBatch<'_>,
+    expected: Cursor,
+    offset: i64,
+) -> Option<OffsetJump> {
+    if offset == expected.next {
+        return None;
+    }
+    // Offsets may have gaps, so a jump forwards is wrong only if it passes a message.
+    let skipped = streams.first_message_between(Address::new(batch.stream, expected.next), offset);
+    if skipped.is_none() && offset > expected.next {
+        return None;
+    }
+    Some(OffsetJump {
+        poll: batch.poll,
+        stream: batch.stream,
+        expected,
+        offset,
+        skipped,
+    })
+}
+
+/// Reports a jump as a violation, and records the offsets that it skipped.
+fn report_jump(
+    streams: &StreamContents<'_>,
+    jump: &OffsetJump,
+    progress: &mut PollProgress,
+    inspection: &mut Inspection<'_>,
+) {
+    if let Some(first_skipped) = jump.skipped {
+        progress.skipped.push(first_skipped..jump.offset);
+        inspection.census.count(SKIPPED, &|| None);
+    } else {
+        inspection.census.count(BACKWARDS, &|| None);
+    }
+    inspection.accuse(StreamRule::InOrder as u8, &|| {
+        jump_counterexample(streams, jump)
+    });
+}
+
+/// Builds the counterexample for a poll that skipped a message or went backwards.
+fn jump_counterexample(streams: &StreamContents<'_>, jump: &OffsetJump) -> Counterexample {
+    let excerpt = excerpt_around_jump(streams, jump);
+    let fault = match jump.skipped {
+        Some(skipped) => {
+            let address = Address::new(jump.stream, skipped);
+            let proof = streams.subject_and_verb(&excerpt, streams.stored[&address].shown_by);
+            let message = streams.message_at(address);
+            format!("the poll skipped a message, since {proof} {message}")
         }
         None => "the poll went backwards".to_owned(),
     };
 
-    let process = excerpt.process(poll);
-    let stream = streams.describe_stream(stream);
-    let when = excerpt.call_time_text(poll);
+    let process = excerpt.process(jump.poll);
+    let offset = jump.offset;
+    let stream = streams.describe_stream(jump.stream);
+    let when = excerpt.call_time_text(jump.poll);
+    let from = describe_cursor(streams, jump.expected);
     excerpt.into_counterexample(format!(
         "{process} was given offset {offset} of {stream} at {when}, {from}: {fault}"
     ))
+}
+
+/// Selects the poll, the operation that set its cursor, and one that shows the skipped message.
+fn excerpt_around_jump(streams: &StreamContents<'_>, jump: &OffsetJump) -> Excerpt {
+    let returned_offset = [jump.offset];
+    let previous_offset = [jump.expected.next.saturating_sub(1)];
+    let mut shown: Vec<Shown<'_>> = vec![(jump.poll, &returned_offset)];
+    let mut poll_with_offset = None;
+    match jump.expected.set_by {
+        Some(op) => shown.push((op, &previous_offset)),
+        None => poll_with_offset = Some(jump.poll),
+    }
+    if let Some(skipped) = jump.skipped {
+        let proof = streams.stored[&Address::new(jump.stream, skipped)].shown_by;
+        shown.push((proof, jump.skipped.as_slice()));
+    }
+    streams.excerpt(jump.stream, &shown, poll_with_offset)
+}
+
+/// Says where a consumer stood, as in "right after offset 3".
+fn describe_cursor(streams: &StreamContents<'_>, cursor: Cursor) -> String {
+    let next = cursor.next;
+    match cursor.set_by {
+        Some(op) if row(streams.history, op).action == Action::Assign => {
+            "after it had gone back to the beginning".to_owned()
+        }
+        Some(_) => format!("right after offset {}", next.saturating_sub(1)),
+        None => format!("when it asked for the messages from offset {next} on"),
+    }
 }
 
 fn sent_backwards(

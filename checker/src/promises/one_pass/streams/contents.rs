@@ -10,6 +10,7 @@ use testimony_core::{CompactHistory, Function, Value};
 
 use super::polls::{batches, message, name};
 use super::{ABORTED, CONFLICTING, DUPLICATED, StreamRule};
+use crate::explain::words::Words;
 use crate::explain::words::values::short;
 use crate::promises::one_pass::census::{ACKNOWLEDGED, NEVER_SENT};
 use crate::promises::one_pass::excerpt::Excerpt;
@@ -84,12 +85,11 @@ pub(super) struct StreamContents<'a> {
 }
 
 impl<'a> StreamContents<'a> {
-    /// Finds out from the sends and the polls which message stands at each offset of each stream.
-    /// Accuses two messages at one offset, and each copy of a message that no send explains.
+    /// Reconstructs which message stands at each offset of each stream, from the sends and polls.
+    /// Reports two messages at one offset, and each polled message that no send explains.
     pub(super) fn gather(inspection: &mut Inspection<'a>) -> Result<Self, Reason> {
-        let history = inspection.history;
         let mut streams = StreamContents {
-            history,
+            history: inspection.history,
             names: Vec::new(),
             numbers: FxHashMap::default(),
             stream_by_key: FxHashMap::default(),
@@ -98,32 +98,42 @@ impl<'a> StreamContents<'a> {
             failures: OnceCell::new(),
         };
 
-        // All sends go first, since a poll may return the message of a send that was invoked after
-        // it.
+        // Record all sends first, because a poll may return the message of a send that began later.
+        streams.record_streams_and_sends(inspection)?;
+        streams.record_polls(inspection)?;
+        streams.count_early_copies(inspection);
+        Ok(streams)
+    }
+
+    /// Numbers the streams that the operations name, and records every send.
+    fn record_streams_and_sends(&mut self, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+        let history = self.history;
         for (op, operation) in operations(history) {
             inspection.check_stop()?;
             let names_stream = operation.action == Action::Send || operation.key != ValueId::ABSENT;
-            if names_stream && !streams.stream_by_key.contains_key(&operation.key) {
-                let stream = streams.intern(&name(&key(history, op).unwrap_or_default()));
-                streams.stream_by_key.insert(operation.key, stream);
+            if names_stream && !self.stream_by_key.contains_key(&operation.key) {
+                let stream = self.intern(&name(&key(history, op).unwrap_or_default()));
+                self.stream_by_key.insert(operation.key, stream);
             }
             if operation.action == Action::Send {
-                streams.record_send(op, inspection);
+                self.record_send(op, inspection);
             }
         }
+        Ok(())
+    }
 
-        for (op, operation) in operations(history) {
+    /// Records every answered poll, and sorts the offsets that only polls have revealed.
+    fn record_polls(&mut self, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+        for (op, operation) in operations(self.history) {
             inspection.check_stop()?;
             if operation.action == Action::Poll && operation.fate.happened() {
-                streams.record_poll(op, inspection)?;
+                self.record_poll(op, inspection)?;
             }
         }
-
-        for offsetless in streams.offsetless.values_mut() {
+        for offsetless in self.offsetless.values_mut() {
             offsetless.copies.sort_unstable();
         }
-        streams.count_early_copies(inspection);
-        Ok(streams)
+        Ok(())
     }
 
     fn intern(&mut self, name: &Arc<str>) -> u32 {
@@ -264,39 +274,44 @@ impl<'a> StreamContents<'a> {
         }
     }
 
-    /// Notes that the poll `op` returned `value` at an address. Accuses it if no send can have put
-    /// the value there by then.
+    /// Records that `poll` returned `value` at an address. Reports a violation if no send can have
+    /// put the value there by then.
     fn check_polled_message(
         &mut self,
-        op: u32,
+        poll: u32,
         at: Address,
         value: &Value,
         inspection: &mut Inspection<'_>,
     ) {
-        let history = self.history;
-        let message = history.values().find(value).unwrap_or(ValueId::ABSENT);
-
-        let Some(shown_by) = self.match_with_send(op, at, message) else {
-            self.accuse_unexplained_copy(op, at, message, value, inspection);
+        let message = self.history.values().find(value).unwrap_or(ValueId::ABSENT);
+        let Some(shown_by) = self.match_with_send(poll, at, message) else {
+            self.accuse_unexplained_copy(poll, at, message, value, inspection);
             return;
         };
 
-        // The send must have been invoked before the poll returned.
-        let precedes_its_send = match row(history, shown_by).action {
-            Action::Send => history.precedes(op, shown_by),
-            _ => self
-                .offsetless
-                .get(&(at.stream, message))
-                .is_some_and(|offsetless| {
-                    in_time_for(history, op, &offsetless.sends).next().is_none()
-                }),
-        };
-        if precedes_its_send {
+        if self.returned_before_send(poll, shown_by, at.stream, message) {
             inspection.census.count(NEVER_SENT, &|| Some(value.clone()));
             inspection.accuse(StreamRule::Sent as u8, &|| {
-                self.polled_before_send(at.stream, &[(op, [at.offset])])
+                self.polled_before_send(at.stream, &[(poll, [at.offset])])
             });
         }
+    }
+
+    /// Whether `poll` returned a message before its send began. `shown_by` is the send or the poll
+    /// that revealed the message's offset.
+    fn returned_before_send(
+        &self,
+        poll: u32,
+        shown_by: u32,
+        stream: u32,
+        message: ValueId,
+    ) -> bool {
+        let history = self.history;
+        if row(history, shown_by).action == Action::Send {
+            return history.precedes(poll, shown_by);
+        }
+        let candidates = self.offsetless.get(&(stream, message));
+        candidates.is_some_and(|open| in_time_for(history, poll, &open.sends).next().is_none())
     }
 
     /// Records a polled message if it is known to stand at this address, or if a send without an
@@ -328,40 +343,33 @@ impl<'a> StreamContents<'a> {
         Some(poll)
     }
 
-    /// Accuses the poll `op` of returning a copy of a message for which no send is left. The
-    /// outcome of the message's sends tells which rule that breaks.
+    /// Reports that `poll` returned a message at an offset where no send can have put it.
     fn accuse_unexplained_copy(
         &mut self,
-        op: u32,
+        poll: u32,
         at: Address,
         message: ValueId,
         value: &Value,
         inspection: &mut Inspection<'_>,
     ) {
         let example = || Some(value.clone());
-        let is_offset_free = !self.stored.contains_key(&at);
-        match self.have_all_sends_failed(at.stream, message) {
-            // The message was sent, but all its sends stand at other offsets.
-            Some(false) if is_offset_free => {
-                self.stored.insert(at, Stored::from_poll(message, op));
-                inspection.census.count(DUPLICATED, &example);
-                inspection.accuse(StreamRule::Once as u8, &|| {
-                    self.duplicate(at.stream, message)
-                });
-            }
-            Some(false) => self.conflict(at, op, message, inspection),
-            // All sends of the message have failed, or it has none.
-            sends_failed => {
-                let name = if sends_failed.is_some() {
-                    ABORTED
-                } else {
-                    NEVER_SENT
-                };
-                inspection.census.count(name, &example);
-                inspection.accuse(StreamRule::Sent as u8, &|| {
-                    self.unsent(op, at, value, sends_failed.is_some())
-                });
-            }
+        let all_sends_failed = self.have_all_sends_failed(at.stream, message);
+        let was_never_sent = all_sends_failed.is_none();
+        let has_failed = all_sends_failed == Some(true);
+
+        if was_never_sent || has_failed {
+            let category = if has_failed { ABORTED } else { NEVER_SENT };
+            inspection.census.count(category, &example);
+            let counterexample = || self.unsent(poll, at, value, has_failed);
+            inspection.accuse(StreamRule::Sent as u8, &counterexample);
+        } else if let Entry::Vacant(free_offset) = self.stored.entry(at) {
+            // All sends of the message stand at other offsets, so this is one copy too many.
+            free_offset.insert(Stored::from_poll(message, poll));
+            inspection.census.count(DUPLICATED, &example);
+            let counterexample = || self.duplicate(at.stream, message);
+            inspection.accuse(StreamRule::Once as u8, &counterexample);
+        } else {
+            self.conflict(at, poll, message, inspection);
         }
     }
 
@@ -416,71 +424,78 @@ impl<'a> StreamContents<'a> {
         }
     }
 
-    /// The history of a counterexample on one stream. It has the `shown` operations, with each poll
-    /// cut down to the offsets listed beside it, and the sends of the messages that remain. Only
-    /// `poll_with_offset` keeps the offset that it asked for.
+    /// Cuts the history down to the `shown` operations on one stream, for a failure report. Each
+    /// poll keeps only the offsets listed beside it, and only `poll_with_offset` its argument.
     pub(super) fn excerpt(
         &self,
         stream: u32,
         shown: &[Shown<'_>],
         poll_with_offset: Option<u32>,
     ) -> Excerpt {
-        let history = self.history;
-        let name = &self.names[stream as usize];
+        let shown_ops = shown.iter().map(|&(op, _)| op);
+        let polls: Vec<TrimmedPoll> = shown_ops
+            .clone()
+            .filter(|&op| row(self.history, op).action == Action::Poll)
+            .map(|poll| self.trim_poll(poll, stream, shown))
+            .collect();
 
-        // Cut each poll's answer down to the shown offsets of this stream.
-        let mut trimmed_answers = Vec::new();
-        let mut kept_messages = Vec::new();
-        for &(poll, _) in shown {
-            if row(history, poll).action != Action::Poll {
-                continue;
-            }
-            let polled_batches = batches(history, poll).unwrap_or_default();
-            let pairs = polled_batches
-                .iter()
-                .filter(|(polled, _)| polled == name)
-                .flat_map(|(_, pairs)| items(pairs));
-            let mut kept_pairs = Vec::new();
-            for pair in pairs {
-                if let Some((offset, value)) = message(pair)
-                    && shown
-                        .iter()
-                        .any(|&(op, offsets)| op == poll && offsets.contains(&offset))
-                {
-                    kept_pairs.push(pair.clone());
-                    kept_messages.extend(history.values().find(value));
-                }
-            }
-            trimmed_answers.push((poll, Value::list(kept_pairs)));
-        }
+        // Include the sends too, or the polled messages would seem never to have been sent.
+        let mut evidence = self.sends_of_polled_messages(stream, &polls);
+        evidence.extend(shown_ops);
+        let mut excerpt = Excerpt::of(self.history, "stream", &evidence);
+        excerpt.wording.predicate = describe_assign;
 
-        // Without their sends, those messages would seem never to have been sent.
-        let sends = operations(history).filter(|(op, operation)| {
-            operation.action == Action::Send
-                && kept_messages.contains(&operation.argument)
-                && self.stream_of(*op) == Some(stream)
-        });
-        let operations = sends
-            .map(|(op, _)| op)
-            .chain(shown.iter().map(|&(op, _)| op));
-        let mut excerpt = Excerpt::of(history, "stream", &operations.collect::<Vec<_>>());
-        excerpt.wording.predicate = |words, op| {
-            let is_assign = words.recorded(op).input.f == Function::Assign;
-            is_assign.then(|| "went back to the beginning of its streams".to_owned())
-        };
-
-        for (poll, pairs) in trimmed_answers {
-            // A poll without a key answers with a map from streams to messages.
-            let answer = match key(history, poll) {
-                None if &**name != "null" => Value::Map(Arc::from([(Arc::clone(name), pairs)])),
-                _ => pairs,
-            };
-            excerpt.answer_with(poll, answer);
+        for TrimmedPoll { poll, pairs } in polls {
+            excerpt.answer_with(poll, self.poll_answer(poll, stream, pairs));
             if poll_with_offset != Some(poll) {
                 excerpt.kept(poll).input.value = None;
             }
         }
         excerpt
+    }
+
+    /// Cuts the answer of `poll` down to the offsets of `stream` that `shown` lists for it.
+    fn trim_poll(&self, poll: u32, stream: u32, shown: &[Shown<'_>]) -> TrimmedPoll {
+        let mut polled = batches(self.history, poll).unwrap_or_default();
+        polled.retain(|(name, _)| *name == self.names[stream as usize]);
+
+        let mut pairs = Vec::new();
+        for pair in polled.iter().flat_map(|(_, batch)| items(batch)) {
+            if let Some((offset, _)) = message(pair)
+                && shown
+                    .iter()
+                    .any(|&(op, offsets)| op == poll && offsets.contains(&offset))
+            {
+                pairs.push(pair.clone());
+            }
+        }
+        TrimmedPoll { poll, pairs }
+    }
+
+    /// Lists the sends to `stream` of the messages that the `polls` returned.
+    fn sends_of_polled_messages(&self, stream: u32, polls: &[TrimmedPoll]) -> Vec<u32> {
+        let messages: Vec<ValueId> = polls
+            .iter()
+            .flat_map(|poll| &poll.pairs)
+            .filter_map(message)
+            .filter_map(|(_, value)| self.history.values().find(value))
+            .collect();
+        operations(self.history)
+            .filter(|(_, row)| row.action == Action::Send && messages.contains(&row.argument))
+            .map(|(send, _)| send)
+            .filter(|&send| self.stream_of(send) == Some(stream))
+            .collect()
+    }
+
+    /// Builds the answer in which `poll` returns these `pairs` of offset and message.
+    fn poll_answer(&self, poll: u32, stream: u32, pairs: Vec<Value>) -> Value {
+        let name = &self.names[stream as usize];
+        let list = Value::list(pairs);
+        match key(self.history, poll) {
+            // A poll without a key answers with a map from streams to messages.
+            None if &**name != "null" => Value::Map(Arc::from([(Arc::clone(name), list)])),
+            _ => list,
+        }
     }
 
     /// The subject and verb for an operation: "p1 sent" or "p1 polled".
@@ -577,4 +592,16 @@ impl<'a> StreamContents<'a> {
                 crate::explain::scene::times(copies.len() - 1)
             ))
     }
+}
+
+/// A poll, and the pairs of offset and message that a counterexample keeps of its answer.
+struct TrimmedPoll {
+    poll: u32,
+    pairs: Vec<Value>,
+}
+
+/// Says what an assign in a counterexample did. Returns `None` for other operations.
+fn describe_assign(words: &Words<'_>, op: usize) -> Option<String> {
+    let is_assign = words.recorded(op).input.f == Function::Assign;
+    is_assign.then(|| "went back to the beginning of its streams".to_owned())
 }

@@ -1,5 +1,7 @@
 //! The final contents of the streams: lost messages and commits.
 
+use std::ops::Range;
+
 use rustc_hash::FxHashMap;
 use testimony_core::CompactHistory;
 use testimony_core::compact::{Action, Fate, ValueId};
@@ -42,66 +44,123 @@ fn final_ends(
     ends
 }
 
-/// Decides for each acknowledged send whether it is lost: a final poll found that its stream ends
-/// before it, or the consumers came past its offset without receiving it.
+/// Reports the messages that a Kafka-like log acknowledged and then lost.
 pub(super) fn find_losses(
     streams: &StreamContents<'_>,
     progress: &mut [PollProgress],
     inspection: &mut Inspection<'_>,
 ) -> Result<(), Reason> {
-    let history = streams.history;
     let stream_ends = final_ends(streams, inspection);
     let mut unpolled = vec![Vec::new(); streams.names.len()];
-    // Sends without an offset cannot be told apart, so those of one message take its copies in
-    // turn.
-    let mut matched_sends: FxHashMap<(u32, ValueId), usize> = FxHashMap::default();
+    let mut locator = SendLocator::default();
 
-    for (send, operation) in operations(history).filter(|(_, row)| row.action == Action::Send) {
+    // First find the messages that lie beyond the final end of their stream.
+    for (op, _) in operations(streams.history).filter(|(_, row)| row.action == Action::Send) {
         inspection.check_stop()?;
-        let (Some(stream), Fate::Completed) = (streams.stream_of(send), operation.fate) else {
-            continue;
-        };
-
-        // Find the least offset that the message can have, and whether a poll returned it.
-        let offset = history.values().integer(operation.answer);
-        let (least_offset, is_polled) = if let Some(at) = offset {
-            let stored = streams.stored[&Address::new(stream, at)];
-            (Some(at), stored.polled_by.is_some())
-        } else {
-            let offsetless = streams
-                .open_sends(send)
-                .expect("a send without an offset is open");
-            let matched = matched_sends
-                .entry((stream, operation.argument))
-                .or_default();
-            let is_polled = *matched < offsetless.copies.len();
-            // Sends of unknown outcome may own the highest copies, so those prove nothing.
-            let copy = offsetless
-                .copies
-                .iter()
-                .nth_back(offsetless.unknown + *matched);
-            *matched += 1;
-            (copy.copied(), is_polled)
-        };
-
-        // The message is lost if a final poll found that the stream ends before it.
-        let example = || Some(history.values().get(operation.argument));
-        if let Some(end) = stream_ends[stream as usize]
-            && end.number <= least_offset.unwrap_or(0)
-        {
-            let rank = StreamRule::Kept as u8;
-            inspection.accuse(rank, &|| cut_off(streams, stream, send, least_offset, end));
-            inspection.census.count(LOST, &example);
-        } else if let Some(at) = offset
-            && !is_polled
-        {
-            unpolled[stream as usize].push(NumberedOp::new(at, send));
-        } else if !is_polled {
-            inspection.census.count(NEVER_POLLED, &example);
+        if let Some(send) = locator.locate_acknowledged(streams, op) {
+            let stream = send.stream as usize;
+            let end = stream_ends[stream];
+            check_against_end(streams, &send, end, &mut unpolled[stream], inspection);
         }
     }
 
+    // Any other message is lost only if the consumers came past it without receiving it.
     judge_all_unpolled(streams, unpolled, progress, inspection)
+}
+
+/// An acknowledged send, and what is known of the place of its message.
+struct LocatedSend {
+    op: u32,
+    stream: u32,
+    reported_offset: Option<i64>,
+    /// The least offset that the message can have.
+    least_offset: Option<i64>,
+    is_polled: bool,
+}
+
+/// Finds the places of sent messages. Sends without an offset cannot be told apart, so those of one
+/// message take its polled copies in turn.
+#[derive(Default)]
+struct SendLocator {
+    /// By stream and message: how many sends without an offset have had their turn.
+    matched_sends: FxHashMap<(u32, ValueId), usize>,
+}
+
+impl SendLocator {
+    /// Locates the message of the send `op`. Returns `None` if the send was not acknowledged.
+    fn locate_acknowledged(
+        &mut self,
+        streams: &StreamContents<'_>,
+        op: u32,
+    ) -> Option<LocatedSend> {
+        let send = row(streams.history, op);
+        let stream = streams.stream_of(op)?;
+        if send.fate != Fate::Completed {
+            return None;
+        }
+        let Some(offset) = streams.history.values().integer(send.answer) else {
+            return Some(self.match_with_next_copy(streams, op, stream));
+        };
+        let stored = streams.stored[&Address::new(stream, offset)];
+        Some(LocatedSend {
+            op,
+            stream,
+            reported_offset: Some(offset),
+            least_offset: Some(offset),
+            is_polled: stored.polled_by.is_some(),
+        })
+    }
+
+    /// Locates a send that reported no offset, by the next polled copy of its message.
+    fn match_with_next_copy(
+        &mut self,
+        streams: &StreamContents<'_>,
+        op: u32,
+        stream: u32,
+    ) -> LocatedSend {
+        let message = row(streams.history, op).argument;
+        let sends = streams
+            .open_sends(op)
+            .expect("a send without an offset is open");
+        let matched = self.matched_sends.entry((stream, message)).or_default();
+        let is_polled = *matched < sends.copies.len();
+        // Sends of unknown outcome may own the highest copies, so those prove nothing.
+        let copy = sends.copies.iter().nth_back(sends.unknown + *matched);
+        *matched += 1;
+        LocatedSend {
+            op,
+            stream,
+            reported_offset: None,
+            least_offset: copy.copied(),
+            is_polled,
+        }
+    }
+}
+
+/// Reports a message as lost if its stream ends before it. Otherwise adds it to `unpolled`, if no
+/// poll returned it and its offset is known.
+fn check_against_end(
+    streams: &StreamContents<'_>,
+    send: &LocatedSend,
+    stream_end: Option<NumberedOp>,
+    unpolled: &mut Vec<NumberedOp>,
+    inspection: &mut Inspection<'_>,
+) {
+    let history = streams.history;
+    let example = || Some(history.values().get(row(history, send.op).argument));
+    if let Some(end) = stream_end
+        && end.number <= send.least_offset.unwrap_or(0)
+    {
+        inspection.accuse(StreamRule::Kept as u8, &|| {
+            cut_off(streams, send.stream, send.op, send.least_offset, end)
+        });
+        inspection.census.count(LOST, &example);
+    } else if !send.is_polled {
+        match send.reported_offset {
+            Some(offset) => unpolled.push(NumberedOp::new(offset, send.op)),
+            None => inspection.census.count(NEVER_POLLED, &example),
+        }
+    }
 }
 
 /// Judges, stream by stream, the acknowledged sends whose messages no poll returned.
@@ -143,73 +202,92 @@ fn unknown_polls(streams: &StreamContents<'_>) -> FxHashMap<Option<u32>, Vec<u32
     unknown
 }
 
-/// Judges the acknowledged `sends` to one stream whose messages no poll returned. Such a message is
-/// lost if the consumers came past it. But each of the `unknown` polls, whose answers never
-/// arrived, may have consumed and committed one run of messages, which is then excused.
-///
-/// The `number` of a send is its offset, and that of a poll the highest offset that it returned.
+/// Decides for each acknowledged message that no consumer received whether the stream lost it.
 fn judge_unpolled(
     streams: &StreamContents<'_>,
     stream: u32,
     mut sends: Vec<NumberedOp>,
     progress: &mut PollProgress,
-    unknown: [&[u32]; 2],
+    timed_out_polls: [&[u32]; 2],
     inspection: &mut Inspection<'_>,
 ) {
     let history = streams.history;
+
+    // Order everything by offset, so that one pass over the messages is enough.
     sends.sort_unstable();
+    keep_advancing_polls(history, &mut progress.highest_polled);
+    progress.skipped.sort_unstable_by_key(|range| range.start);
+    let mut skipped_ranges = progress.skipped.as_slice();
+    let mut excuses = PollExcuses::default();
 
-    // Keep only the polls that came further than all which returned before them.
-    let PollProgress {
-        highest_polled,
-        chosen_starts,
-        skipped,
-    } = progress;
-    highest_polled.order_by(|poll| row(history, poll.op).returned);
-    highest_polled.dedup_by(|later, kept| later.number <= kept.number);
-
-    skipped.sort_unstable_by_key(|skip| skip.start);
-    let mut skipped = skipped.iter().peekable();
-    let mut skipped_until = 0;
-
-    // How many polls of unknown outcome have explained a run of missing messages, and the completed
-    // poll that followed the last such run.
-    let mut unknown_polls_used = 0;
-    let mut poll_after_excused_run = None;
-    for NumberedOp {
-        number: offset,
-        op: send,
-    } in sends
-    {
-        while let Some(skip) = skipped.next_if(|skip| skip.start <= offset) {
-            skipped_until = skip.end.max(skipped_until);
-        }
-
-        let category = match first_poll_past(history, highest_polled, chosen_starts, offset) {
+    for send in sends {
+        let offset = send.number;
+        let mut category = match first_poll_past(history, progress, offset) {
+            // No consumer had to pass the message, so it may still be there.
             None => NEVER_POLLED,
-            Some(poll) if poll_after_excused_run == Some(poll.op) => EXCUSED,
-            Some(poll) if has_unused_poll(history, poll.op, unknown, unknown_polls_used) => {
-                unknown_polls_used += 1;
-                poll_after_excused_run = Some(poll.op);
-                EXCUSED
-            }
+            // A poll whose answer never arrived may have consumed the message.
+            Some(poll) if excuses.cover_gap_before(history, poll.op, timed_out_polls) => EXCUSED,
+            // The consumers passed the message without receiving it.
             Some(poll) => {
-                let rank = StreamRule::Kept as u8;
-                inspection.accuse(rank, &|| passed_over(streams, stream, send, offset, poll));
+                let counterexample = || passed_over(streams, stream, send.op, offset, poll);
+                inspection.accuse(StreamRule::Kept as u8, &counterexample);
                 LOST
             }
         };
 
-        // A poll that skipped the message has been accused already.
-        let category = if offset < skipped_until {
-            LOST
-        } else {
-            category
-        };
-        let message = row(history, send).argument;
-        inspection
-            .census
-            .count(category, &|| Some(history.values().get(message)));
+        // A poll that skipped the message has been reported already, so only count the loss.
+        if was_skipped(&mut skipped_ranges, offset) {
+            category = LOST;
+        }
+        let message = || Some(history.values().get(row(history, send.op).argument));
+        inspection.census.count(category, &message);
+    }
+}
+
+/// Keeps only the polls that came further than all which returned before them.
+fn keep_advancing_polls(history: &CompactHistory, polls: &mut Vec<NumberedOp>) {
+    polls.order_by(|poll| row(history, poll.op).returned);
+    polls.dedup_by(|later, kept| later.number <= kept.number);
+}
+
+/// Whether one of the skipped `ranges`, sorted by their starts, contains `offset`. Drops the
+/// leading ranges that lie before it, so the offsets of successive calls must not fall.
+fn was_skipped(ranges: &mut &[Range<i64>], offset: i64) -> bool {
+    while let [first, later @ ..] = *ranges
+        && first.end <= offset
+    {
+        *ranges = later;
+    }
+    // No poll can return a negative offset, so one always counts as skipped.
+    offset < 0 || ranges.first().is_some_and(|range| range.start <= offset)
+}
+
+/// Keeps track of the polls of unknown outcome that excuse missing messages. Each of them may have
+/// consumed and committed one run of messages.
+#[derive(Default)]
+struct PollExcuses {
+    used: usize,
+    /// The completed poll that followed the last excused run.
+    poll_after_last_run: Option<u32>,
+}
+
+impl PollExcuses {
+    /// Whether one of the `unknown` polls excuses the messages missing before `poll`. Uses it up.
+    fn cover_gap_before(
+        &mut self,
+        history: &CompactHistory,
+        poll: u32,
+        unknown: [&[u32]; 2],
+    ) -> bool {
+        if self.poll_after_last_run == Some(poll) {
+            return true;
+        }
+        let is_excused = has_unused_poll(history, poll, unknown, self.used);
+        if is_excused {
+            self.used += 1;
+            self.poll_after_last_run = Some(poll);
+        }
+        is_excused
     }
 }
 
@@ -217,12 +295,13 @@ fn judge_unpolled(
 /// if no poll came that far, or if a client had chosen to start after the message.
 fn first_poll_past(
     history: &CompactHistory,
-    highest_polled: &[NumberedOp],
-    chosen_starts: &HighestInvoked,
+    progress: &PollProgress,
     offset: i64,
 ) -> Option<NumberedOp> {
-    let poll = *highest_polled.get(highest_polled.partition_point(|poll| poll.number <= offset))?;
-    match chosen_starts.highest_before_return_of(history, poll.op) {
+    let polls = &progress.highest_polled;
+    let starts = &progress.chosen_starts;
+    let poll = *polls.get(polls.partition_point(|poll| poll.number <= offset))?;
+    match starts.highest_before_return_of(history, poll.op) {
         Some(start) if start.number > offset => None,
         _ => Some(poll),
     }
@@ -302,45 +381,44 @@ fn passed_over(
     excerpt.into_counterexample(headline)
 }
 
-/// Accuses each answer that reports a committed offset beyond a message which no commit covers. A
-/// consumer that resumed there would skip that message.
+/// Checks that the system never reports a committed offset beyond a message that no client has
+/// committed. A consumer that resumed there would skip that message.
 pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspection<'_>) {
     let history = streams.history;
-    let values = streams.history.values();
+    let commits = commits_by_stream(streams);
 
+    for (op, operation) in operations(history) {
+        if operation.action == Action::CommittedOffset
+            && let Some(stream) = streams.stream_of(op)
+            && let Some(reported) = history.values().integer(operation.answer)
+        {
+            // No message may stand between the highest commit so far and the offset reported.
+            let highest = commits[stream as usize].highest_before_return_of(history, op);
+            let next_offset = highest.map_or(0, |commit| commit.number.saturating_add(1));
+            let first_uncommitted = Address::new(stream, next_offset);
+            if let Some(offset) = streams.first_message_between(first_uncommitted, reported) {
+                let commit = highest.map(|commit| commit.op);
+                inspection.accuse(StreamRule::Committed as u8, &|| {
+                    overcommitted(streams, op, reported, commit, Address { stream, offset })
+                });
+            }
+        }
+    }
+}
+
+/// Collects the offsets that clients may have committed in each stream.
+fn commits_by_stream(streams: &StreamContents<'_>) -> Vec<HighestInvoked> {
+    let history = streams.history;
     let mut commits = vec![HighestInvoked::default(); streams.names.len()];
     for (op, operation) in operations(history) {
         if operation.action == Action::CommitOffset
             && let Some(stream) = streams.stream_of(op)
-            && let Some(offset) = values.integer(operation.argument)
+            && let Some(offset) = history.values().integer(operation.argument)
         {
             commits[stream as usize].push(history, NumberedOp::new(offset, op));
         }
     }
-
-    for (op, operation) in operations(history) {
-        if operation.action != Action::CommittedOffset {
-            continue;
-        }
-        let Some(stream) = streams.stream_of(op) else {
-            continue;
-        };
-        let Some(reported) = values.integer(operation.answer) else {
-            continue;
-        };
-
-        // No message may stand between the highest commit so far and the offset reported.
-        let highest = commits[stream as usize].highest_before_return_of(history, op);
-        let first_uncovered = highest.map_or(0, |commit| commit.number.saturating_add(1));
-        if let Some(offset) =
-            streams.first_message_between(Address::new(stream, first_uncovered), reported)
-        {
-            let commit = highest.map(|commit| commit.op);
-            inspection.accuse(StreamRule::Committed as u8, &|| {
-                overcommitted(streams, op, reported, commit, Address { stream, offset })
-            });
-        }
-    }
+    commits
 }
 
 fn overcommitted(

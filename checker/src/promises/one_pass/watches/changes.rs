@@ -99,70 +99,78 @@ pub(super) struct StoreChanges<'a> {
 }
 
 impl<'a> StoreChanges<'a> {
-    /// Starts the list of the store's changes with the updates that reported their revision, and
-    /// accuses those that share one. The updates without a known revision are kept aside as
-    /// `unplaced_updates`, to explain the further changes that watches and reads show.
+    /// Builds the change log of an etcd-like store from the clients' updates, and reports any two
+    /// updates that were given the same revision.
     pub(super) fn acknowledged(
         progress: &RevisionProgress,
         inspection: &mut Inspection<'a>,
     ) -> Result<Self, Reason> {
-        let history = inspection.history;
-
-        let mut all = Vec::new();
-        let mut unplaced_updates = FxHashMap::<_, Vec<_>>::default();
-        for (op, _) in operations(history) {
-            inspection.reserve(
-                all.len() + unplaced_updates.len(),
-                2 * size_of::<ChangeRecord>(),
-            )?;
-            let when = update_revision(history, op);
-            if when == UpdateRevision::Never {
-                continue;
-            }
-            let Some(changes) = changes_of(history, op) else {
-                continue;
-            };
-            for change in changes.iter().cloned() {
-                match when {
-                    UpdateRevision::At(revision) => {
-                        all.push(ChangeRecord::new(revision, change, op));
-                    }
-                    _ => unplaced_updates
-                        .entry(change)
-                        .or_default()
-                        .push(OpenUpdate {
-                            earliest: progress.earliest_revision_for(history, op),
-                            op,
-                        }),
-                }
-            }
-        }
-
-        for updates in unplaced_updates.values_mut() {
-            updates.sort_unstable();
-        }
-        sort(&mut all);
-        for _ in &all {
+        let mut changes = StoreChanges {
+            history: inspection.history,
+            all: Vec::new(),
+            recent: 0,
+            unacknowledged: BTreeMap::new(),
+            unplaced_updates: FxHashMap::default(),
+            inferred_revisions: FxHashMap::default(),
+        };
+        changes.record_updates(progress, inspection)?;
+        for _ in &changes.all {
             inspection.census.count(ACKNOWLEDGED, &|| None);
         }
+        changes.reject_shared_revisions(inspection);
+        Ok(changes)
+    }
 
-        // A revision belongs to one update. The changes of any other are accused and dropped.
-        all.dedup_by(|next, kept| {
+    /// Records the changes of all updates, and sorts them. Fails if they exceed the budget.
+    fn record_updates(
+        &mut self,
+        progress: &RevisionProgress,
+        inspection: &Inspection<'_>,
+    ) -> Result<(), Reason> {
+        const BYTES_PER_CHANGE: usize = 2 * size_of::<ChangeRecord>();
+        for (op, _) in operations(self.history) {
+            let change_count = self.all.len() + self.unplaced_updates.len();
+            inspection.reserve(change_count, BYTES_PER_CHANGE)?;
+            self.record_update(op, progress);
+        }
+
+        for updates in self.unplaced_updates.values_mut() {
+            updates.sort_unstable();
+        }
+        sort(&mut self.all);
+        Ok(())
+    }
+
+    /// Records the changes that `op` may have made. If its revision is unknown, it is kept aside to
+    /// explain the further changes that watches and reads show.
+    fn record_update(&mut self, op: u32, progress: &RevisionProgress) {
+        let when = update_revision(self.history, op);
+        if when == UpdateRevision::Never {
+            return;
+        }
+        let Some(changes) = changes_of(self.history, op) else {
+            return;
+        };
+        for change in changes.iter().cloned() {
+            if let UpdateRevision::At(revision) = when {
+                self.all.push(ChangeRecord::new(revision, change, op));
+            } else {
+                let earliest = progress.earliest_revision_for(self.history, op);
+                let candidates = self.unplaced_updates.entry(change).or_default();
+                candidates.push(OpenUpdate { earliest, op });
+            }
+        }
+    }
+
+    /// Reports and drops each change whose revision already belongs to another update.
+    fn reject_shared_revisions(&mut self, inspection: &mut Inspection<'_>) {
+        self.all.dedup_by(|next, kept| {
             let shares_revision = next.revision == kept.revision && next.shown_by != kept.shown_by;
             if shares_revision {
                 accuse_shared_revision(kept, next, inspection);
             }
             shares_revision
         });
-
-        Ok(StoreChanges {
-            history,
-            all,
-            recent: 0,
-            unacknowledged: BTreeMap::new(),
-            unplaced_updates,
-            inferred_revisions: FxHashMap::default(),
-        })
     }
 
     /// Records that the watch or read `op` shows a change at `revision`, and returns the store's
@@ -262,43 +270,58 @@ impl<'a> StoreChanges<'a> {
         Ok(())
     }
 
-    /// Checks the last of the `copies` of a change, which stand at different revisions. Each copy
-    /// needs an update of its own, which was invoked before the store was seen at that revision.
+    /// Checks that an update can have made the last of the `copies`, which are the same change at
+    /// different revisions. Each copy needs an update of its own.
     fn check_last_copy(
         &self,
         copies: &[&ChangeRecord],
         progress: &RevisionProgress,
         inspection: &mut Inspection<'_>,
     ) {
-        let earlier_copies = copies.len() - 1;
-        let copy = copies[earlier_copies];
-        let update = self.candidate_updates(&copy.change).get(earlier_copies);
-        let seen_before_call = update.and_then(|update| {
-            progress.higher_seen_before(self.history, update.op, copy.revision - 1)
-        });
+        let index = copies.len() - 1;
+        let copy = copies[index];
+        let example = || Some(copy.revision.into());
 
-        let (category, broken_rule) = match update {
-            Some(_) if seen_before_call.is_none() => {
-                inspection.census.count(EXCUSED, &|| None);
-                return;
-            }
-            Some(_) => (UNTIMELY, WatchRule::RealTime),
-            None if earlier_copies > 0 => (DUPLICATED, WatchRule::Made),
-            None => (UNEXPLAINED, WatchRule::Made),
+        let Some(update) = self.candidate_updates(&copy.change).get(index) else {
+            let category = if index > 0 { DUPLICATED } else { UNEXPLAINED };
+            inspection.census.count(category, &example);
+            self.report_last_copy(copies, None, inspection);
+            return;
         };
 
-        inspection
-            .census
-            .count(category, &|| Some(copy.revision.into()));
+        // The update came too late if the store had reached the revision before its call.
+        let seen_before_call =
+            progress.higher_seen_before(self.history, update.op, copy.revision - 1);
+        if seen_before_call.is_some() {
+            inspection.census.count(UNTIMELY, &example);
+            self.report_last_copy(copies, seen_before_call, inspection);
+        } else {
+            inspection.census.count(EXCUSED, &|| None);
+        }
+    }
+
+    /// Reports that no update can have made the last of the `copies` of a change. If one came too
+    /// late, `seen_before_call` is the revision that the store had reached before its call.
+    fn report_last_copy(
+        &self,
+        copies: &[&ChangeRecord],
+        seen_before_call: Option<NumberedOp>,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let broken_rule = match seen_before_call {
+            Some(_) => WatchRule::RealTime,
+            None => WatchRule::Made,
+        };
         let is_reported = inspection.accuse(broken_rule as u8, &|| {
             self.unexplained_change(copies, seen_before_call)
         });
         if is_reported {
             // A change before all acknowledged ones may be older than the history.
+            let revision = copies[copies.len() - 1].revision;
             inspection.census.may_have_started_filled = self
                 .all
                 .first()
-                .is_none_or(|first| copy.revision < first.revision);
+                .is_none_or(|first| revision < first.revision);
         }
     }
 
@@ -334,52 +357,54 @@ impl<'a> StoreChanges<'a> {
         }
     }
 
-    /// The counterexample in which no update is left, or none came in time, to make the last of
-    /// these `copies` of a change.
-    ///
-    /// If its update came too late, `seen_before_call` is the revision that the store had reached
-    /// before the update's call, with the operation that shows it.
+    /// Builds the counterexample for [`report_last_copy`](Self::report_last_copy): a client saw a
+    /// change that no update can have made.
     fn unexplained_change(
         &self,
         copies: &[&ChangeRecord],
         seen_before_call: Option<NumberedOp>,
     ) -> Counterexample {
-        let history = self.history;
-        let last = copies[copies.len() - 1];
         let mut revisions: Vec<i64> = copies.iter().map(|copy| copy.revision).collect();
         let mut evidence: Vec<u32> = copies.iter().map(|copy| copy.shown_by).collect();
+        let why = match seen_before_call {
+            Some(seen) => {
+                let reached = seen.number;
+                revisions.push(reached);
+                evidence.push(seen.op);
+                format!("its update was invoked only after revision {reached} had been seen")
+            }
+            None => self.explain_missing_update(copies, &mut evidence),
+        };
+        let excerpt = excerpt(self.history, &evidence, &revisions, None);
 
-        let acknowledged = self
-            .all
-            .iter()
-            .find(|record| !record.is_removal() && record.change == last.change);
-        let why = if let Some(seen_before_call) = seen_before_call {
-            let reached = seen_before_call.number;
-            revisions.push(reached);
-            evidence.push(seen_before_call.op);
-            format!("its update was invoked only after revision {reached} had been seen")
-        } else if let [.., other, _] = copies {
-            format!(
-                "its update had taken effect at revision {} already",
-                other.revision
-            )
-        } else if let Some(other) = acknowledged {
-            evidence.push(other.shown_by);
-            format!("its update was acknowledged at revision {}", other.revision)
-        } else if self.has_failed(&last.change) {
+        let last = copies[copies.len() - 1];
+        let client_saw = subject_and_verb(self.history, &excerpt, last.shown_by);
+        let revision = last.revision;
+        let change = describe_change(&last.change);
+        let when = excerpt.returned(last.shown_by);
+        excerpt.into_counterexample(format!(
+            "{client_saw} revision {revision} with {change} {when}, but {why}"
+        ))
+    }
+
+    /// Says why no update is left for the last of the `copies`, and adds any proof to `evidence`.
+    fn explain_missing_update(&self, copies: &[&ChangeRecord], evidence: &mut Vec<u32>) -> String {
+        if let [.., previous, _] = copies {
+            let revision = previous.revision;
+            return format!("its update had taken effect at revision {revision} already");
+        }
+
+        let change = &copies[0].change;
+        let is_same_write =
+            |record: &&ChangeRecord| !record.is_removal() && record.change == *change;
+        if let Some(write) = self.all.iter().find(is_same_write) {
+            evidence.push(write.shown_by);
+            format!("its update was acknowledged at revision {}", write.revision)
+        } else if self.has_failed(change) {
             "its update had failed".to_owned()
         } else {
             "no update can have made that change".to_owned()
-        };
-
-        let excerpt = excerpt(history, &evidence, &revisions, None);
-        let did = subject_and_verb(history, &excerpt, last.shown_by);
-        let when = excerpt.returned(last.shown_by);
-        excerpt.into_counterexample(format!(
-            "{did} revision {} with {} {when}, but {why}",
-            last.revision,
-            describe_change(&last.change)
-        ))
+        }
     }
 
     /// Whether an update that would have made this change has failed.

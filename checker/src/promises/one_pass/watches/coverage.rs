@@ -155,38 +155,45 @@ fn first_missed<'a>(
         .expect("the watch has fewer events than were due")
 }
 
+/// Builds the counterexample for a watch that skipped a change which it should have delivered.
 fn gap_counterexample(
     history: &CompactHistory,
     watch: &WatchSpan,
     missed: &ChangeRecord,
 ) -> Counterexample {
-    let op = watch.op;
+    // Cut the history down to the watch, and to the proof that the change really happened.
     let revision = missed.revision;
-    let mut revisions = revisions_spanning(history, op, revision);
-    revisions.push(revision);
-    let excerpt = excerpt(history, &[op, missed.shown_by], &revisions, None);
-    let answer = answer_of(history, op);
-    let next = notices_in(&answer).find(|notice| notice.revision >= revision);
-    let next = next.expect("the watch came to its last revision");
-    let how = match next.change() {
-        Some(other) if next.revision == revision => {
-            format!(
-                "got only a part of revision {revision}: {}",
-                describe_change(&other)
-            )
-        }
-        _ => format!("came to revision {}", next.revision),
-    };
-    let process = excerpt.process(op);
-    let shown = subject_and_verb(history, &excerpt, missed.shown_by);
-    let when = excerpt.returned(op);
-    let shown_at = excerpt.returned(missed.shown_by);
+    let mut kept_revisions = revisions_spanning(history, watch.op, revision);
+    kept_revisions.push(revision);
+    let excerpt = excerpt(history, &[watch.op, missed.shown_by], &kept_revisions, None);
+
+    let process = excerpt.process(watch.op);
+    let start = watch.first;
+    let got_instead = describe_delivery_instead_of(history, watch.op, revision);
+    let end_time = excerpt.returned(watch.op);
+    let change = describe_change(&missed.change);
+    let witness_saw = subject_and_verb(history, &excerpt, missed.shown_by);
+    let witness_time = excerpt.returned(missed.shown_by);
     excerpt.into_counterexample(format!(
-        "{process} watched from revision {} and {how} {when}, but missed {}; {shown} revision \
-         {revision} {shown_at}",
-        watch.first,
-        describe_change(&missed.change)
+        "{process} watched from revision {start} and {got_instead} {end_time}, but missed \
+         {change}; {witness_saw} revision {revision} {witness_time}"
     ))
+}
+
+/// Says what a watch received in place of a change at `revision`, as in "came to revision 7".
+fn describe_delivery_instead_of(history: &CompactHistory, watch: u32, revision: i64) -> String {
+    let answer = answer_of(history, watch);
+    let received = notices_in(&answer)
+        .find(|notice| notice.revision >= revision)
+        .expect("the watch came to its last revision");
+    match received.change() {
+        // The revision changed several keys, and only some of the changes arrived.
+        Some(other) if received.revision == revision => format!(
+            "got only a part of revision {revision}: {}",
+            describe_change(&other)
+        ),
+        _ => format!("came to revision {}", received.revision),
+    }
 }
 
 /// The revisions that a watch has to keep in a counterexample, so that it still reaches from its

@@ -45,11 +45,10 @@ struct KeyRemoval {
     last_write: Option<i64>,
 }
 
-/// The history of a counterexample: the `shown` operations, with their answers cut down to these
-/// `revisions`. Each read keeps only the keys of those revisions, or the `accused` key.
+/// Cuts the history of an etcd-like store down for a failure report: to the `shown` operations, and
+/// to the parts of their answers that concern these `revisions` or the `accused` key.
 ///
-/// Cutting must not add a violation of its own, so every update that may explain a remaining event
-/// is included too.
+/// Cutting must not create a violation of its own, so whatever those parts depend on stays too.
 pub(super) fn excerpt(
     history: &CompactHistory,
     shown: &[u32],
@@ -57,51 +56,75 @@ pub(super) fn excerpt(
     accused: Option<AccusedKey<'_>>,
 ) -> Excerpt {
     let shown = sorted_once(shown.iter().copied());
-    let shown_with = |action| {
-        shown
-            .iter()
-            .copied()
-            .filter(move |&op| row(history, op).action == action)
-    };
-    let mut revisions: FxHashSet<i64> = revisions.iter().copied().collect();
+    let mut update_revisions = revisions_made_by(history, &shown);
+    let mut kept_revisions: FxHashSet<i64> = revisions.iter().copied().collect();
+    kept_revisions.extend(&update_revisions);
 
-    // The revisions whose updates are kept.
-    let mut update_revisions = FxHashSet::default();
-    for &op in &shown {
-        if let UpdateRevision::At(revision) = update_revision(history, op) {
-            update_revisions.insert(revision);
-        }
-    }
-    revisions.extend(&update_revisions);
-
-    // The entries that a read keeps bring their own revisions along.
+    // Trim the reads first, because the entries that they keep bring more revisions along.
     let mut answers = Vec::new();
-    for op in shown_with(Action::Read) {
-        let kept = trim_read(history, op, &revisions, accused);
-        revisions.extend(event_revisions(&kept.notices));
-        answers.push(kept);
+    for read in filter_by_action(history, &shown, Action::Read) {
+        let trimmed = trim_read(history, read, &kept_revisions, accused);
+        kept_revisions.extend(event_revisions(&trimmed.notices));
+        answers.push(trimmed);
     }
 
-    // A removal is legal only after a write, so that write's revision is kept too.
-    let watch_answers: Vec<Value> = shown_with(Action::Watch)
-        .map(|op| answer_of(history, op))
-        .collect();
-    let writes = writes_before_removals(history, &watch_answers, &revisions);
-    revisions.extend(&writes);
-    update_revisions.extend(writes);
-    for (op, answer) in shown_with(Action::Watch).zip(&watch_answers) {
-        let notices = filter_notices(answer, &|notice| revisions.contains(&notice.revision));
-        answers.push(KeptAnswer {
-            op,
-            notices,
-            range: None,
-        });
+    // Keep the write before each removal, or the store would seem to remove an absent key.
+    let watches = filter_by_action(history, &shown, Action::Watch);
+    let write_revisions = writes_before_removals(history, &watches, &kept_revisions);
+    kept_revisions.extend(&write_revisions);
+    update_revisions.extend(write_revisions);
+
+    for watch in watches {
+        answers.push(trim_watch(history, watch, &kept_revisions));
     }
 
-    let mut operations = updates_behind(history, &answers, update_revisions);
-    operations.extend(&shown);
+    // Add the updates behind the remaining events, or those would seem to come from nowhere.
+    let mut evidence = updates_behind(history, &answers, update_revisions);
+    evidence.extend(&shown);
+    excerpt_with_answers(history, &evidence, answers)
+}
 
-    let mut excerpt = Excerpt::of(history, "store", &operations);
+/// The revision that `op` was given, if it is an update that reported one.
+fn acknowledged_revision(history: &CompactHistory, op: u32) -> Option<i64> {
+    match update_revision(history, op) {
+        UpdateRevision::At(revision) => Some(revision),
+        UpdateRevision::Never | UpdateRevision::Unknown => None,
+    }
+}
+
+/// Collects the revisions that the updates among `ops` reported.
+fn revisions_made_by(history: &CompactHistory, ops: &[u32]) -> FxHashSet<i64> {
+    ops.iter()
+        .filter_map(|&op| acknowledged_revision(history, op))
+        .collect()
+}
+
+/// Lists those of `ops` that perform `action`.
+fn filter_by_action(history: &CompactHistory, ops: &[u32], action: Action) -> Vec<u32> {
+    ops.iter()
+        .copied()
+        .filter(|&op| row(history, op).action == action)
+        .collect()
+}
+
+/// Cuts the answer of the watch `op` down to these `revisions`.
+fn trim_watch(history: &CompactHistory, op: u32, revisions: &FxHashSet<i64>) -> KeptAnswer {
+    let answer = answer_of(history, op);
+    let notices = filter_notices(&answer, &|notice| revisions.contains(&notice.revision));
+    KeptAnswer {
+        op,
+        notices,
+        range: None,
+    }
+}
+
+/// Builds an excerpt of `ops` in which the trimmed `answers` replace the recorded ones.
+fn excerpt_with_answers(
+    history: &CompactHistory,
+    ops: &[u32],
+    answers: Vec<KeptAnswer>,
+) -> Excerpt {
+    let mut excerpt = Excerpt::of(history, "store", ops);
     excerpt.wording.predicate = predicate;
     for KeptAnswer { op, notices, range } in answers {
         excerpt.answer_with(op, notices);
@@ -147,10 +170,7 @@ fn updates_behind(
         .collect()
 }
 
-/// Cuts the read `op` down for a counterexample, to the keys that it lists at these `revisions`, or
-/// to the `accused` key. The range that it asks for shrinks with them, or the read would seem to
-/// lack the other keys. It keeps its own range if a kept key lies outside of it, since that is the
-/// violation.
+/// Cuts the range read `op` down to the keys that matter for a counterexample.
 fn trim_read(
     history: &CompactHistory,
     op: u32,
@@ -159,100 +179,142 @@ fn trim_read(
 ) -> KeptAnswer {
     let answer = answer_of(history, op);
     let asked_range = KeyRange::of(history, op).expect("the shapes were checked");
+    let accused_in_range = accused.filter(|accused| asked_range.contains(accused.key));
+    let keys = relevant_keys(&answer, revisions, accused_in_range);
 
-    let mut keys: Vec<_> = notices_in(&answer)
+    // A read lists every key of its range, so the keys in between stay too.
+    let notices = notices_spanning(&answer, &keys);
+
+    // Narrow the range as well, or the read would seem to lack the other keys. But if a key lies
+    // outside of the range, leave that as it is, since it shows the violation.
+    let range = if keys.iter().all(|key| asked_range.contains(key)) {
+        Some(range_spanning(&keys))
+    } else {
+        None
+    };
+    KeptAnswer { op, notices, range }
+}
+
+/// Picks the keys that a read's `answer` lists at these `revisions`, or the `accused` key.
+fn relevant_keys<'a>(
+    answer: &'a Value,
+    revisions: &FxHashSet<i64>,
+    accused: Option<AccusedKey<'a>>,
+) -> Vec<&'a Arc<str>> {
+    let mut keys: Vec<_> = notices_in(answer)
         .filter(|notice| revisions.contains(&notice.revision))
         .filter_map(Notice::key)
         .collect();
-    if let Some(accused) = accused
-        && asked_range.contains(accused.key)
-    {
+    if let Some(accused) = accused {
         // The other keys matter only if they show the change that this read contradicts.
         if !accused.is_own_witness {
             keys.clear();
         }
         keys.push(accused.key);
     }
+    keys
+}
 
-    // A read lists every key of its range, so the keys in between stay too.
+/// Keeps the entries of `answer` from the lowest of the `keys` to the highest.
+fn notices_spanning(answer: &Value, keys: &[&Arc<str>]) -> Value {
     let start = keys.iter().min();
     let end = keys.iter().max();
-    let kept = filter_notices(&answer, &|notice| {
+    filter_notices(answer, &|notice| {
         // A bookmark has no key, and always stays.
         let Some(key) = notice.key() else { return true };
         start.is_some_and(|&start| start <= key) && end.is_some_and(|&end| key <= end)
-    });
-
-    // The end of a range is exclusive, and a null character makes the very next key.
-    let bounds = [
-        start.map(|key| key.to_string()),
-        end.map(|key| format!("{key}\0")),
-    ];
-    let range = Value::list(bounds.map(|bound| Value::str(&bound.unwrap_or_default())));
-    let are_all_asked_for = keys.iter().all(|key| asked_range.contains(key));
-    KeptAnswer {
-        op,
-        notices: kept,
-        range: are_all_asked_for.then_some(range),
-    }
+    })
 }
 
-/// The revision of the last acknowledged write before each removal at one of these revisions.
-///
-/// A counterexample has to keep those writes, or it would seem to remove absent keys.
+/// The smallest range that contains all `keys`, as a list of its start and its end.
+fn range_spanning(keys: &[&Arc<str>]) -> Value {
+    let start = keys.iter().min().map(|key| key.to_string());
+    // The end of a range is exclusive, and a null character makes the very next key.
+    let end = keys.iter().max().map(|key| format!("{key}\0"));
+    Value::list([start, end].map(|bound| Value::str(&bound.unwrap_or_default())))
+}
+
+/// The revision of the last acknowledged write before each removal at one of these `revisions`.
 fn writes_before_removals(
     history: &CompactHistory,
-    watch_answers: &[Value],
+    watches: &[u32],
     revisions: &FxHashSet<i64>,
 ) -> Vec<i64> {
-    let acknowledged_updates =
-        operations(history).filter_map(|(op, _)| match update_revision(history, op) {
-            UpdateRevision::At(revision) => Some((revision, op)),
-            _ => None,
-        });
-
-    // Gather the removals at these revisions, from the watches and from the acknowledged updates.
-    let mut removals: FxHashMap<Arc<str>, Vec<KeyRemoval>> = FxHashMap::default();
-    let mut note_if_removal = |revision: i64, (key, value): KeyChange| {
-        if value == Value::Null {
-            removals.entry(key).or_default().push(KeyRemoval {
-                revision,
-                last_write: None,
-            });
-        }
-    };
-    for notice in watch_answers.iter().flat_map(notices_in) {
-        if revisions.contains(&notice.revision)
-            && let Some(change) = notice.change()
-        {
-            note_if_removal(notice.revision, change);
-        }
+    let mut removals = RemovalsByKey::default();
+    for &watch in watches {
+        removals.add_watched(&answer_of(history, watch), revisions);
     }
-    for (revision, op) in acknowledged_updates.clone() {
-        if !revisions.contains(&revision) {
-            continue;
-        }
-        for change in changes_of(history, op).unwrap_or_default().iter() {
-            note_if_removal(revision, change.clone());
-        }
-    }
+    removals.add_acknowledged(history, revisions);
 
-    // Each write is a candidate for all later removals of its key.
-    for (revision, op) in acknowledged_updates {
-        let changes = changes_of(history, op).unwrap_or_default();
-        for (key, _) in changes.iter().filter(|(_, value)| *value != Value::Null) {
-            let removals_of_key = removals.get_mut(key).into_iter().flatten();
-            for removal in removals_of_key.filter(|removal| revision < removal.revision) {
-                removal.last_write = removal.last_write.max(Some(revision));
+    for (op, _) in operations(history) {
+        if let Some(revision) = acknowledged_revision(history, op) {
+            for change in changes_of(history, op).unwrap_or_default().iter() {
+                removals.note_if_write(revision, change);
             }
         }
     }
 
-    removals
-        .values()
-        .flatten()
+    let all_removals = removals.by_key.values().flatten();
+    all_removals
         .filter_map(|removal| removal.last_write)
         .collect()
+}
+
+/// The removals that a counterexample shows.
+#[derive(Default)]
+struct RemovalsByKey {
+    by_key: FxHashMap<Arc<str>, Vec<KeyRemoval>>,
+}
+
+impl RemovalsByKey {
+    /// Adds the removals that a watch's `answer` has at these `revisions`.
+    fn add_watched(&mut self, answer: &Value, revisions: &FxHashSet<i64>) {
+        for notice in notices_in(answer) {
+            if revisions.contains(&notice.revision)
+                && let Some(change) = notice.change()
+            {
+                self.add_if_removal(notice.revision, &change);
+            }
+        }
+    }
+
+    /// Adds the removals that were acknowledged at these `revisions`.
+    fn add_acknowledged(&mut self, history: &CompactHistory, revisions: &FxHashSet<i64>) {
+        for (op, _) in operations(history) {
+            if let Some(revision) = acknowledged_revision(history, op)
+                && revisions.contains(&revision)
+            {
+                for change in changes_of(history, op).unwrap_or_default().iter() {
+                    self.add_if_removal(revision, change);
+                }
+            }
+        }
+    }
+
+    /// Adds a change if it removes its key.
+    fn add_if_removal(&mut self, revision: i64, change: &KeyChange) {
+        let (key, value) = change;
+        if *value == Value::Null {
+            let removals = self.by_key.entry(Arc::clone(key)).or_default();
+            removals.push(KeyRemoval {
+                revision,
+                last_write: None,
+            });
+        }
+    }
+
+    /// Notes a write as a candidate for the last one before each later removal of its key.
+    fn note_if_write(&mut self, revision: i64, change: &KeyChange) {
+        let (key, value) = change;
+        if *value == Value::Null {
+            return;
+        }
+        for removal in self.by_key.get_mut(key).into_iter().flatten() {
+            if revision < removal.revision {
+                removal.last_write = removal.last_write.max(Some(revision));
+            }
+        }
+    }
 }
 
 fn filter_notices<'a>(answer: &'a Value, keeps: &dyn Fn(Notice<'a>) -> bool) -> Value {
@@ -274,37 +336,54 @@ pub(super) fn subject_and_verb(history: &CompactHistory, excerpt: &Excerpt, op: 
     format!("{} {verb}", excerpt.process(op))
 }
 
-/// What an operation of a counterexample did, as the words after its process in a sentence, such as
-/// "wrote k=1 at revision 3".
+/// Says what an operation of a counterexample did, as in "wrote k=1 at revision 3".
 fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
-    let [recorded_answer, trimmed_answer] = words.versions(op).map(|op: &Recorded| {
-        answer(op)
-            .and_then(|answer| answer.result.clone().or_else(|| answer.value.clone()))
-            .unwrap_or_default()
-    });
-    let call = &words.versions(op)[0].input;
-    let keys = call
-        .key
-        .as_ref()
-        .map(plain)
-        .filter(|keys| !keys.is_empty())
-        .unwrap_or_else(|| "all keys".to_owned());
-    let argument = call.value.clone().unwrap_or_default();
+    let [recorded, trimmed] = words.versions(op);
+    let keys = describe_keys(recorded);
+    let argument = recorded.input.value.clone().unwrap_or_default();
 
-    if matches!(call.f, Function::Watch | Function::Read) {
-        let list = with_gaps(items(&recorded_answer), items(&trimmed_answer))
-            .unwrap_or_else(|| short(&trimmed_answer));
-        if call.f == Function::Watch {
-            let from = revision_phrase("from", &argument);
-            return Some(format!("watched {keys}{from} and received {list}"));
-        }
-        let at = revision_phrase("at", &argument);
-        return Some(format!("read {keys}{at} as {list}"));
+    if recorded.input.f == Function::Watch {
+        let from_revision = revision_phrase("from", &argument);
+        let events = describe_trimmed_answer(recorded, trimmed);
+        return Some(format!(
+            "watched {keys}{from_revision} and received {events}"
+        ));
     }
+    if recorded.input.f == Function::Read {
+        let at_revision = revision_phrase("at", &argument);
+        let entries = describe_trimmed_answer(recorded, trimmed);
+        return Some(format!("read {keys}{at_revision} as {entries}"));
+    }
+    Some(describe_update(recorded, &keys, &argument))
+}
 
-    // All other operations are updates, which answer with their revision.
-    let action = match (&call.f, &argument) {
-        (Function::Remove, _) if recorded_answer == Value::Bool(false) => {
+/// What an operation returned; null if it has no answer.
+fn returned_value(op: &Recorded) -> Value {
+    answer(op)
+        .and_then(|answer| answer.result.clone().or_else(|| answer.value.clone()))
+        .unwrap_or_default()
+}
+
+/// Names the keys of an operation, which are "all keys" if it gives none.
+fn describe_keys(op: &Recorded) -> String {
+    match op.input.key.as_ref().map(plain) {
+        Some(keys) if !keys.is_empty() => keys,
+        _ => "all keys".to_owned(),
+    }
+}
+
+/// Lists the entries of a trimmed answer, and marks where recorded ones were left out.
+fn describe_trimmed_answer(recorded: &Recorded, trimmed: &Recorded) -> String {
+    let whole = returned_value(recorded);
+    let kept = returned_value(trimmed);
+    with_gaps(items(&whole), items(&kept)).unwrap_or_else(|| short(&kept))
+}
+
+/// Says what an update did, and at which revision if it returned one.
+fn describe_update(update: &Recorded, keys: &str, argument: &Value) -> String {
+    let result = returned_value(update);
+    let action = match (&update.input.f, argument) {
+        (Function::Remove, _) if result == Value::Bool(false) => {
             format!("found no {keys} to remove")
         }
         (Function::Remove, _) => format!("removed {keys}"),
@@ -312,9 +391,9 @@ fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
             let changes: Vec<String> = changes.iter().map(describe_change).collect();
             format!("made {}", changes.join(" and "))
         }
-        (_, value) => format!("wrote {keys}={}", short(value)),
+        _ => format!("wrote {keys}={}", short(argument)),
     };
-    Some(action + &revision_phrase("at", &recorded_answer))
+    action + &revision_phrase("at", &result)
 }
 
 /// Words such as " at revision 3", or none if the value is no revision.
