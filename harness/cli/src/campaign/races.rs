@@ -23,6 +23,48 @@ const BREAKPOINTS_MAX: u64 = 64;
 const SEARCH_CLIENTS: u32 = 8;
 const SEARCH_RATE: u32 = 200;
 
+/// How much processor time a hunted run spends on races between the threads of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RaceEffort {
+    /// Threads are held at breakpoints, which makes a run of etcd a fifth dearer.
+    Breakpoints,
+    /// Threads interleave only at their system calls.
+    SystemCalls,
+    /// Go runs one goroutine at a time, which saves nearly a third of a run of etcd.
+    FewThreads,
+}
+
+impl RaceEffort {
+    /// A race needs calls that overlap, so an even load always gets breakpoints. The thousands of
+    /// calls of a backlog only fill a log. The other runs take turns.
+    pub(crate) fn choose(plan: &RunSpec) -> Self {
+        let keys = plan.keys();
+        if keys.calm_rate.is_none_or(|rate| rate >= plan.rate) {
+            return RaceEffort::Breakpoints;
+        }
+        if keys.triggers.iter().any(|trigger| trigger.until.is_some()) {
+            return RaceEffort::FewThreads;
+        }
+        match plan.seed % 3 {
+            0 => RaceEffort::Breakpoints,
+            1 => RaceEffort::SystemCalls,
+            _ => RaceEffort::FewThreads,
+        }
+    }
+}
+
+/// The plan in which Go has one processor, unless the scenario gives that number.
+pub(crate) fn with_few_threads(plan: &RunSpec) -> RunSpec {
+    const VARIABLE: &str = "GOMAXPROCS";
+
+    plan.with_virtual_lab(|settings| {
+        if !settings.inherit.contains(VARIABLE) && !settings.environment.contains_key(VARIABLE) {
+            let environment = &mut settings.environment;
+            environment.insert(VARIABLE.to_owned(), "1".to_owned());
+        }
+    })
+}
+
 /// The instructions that samples of one build have listed.
 #[derive(Default)]
 pub(crate) struct Candidates(BTreeSet<CodeAddress>);

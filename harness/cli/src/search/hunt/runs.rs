@@ -17,7 +17,7 @@ use testimony_report::RunOutcome;
 use super::evidence;
 use super::setup::{HuntOptions, HuntSetup};
 use crate::campaign::account::trials::{TrialKind, Trials};
-use crate::campaign::races::{self, Candidates};
+use crate::campaign::races::{self, Candidates, RaceEffort};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
 use crate::campaign::sweep::Sweep;
@@ -175,11 +175,17 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
 
     /// Lets a plan of the virtual lab take the hunt's sample, or gives it breakpoints from that.
     fn with_race_search(&self, setup: &HuntSetup<'_>, id: RunId, plan: RunSpec) -> RunSpec {
-        match (id.first_run, self.candidates.get()) {
-            (Some(FirstRun::Sample), _) => {
-                races::sampling(&plan, setup.sample_steps(), setup.sample_time())
-            }
-            (None, Some(candidates)) if races::may_deal(&plan) => candidates.deal(&plan, id.seed),
+        if id.first_run == Some(FirstRun::Sample) {
+            return races::sampling(&plan, setup.sample_steps(), setup.sample_time());
+        }
+        let is_drawn_seed = id.first_run.is_none() && setup.options.variety == Variety::Drawn;
+        if !is_drawn_seed || !races::may_deal(&plan) {
+            return plan;
+        }
+
+        match (RaceEffort::choose(&plan), self.candidates.get()) {
+            (RaceEffort::Breakpoints, Some(candidates)) => candidates.deal(&plan, id.seed),
+            (RaceEffort::FewThreads, _) => races::with_few_threads(&plan),
             _ => plan,
         }
     }
