@@ -259,7 +259,7 @@ fn report_of_hunt(
 
     let of_shrunk = finished.shrunk.and_then(|shrunk| {
         report_of_shrunk(protocol, shrunk)
-            .inspect_err(|failure| console::tell(&failure.to_string()))
+            .inspect_err(console::tell_failure)
             .ok()
     });
     let run = match of_shrunk {

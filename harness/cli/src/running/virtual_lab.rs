@@ -220,7 +220,7 @@ impl VirtualRun {
         let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
         let account = self
             .run_in_box(&second, &self.order(&second).ok()?, false)
-            .inspect_err(|failure| console::tell(&failure.to_string()));
+            .inspect_err(console::tell_failure);
         let is_same = match account {
             Ok(account) if !self.was_interrupted() => Some(
                 dependencies::hex(account.digest) == fingerprint.digest

@@ -157,8 +157,14 @@ pub(crate) fn detail(line: &str) {
 /// Prints an error that must change neither the verdict nor the exit code. Returns whether there
 /// was no error.
 pub(crate) fn warn_on_error(done: Result<(), Failure>) -> bool {
-    done.inspect_err(|failure| tell(&failure.to_string()))
-        .is_ok()
+    done.inspect_err(tell_failure).is_ok()
+}
+
+/// Prints a failure that does not end the command, and lists it among the answer's warnings.
+pub(crate) fn tell_failure(failure: &Failure) {
+    let sentence = failure.to_string();
+    tell(&sentence);
+    warnings::keep(Warning::new(sentence));
 }
 
 /// Returns `failure`, unless the command has already found a violation. Then the failure is only
@@ -170,6 +176,6 @@ pub(crate) fn unless_violation(
     if outcome != RunOutcome::Violation {
         return Err(failure);
     }
-    tell(&failure.to_string());
+    tell_failure(&failure);
     Ok(outcome)
 }

@@ -93,9 +93,14 @@ fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
         console::progress(&format!("shrinking {}", path.display()));
         let shrinking = ShrinkOptions::of(path, &arguments.out, &arguments.limits);
         let shrunk = shrink::shrink(&shrinking);
-        let warn =
-            |failure: &Failure| console::tell(&format!("{failure}\nthe plan is kept as it is"));
-        Some(shrunk.inspect_err(warn).ok()?.folder)
+        match shrunk {
+            Ok(shrunk) => Some(shrunk.folder),
+            Err(failure) => {
+                console::tell_failure(&failure);
+                console::tell("the plan is kept as it is");
+                None
+            }
+        }
     };
     let is_quick = red.plan.lab_kind().row().repeatable;
     let mut shrunk = red.folder.shrunk();

@@ -95,7 +95,7 @@ impl Hunter {
         }
         let plan = run.plan.filter(|plan| plan.lab_kind().is_simulated())?;
         let decided = runner.perform(&plan);
-        let decided = decided.inspect_err(|failure| console::tell(&failure.to_string()));
+        let decided = decided.inspect_err(console::tell_failure);
         let rendered = RenderedRun::render(&decided.ok()?);
         self.sweep.amend(|results| {
             results.change_run(found.id(), &|kept| {
@@ -145,7 +145,7 @@ impl Hunter {
             ..ShrinkOptions::of(folder.as_ref(), &options.storage.out, options.limits)
         });
         let shrunk = shrunk
-            .inspect_err(|failure| console::tell(&failure.to_string()))
+            .inspect_err(console::tell_failure)
             .ok()?;
         self.sweep.amend(|results| {
             results.change_run(first.found.id(), &|kept| {
