@@ -195,11 +195,9 @@ impl<'a, 'm> Search<'a, 'm> {
         }
     }
 
-    /// Searches depth first for an order. Each turn lets one more operation happen, and then either
-    /// pushes a frame to go on from there or takes the operation back. `advance` applies the reads
-    /// that have become legal, and says whether the history has ended.
+    /// Searches for a legal order of the operations, depth first with backtracking.
     fn run(&mut self) -> Found {
-        if self.advance() {
+        if self.advance() == Advanced::ToEnd {
             return self.found_order();
         }
 
@@ -208,41 +206,46 @@ impl<'a, 'm> Search<'a, 'm> {
             if let Some(reason) = self.exhausted() {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
-
             let Some(op) = self.next_candidate() else {
                 self.record_dead_end();
                 continue;
             };
-            let state_before = self.here.state;
-            if !self.apply(op) {
-                continue;
-            }
-
-            let trail_length = self.trail.len();
-            if self.advance() {
+            if self.try_candidate(op) == Advanced::ToEnd {
                 return self.found_order();
-            }
-
-            if self.is_known_dead_end() || self.is_hopeless() {
-                self.restore_top_frame();
-            } else {
-                // If this operation has an unknown outcome and enabled no read, the next operation
-                // must depend on its effect.
-                let needs_follower =
-                    self.window.is_optional(op) && self.trail.len() == trail_length;
-                if self.prunings.affected && needs_follower {
-                    self.push_frame(Some(state_before));
-                } else {
-                    self.push_frame(None);
-                }
             }
         }
 
-        // A listing that was stopped may have missed candidates, so the failure proves nothing.
+        // A search that was interrupted may have missed candidates, so its failure proves nothing.
         if self.lister.stopped {
             return self.found(SearchAnswer::GaveUp(Reason::Stopped));
         }
         self.found(SearchAnswer::NoOrder)
+    }
+
+    /// Appends `op` to the order and pushes a frame to continue from there, unless `op` is illegal
+    /// or is known to lead nowhere.
+    #[inline]
+    fn try_candidate(&mut self, op: u32) -> Advanced {
+        let state_before = self.here.state;
+        if !self.apply(op) {
+            return Advanced::ToChoice;
+        }
+
+        let order_length = self.trail.len();
+        if self.advance() == Advanced::ToEnd {
+            return Advanced::ToEnd;
+        }
+        let enabled_no_read = self.trail.len() == order_length;
+
+        if self.is_known_dead_end() || self.is_hopeless() {
+            self.restore_top_frame();
+        } else if self.prunings.affected && self.window.is_optional(op) && enabled_no_read {
+            // Nothing has needed `op` so far, so require the next operation to depend on it.
+            self.push_frame(Some(state_before));
+        } else {
+            self.push_frame(None);
+        }
+        Advanced::ToChoice
     }
 
     fn found_order(&mut self) -> Found {
@@ -285,26 +288,35 @@ impl<'a, 'm> Search<'a, 'm> {
         (stacks + self.dead.bytes() + self.automaton.bytes() + self.window.bytes()) as u64
     }
 
-    /// The next operation to try from the top frame: the one that returns next, then all others.
-    ///
-    /// If an operation of unknown outcome led to the frame, `frame.before` is the state before it,
-    /// and only operations that its change affects are tried. `None` if none is left.
+    /// The next operation to try from the top frame, or `None` if all have been tried.
     fn next_candidate(&mut self) -> Option<u32> {
+        // Try the operation that returns next first, because that needs no list of candidates.
+        self.take_returning_candidate()
+            .or_else(|| self.take_other_candidate())
+    }
+
+    /// The operation that returns next, unless the top frame has tried it or it can be pruned.
+    #[inline]
+    fn take_returning_candidate(&mut self) -> Option<u32> {
         let frame = self.frames.last_mut()?;
-
-        if frame.stage == FrameProgress::Nothing {
-            frame.stage = FrameProgress::Returning;
-            let op = self.here.returning();
-            let affected = frame.before.is_none_or(|before| {
-                self.lister
-                    .is_affected(&self.here, self.automaton, op, before, frame.state)
-            });
-            if affected && self.lister.may_try(&self.here, op) {
-                return Some(op);
-            }
+        if frame.stage != FrameProgress::Nothing {
+            return None;
         }
+        frame.stage = FrameProgress::Returning;
 
-        // The others are listed only once the returning operation has failed.
+        // An operation of unknown outcome may only be followed by one that its change affects.
+        let op = self.here.returning();
+        let may_follow = frame.before.is_none_or(|before| {
+            self.lister
+                .is_affected(&self.here, self.automaton, op, before, frame.state)
+        });
+        (may_follow && self.lister.may_try(&self.here, op)).then_some(op)
+    }
+
+    /// Pops one of the top frame's remaining candidates. The first call lists them.
+    #[inline]
+    fn take_other_candidate(&mut self) -> Option<u32> {
+        let frame = self.frames.last_mut()?;
         if frame.stage == FrameProgress::Returning {
             frame.stage = FrameProgress::Others;
             self.lister.list(
@@ -315,7 +327,7 @@ impl<'a, 'm> Search<'a, 'm> {
             );
         }
 
-        // All frames share one stack of candidates, and this frame owns only its top.
+        // All frames share one stack of candidates, so leave those of earlier frames on it.
         if self.candidates.len() > frame.candidates {
             self.candidates.pop()
         } else {
@@ -339,22 +351,21 @@ impl<'a, 'm> Search<'a, 'm> {
     }
 
     /// Applies the legal pure operations, and moves past every return whose operation has happened.
-    /// Returns whether the end of the history was reached.
-    fn advance(&mut self) -> bool {
+    fn advance(&mut self) -> Advanced {
         if self.prunings.eager {
             self.apply_pure();
         }
         while !self.here.at_end() {
             if !self.here.has_happened(self.here.returning()) {
                 self.furthest = self.furthest.max(self.here.position);
-                return false;
+                return Advanced::ToChoice;
             }
             self.here.pass_return();
             if self.prunings.eager {
                 self.apply_newly_called_pure();
             }
         }
-        true
+        Advanced::ToEnd
     }
 
     /// Applies every open pure operation that is legal. It repeats after a linked operation, which
@@ -467,6 +478,15 @@ impl<'a, 'm> Search<'a, 'm> {
             .push(u64::from(self.here.position) << 32 | u64::from(self.here.state));
         self.key.extend_from_slice(&self.here.done);
     }
+}
+
+/// How far the search has got through the history.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Advanced {
+    /// It has to choose which operation happens next.
+    ToChoice,
+    /// It has passed the last return, so the order is complete.
+    ToEnd,
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ pub(crate) mod reductions;
 mod shrinker;
 
 use rustc_hash::FxHashSet;
-use testimony_core::{History, Operation, Outcome, Value};
+use testimony_core::{History, Operation, Outcome, Position, Value};
 
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
@@ -26,81 +26,111 @@ const EXPLAINED_MOST: usize = 1000;
 /// recorded.
 const SHOWN_STATES: usize = 10_000;
 
-/// Turns an illegal key into a counterexample: shrinks its operations, confirms that the rest is
-/// still illegal, and explains it. The verdict is undecided if the confirmation finds an order.
+/// Reduces a consistency violation on `key` to a counterexample that is small enough for a person
+/// to read, double-checks it, and explains it in words.
 ///
-/// `furthest` is the operation whose return no order gets past, if it is known. If `history` has
-/// been weakened already, sentences tell its operations as they are in `recorded`.
-pub(crate) fn find<I, O>(
-    judge: &dyn Judge<I, O>,
+/// `stuck_at` is the operation at which the check failed, if known. If `history` has already been
+/// simplified, pass the `recorded` one too, so that the explanation quotes what really happened.
+pub(crate) fn find<I: Clone + Eq, O: Clone + Eq>(
+    checker: &dyn Judge<I, O>,
     history: &History<I, O>,
     recorded: Option<History<I, O>>,
     key: &Option<Value>,
-    furthest: Option<u32>,
+    stuck_at: Option<u32>,
     budget: &Budget,
-    mut log: Option<&mut ShrinkLog>,
-) -> Verdict<I, O>
-where
-    I: Clone + Eq,
-    O: Clone + Eq,
-{
-    // A weakened history has lost the mapping from processes to clients, so use the recorded one.
-    let key_operations = by_clients(
-        select_key(judge, history, key),
-        recorded.as_ref().unwrap_or(history),
-    );
-    let illegal_by = furthest.and_then(|op| history.operations()[op as usize].returned);
-    let original = History::from_operations(match recorded {
-        Some(recorded) => by_clients(recorded.operations().to_vec(), &recorded),
-        None => key_operations.clone(),
-    });
+    mut diagnostics: Option<&mut ShrinkLog>,
+) -> Verdict<I, O> {
+    // Keys are independent, so only the operations on this one matter.
+    let on_key = select_key(checker, history, key);
+    let operations = with_client_ids(on_key, recorded.as_ref().unwrap_or(history));
+    let original = history_to_quote(recorded, &operations);
 
-    let mut shrinker = Shrinker::new(judge, budget, key_operations, illegal_by);
-    shrinker.log = log.as_deref().cloned().unwrap_or_default();
+    // Remove operations for as long as the remaining ones still show the violation.
+    let failure_time = stuck_at.and_then(|op| history.operations()[op as usize].returned);
+    let shrunk = shrink(
+        checker,
+        operations,
+        &original,
+        failure_time,
+        budget,
+        diagnostics.as_deref_mut(),
+    );
+
+    // If the double check fails, the bug is ours, and we must not blame the system under test.
+    match confirm_and_explain(checker, key, shrunk, &original, budget, diagnostics) {
+        Ok(counterexample) => Verdict::Illegal(Box::new(counterexample)),
+        Err(problem) => Verdict::Undecided(evidence_failed(key, problem)),
+    }
+}
+
+/// The history that an explanation quotes: the `recorded` one if given, or else `operations`.
+fn history_to_quote<I: Clone, O: Clone>(
+    recorded: Option<History<I, O>>,
+    operations: &[Operation<I, O>],
+) -> History<I, O> {
+    History::from_operations(match recorded {
+        Some(recorded) => with_client_ids(recorded.operations().to_vec(), &recorded),
+        None => operations.to_vec(),
+    })
+}
+
+/// Shrinks `operations` to a few that are still illegal, and records in `diagnostics` how it went.
+fn shrink<I: Clone + Eq, O: Clone + Eq>(
+    checker: &dyn Judge<I, O>,
+    operations: Vec<Operation<I, O>>,
+    original: &History<I, O>,
+    failure_time: Option<Position>,
+    budget: &Budget,
+    diagnostics: Option<&mut ShrinkLog>,
+) -> Shrunk<I, O> {
+    let mut shrinker = Shrinker::new(checker, budget, operations, failure_time);
+    shrinker.log = diagnostics.as_deref().cloned().unwrap_or_default();
     let mut shrunk = shrinker.shrink();
-    if rests_on_erased_answers(judge, &shrunk, &original, budget) {
-        // Erasing elements of a log lowered the later offsets, and the remaining operations as
-        // recorded might show no contradiction. So shrink again, and let no offset change.
-        let log = shrinker.log;
-        shrinker = Shrinker::new(judge, budget, original.operations().to_vec(), illegal_by);
-        shrinker.log = log;
-        shrinker.keeps_offsets = true;
+
+    // Erasing entries of an append-only log lowers the later offsets, so the remaining operations
+    // as recorded might show no contradiction. If so, start over and let no offset change.
+    if rests_on_erased_answers(checker, &shrunk, original, budget) {
+        shrinker = shrinker.restart_keeping_offsets(original, failure_time);
         shrunk = shrinker.shrink();
     }
 
-    let Shrunk {
-        operations,
-        mut notes,
-        anchor,
-    } = shrunk;
-    if let Some(log) = log.as_deref_mut() {
-        *log = shrinker.log;
-        if !log.is_brief {
-            log.kept = kept::kept(judge, &operations, &original, anchor, budget);
+    if let Some(diagnostics) = diagnostics {
+        *diagnostics = shrinker.log;
+        if !diagnostics.is_brief {
+            diagnostics.kept =
+                kept::kept(checker, &shrunk.operations, original, shrunk.anchor, budget);
         }
     }
+    shrunk
+}
 
-    // Judge the result again by simpler means, to catch a defect of the first algorithm.
-    let operations = History::from_operations(ranked(operations));
-    let confirmed_by = match confirm::confirm(judge, &operations, budget) {
-        Ok(confirmed_by) => confirmed_by,
-        Err(problem) => return Verdict::Undecided(evidence_failed(key, problem)),
-    };
+/// Checks a shrunk history again with a simpler algorithm, and writes the text for the user.
+/// Returns an error if that algorithm disagrees.
+fn confirm_and_explain<I: Clone + Eq, O: Clone + Eq>(
+    checker: &dyn Judge<I, O>,
+    key: &Option<Value>,
+    mut shrunk: Shrunk<I, O>,
+    original: &History<I, O>,
+    budget: &Budget,
+    diagnostics: Option<&mut ShrinkLog>,
+) -> Result<Counterexample<I, O>, String> {
+    let operations = History::from_operations(ranked(shrunk.operations));
+    let confirmed_by = confirm::confirm(checker, &operations, budget)?;
 
-    tidy_notes(&mut notes, &operations);
-
-    let explained = explain(judge, &operations, &original, anchor);
-    if let Some(log) = log {
-        log.has_preface = explained.has_preface;
+    tidy_notes(&mut shrunk.notes, &operations);
+    let explained = explain(checker, &operations, original, shrunk.anchor);
+    if let Some(diagnostics) = diagnostics {
+        diagnostics.has_preface = explained.has_preface;
     }
-    Verdict::Illegal(Box::new(Counterexample {
+
+    Ok(Counterexample {
         key: key.clone(),
-        notes,
+        notes: shrunk.notes,
         confirmed_by,
         explanation: explained.explanation,
         operations,
         original_operations: original.operations().len(),
-    }))
+    })
 }
 
 /// Sorts the notes, and drops duplicates and those on operations that the shrinker dropped later.
@@ -186,8 +216,9 @@ fn select_key<I: Clone, O: Clone>(
 }
 
 /// The operations with the processes that the file names. A history gives a process a new number
-/// after an unknown outcome, which no user knows.
-fn by_clients<I, O>(
+/// after an unknown outcome, which no user knows. `history` must be the recorded one, because a
+/// simplified history has lost the mapping.
+fn with_client_ids<I, O>(
     mut operations: Vec<Operation<I, O>>,
     history: &History<I, O>,
 ) -> Vec<Operation<I, O>> {

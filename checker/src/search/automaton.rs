@@ -39,6 +39,18 @@ struct LabelProperties {
     tells: bool,
 }
 
+impl LabelProperties {
+    /// Asks the model about the operation with this input and answer.
+    fn of<M: Model>(model: &M, input: &M::Input, answer: Option<&M::Output>) -> Self {
+        LabelProperties {
+            pure: model.is_pure(input, answer),
+            overwrites: model.overwrites(input, answer) && !model.is_pure(input, answer),
+            grows: model.grows(input, answer),
+            tells: model.tells_growth(input, answer),
+        }
+    }
+}
+
 /// An operation whose input and answer are replaced by one interned number, its label.
 pub(crate) type Labelled = Op<Label, ()>;
 
@@ -51,61 +63,45 @@ pub(crate) struct Problem<'m> {
 }
 
 impl<'m> Problem<'m> {
-    /// Replaces the model's states and operations by numbers, so that the searches do not depend on
-    /// its types and can cache its transitions. An operation's number is its label.
+    /// Interns a model's states and operations as integers, so that the searches do not depend on
+    /// its types and can cache its transitions.
     pub(crate) fn new<M: Model>(
         model: &'m M,
         starts: Vec<M::State>,
         ops: &'m [Op<M::Input, M::Output>],
     ) -> Self {
-        let mut typed = Typed {
-            model,
-            labels: Interner::new(),
-            states: Interner::new(),
-            owned: 0,
-        };
+        let mut interned = Typed::new(model);
 
-        // The initial state is interned first, so that it gets the number 0.
-        typed.state(model.init());
-
-        // Operations with equal input and answer share a label, and so its properties.
+        // Operations with equal input and answer behave alike, so give them the same label.
         let mut properties = Vec::new();
-        let mut labelled = Vec::with_capacity(ops.len());
+        let mut labelled_ops = Vec::with_capacity(ops.len());
         for op in ops {
-            let input = &op.input;
-            let seen = op.seen.as_ref();
-            let (label, new) = typed.labels.intern((input, seen));
-            if new {
-                properties.push(LabelProperties {
-                    pure: model.is_pure(input, seen),
-                    overwrites: model.overwrites(input, seen) && !model.is_pure(input, seen),
-                    grows: model.grows(input, seen),
-                    tells: model.tells_growth(input, seen),
-                });
+            let answer = op.seen.as_ref();
+            let (label, is_new) = interned.labels.intern((&op.input, answer));
+            if is_new {
+                properties.push(LabelProperties::of(model, &op.input, answer));
             }
-            labelled.push(Op {
-                source: op.source,
-                input: label,
-                seen: None,
-                called: op.called,
-                returned: op.returned,
-                after: op.after,
-            });
+            labelled_ops.push(with_label(op, label));
         }
 
+        let start_ids = starts.into_iter().map(|state| interned.state(state));
         Problem {
-            starts: starts.into_iter().map(|state| typed.state(state)).collect(),
-            ops: labelled,
-            automaton: Automaton {
-                model: Box::new(typed),
-                properties,
-                lost: FxHashMap::default(),
-                transitions: Transitions::default(),
-                written: FxHashMap::default(),
-                false_claim: None,
-                looked: 0,
-            },
+            starts: start_ids.collect(),
+            ops: labelled_ops,
+            automaton: Automaton::new(Box::new(interned), properties),
         }
+    }
+}
+
+/// A copy of `op` with `label` in place of its input and answer.
+fn with_label<I, O>(op: &Op<I, O>, label: Label) -> Labelled {
+    Op {
+        source: op.source,
+        input: label,
+        seen: None,
+        called: op.called,
+        returned: op.returned,
+        after: op.after,
     }
 }
 
@@ -127,7 +123,19 @@ struct Typed<'m, M: Model> {
     owned: usize,
 }
 
-impl<M: Model> Typed<'_, M> {
+impl<'m, M: Model> Typed<'m, M> {
+    /// Creates the tables, and interns the initial state first so that it gets the number 0.
+    fn new(model: &'m M) -> Self {
+        let mut typed = Typed {
+            model,
+            labels: Interner::new(),
+            states: Interner::new(),
+            owned: 0,
+        };
+        typed.state(model.init());
+        typed
+    }
+
     fn state(&mut self, state: M::State) -> StateId {
         let bytes = self.model.state_bytes(&state);
         let (number, new) = self.states.intern(state);
@@ -164,7 +172,20 @@ impl<M: Model> Numbered for Typed<'_, M> {
     }
 }
 
-impl Automaton<'_> {
+impl<'m> Automaton<'m> {
+    /// Creates an automaton whose caches are empty.
+    fn new(model: Box<dyn Numbered + 'm>, properties: Vec<LabelProperties>) -> Self {
+        Automaton {
+            model,
+            properties,
+            lost: FxHashMap::default(),
+            transitions: Transitions::default(),
+            written: FxHashMap::default(),
+            false_claim: None,
+            looked: 0,
+        }
+    }
+
     pub(crate) fn is_pure(&self, label: Label) -> bool {
         self.properties[label as usize].pure
     }

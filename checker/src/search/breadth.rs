@@ -97,10 +97,31 @@ impl<'a, 'm> Breadth<'a, 'm> {
         }
     }
 
-    /// Searches breadth first from the states `starts`, one return at a time. `frontier` holds the
-    /// configurations before the return, and `next_frontier` receives those in which the returning
-    /// operation has happened. The trail of each records the order that led to it.
+    /// Searches breadth first for a legal order of the operations, from any of the states `starts`.
     pub(super) fn run(mut self, starts: &[StateId]) -> Found {
+        self.seed_frontier(starts);
+
+        // At each return, keep only the paths on which the returning operation has taken effect.
+        while !self.here.at_end() {
+            if let Some(reason) = self.expand_position() {
+                return self.found(SearchAnswer::GaveUp(reason));
+            }
+            if self.next_frontier.heads.is_empty() {
+                return self.found(SearchAnswer::NoOrder);
+            }
+            self.move_to_next_return();
+        }
+
+        // Every path that is left is a legal order, so take the first.
+        let answer = match self.frontier.heads.first() {
+            Some(head) => SearchAnswer::Order(self.trails.trail(head.trail)),
+            None => SearchAnswer::NoOrder,
+        };
+        self.found(answer)
+    }
+
+    /// Adds an empty path to the frontier for each start state.
+    fn seed_frontier(&mut self, starts: &[StateId]) {
         for &state in starts {
             let head = Head {
                 state,
@@ -109,32 +130,18 @@ impl<'a, 'm> Breadth<'a, 'm> {
             };
             self.frontier.push(head, &self.here.done, &self.here.used);
         }
+    }
 
-        while !self.here.at_end() {
-            if let Some(reason) = self.expand_position() {
-                return self.found(SearchAnswer::GaveUp(reason));
-            }
-            if self.next_frontier.heads.is_empty() {
-                return self.found(SearchAnswer::NoOrder);
-            }
-
-            // Only the configurations that got past this return are kept.
-            self.here.pass_return();
-            std::mem::swap(&mut self.frontier, &mut self.next_frontier);
-            self.seen.clear();
-            if self.trails.needs_collection() {
-                let heads = self.frontier.heads.iter_mut();
-                self.trails
-                    .collect(heads.map(|head| &mut head.trail).collect());
-            }
+    /// Makes the next frontier the current one, and now and then frees the abandoned paths.
+    fn move_to_next_return(&mut self) {
+        self.here.pass_return();
+        std::mem::swap(&mut self.frontier, &mut self.next_frontier);
+        self.seen.clear();
+        if self.trails.needs_collection() {
+            let heads = self.frontier.heads.iter_mut();
+            self.trails
+                .collect(heads.map(|head| &mut head.trail).collect());
         }
-
-        // Any configuration that got past the last return gives an order.
-        let answer = match self.frontier.heads.first() {
-            Some(head) => SearchAnswer::Order(self.trails.trail(head.trail)),
-            None => SearchAnswer::NoOrder,
-        };
-        self.found(answer)
     }
 
     /// Expands every configuration at the present position. Returns a reason if it gives up.

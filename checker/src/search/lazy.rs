@@ -60,6 +60,8 @@ use rules::{Rules, Tabled};
 const PATIENCE: u64 = 32;
 /// The factor by which the allowed steps grow with each further stall at the same return.
 const PATIENCE_GROWTH: u64 = 4;
+/// An attempt to refute a window gets this many times the steps allowed without progress.
+const REFUTATION_FACTOR: u64 = 2;
 /// After this many steps without progress the search gives up, because other algorithms are more
 /// promising.
 const MOST_STALLED_STEPS: u64 = 512;
@@ -117,8 +119,9 @@ fn by_table(
 
 /// Searches depth first for an order, and places a write only when a return forces it to. After
 /// `patience` steps without progress, it tries to prove that the latest returns, at least
-/// `smallest_window` of them, have no order. `None` if too many operations are open or unknown, or
-/// one returns before its call.
+/// `smallest_window` of them, have no order.
+///
+/// Returns `None` if too many operations are open or unknown, or one returns before its call.
 fn with_patience<R: Rules>(
     rules: R,
     rows: &[Row<R::Label>],
@@ -126,33 +129,9 @@ fn with_patience<R: Rules>(
     patience: u64,
     smallest_window: u32,
 ) -> Option<Found> {
-    let mut search = LazySearch {
-        walker: Walker::new(rules, rows)?,
-        limits,
-        dead_ends: Dead::default(),
-        frames: Vec::with_capacity((rows.len() / 2).min(512)),
-        moves: Vec::new(),
-        steps: 0,
-        furthest: 0,
-        steps_at_progress: 0,
-        has_windows: true,
-    };
-    let end = search.decide(patience, smallest_window);
-
-    Some(Found {
-        work: Work {
-            steps: search.steps + search.walker.sequential_updates,
-            stored: search.dead_ends.len() as u64,
-        },
-        furthest: search.walker.returning_at(search.furthest),
-        states: 0,
-        answer: match end {
-            End::Reached => SearchAnswer::Order(search.walker.trail.order()),
-            End::Dead => SearchAnswer::NoOrder,
-            End::Stalled => SearchAnswer::GaveUp(Reason::Steps),
-            End::Exhausted(reason) => SearchAnswer::GaveUp(reason),
-        },
-    })
+    let mut search = LazySearch::new(Walker::new(rules, rows)?, limits);
+    let outcome = search.decide(patience, smallest_window);
+    Some(search.into_result(outcome))
 }
 
 struct LazySearch<'a, R: Rules> {
@@ -188,44 +167,72 @@ enum End {
     Exhausted(Reason),
 }
 
-impl<R: Rules> LazySearch<'_, R> {
-    /// Alternates between searching for an order and trying to prove that there is none.
-    ///
-    /// The search stalls when it takes `patience` steps without getting past another return. A
-    /// short window of the history before that return may then have no order from any state, which
-    /// refutes the whole history. If not, the search resumes with more patience, up to a limit.
+impl<'a, R: Rules> LazySearch<'a, R> {
+    /// Creates a search that has taken no step yet.
+    fn new(walker: Walker<'a, R>, limits: Limits<'a>) -> Self {
+        const MOST_RESERVED_FRAMES: usize = 512;
+
+        LazySearch {
+            limits,
+            dead_ends: Dead::default(),
+            frames: Vec::with_capacity((walker.rows.len() / 2).min(MOST_RESERVED_FRAMES)),
+            moves: Vec::new(),
+            steps: 0,
+            furthest: 0,
+            steps_at_progress: 0,
+            has_windows: true,
+            walker,
+        }
+    }
+
+    /// The answer and the cost of a search that has ended with `outcome`.
+    fn into_result(self, outcome: End) -> Found {
+        Found {
+            work: Work {
+                steps: self.total_steps(),
+                stored: self.dead_ends.len() as u64,
+            },
+            furthest: self.walker.returning_at(self.furthest),
+            states: 0,
+            answer: match outcome {
+                End::Reached => SearchAnswer::Order(self.walker.trail.order()),
+                End::Dead => SearchAnswer::NoOrder,
+                End::Stalled => SearchAnswer::GaveUp(Reason::Steps),
+                End::Exhausted(reason) => SearchAnswer::GaveUp(reason),
+            },
+        }
+    }
+
+    /// Alternates between searching for a legal order and trying to prove that there is none. It
+    /// first switches after `first_patience` steps without progress.
     fn decide(&mut self, first_patience: u64, smallest_window: u32) -> End {
-        let mut patience = first_patience;
-        let mut stalled_at = 0;
+        let mut patience = StallPatience::new(first_patience);
         loop {
-            let outcome = self.run(self.walker.returns(), |search| {
-                // The longer patience holds only at the return where the search last stalled.
-                let allowed = if search.furthest == stalled_at {
-                    patience
-                } else {
-                    first_patience
-                };
-                search.steps_at_progress + allowed
-            });
+            let outcome = self.run_until_stalled(&patience);
             if outcome != End::Stalled {
                 return outcome;
             }
-            if stalled_at != self.furthest {
-                patience = first_patience;
-                stalled_at = self.furthest;
-            }
 
-            if patience > self.max_patience(first_patience) {
+            // Give up after a long stall, because other algorithms are then more promising.
+            if patience.steps_at(self.furthest) > self.max_patience(first_patience) {
                 return End::Stalled;
             }
+            patience.increase_at(self.furthest);
 
-            patience *= PATIENCE_GROWTH;
-            let step_limit = self.steps + 2 * patience;
+            // A violation may be the cause of the stall, so look for one in the recent operations.
+            let step_limit = self.steps + REFUTATION_FACTOR * patience.steps_at(self.furthest);
             if self.may_refute() && self.refute(smallest_window, step_limit) {
                 return End::Dead;
             }
             self.steps_at_progress = self.steps;
         }
+    }
+
+    /// Continues the search towards the end of the history, for as long as `patience` allows.
+    fn run_until_stalled(&mut self, patience: &StallPatience) -> End {
+        self.run(self.walker.returns(), |search| {
+            search.steps_at_progress + patience.steps_at(search.furthest)
+        })
     }
 
     /// Whether an attempt to refute a window is likely to finish.
@@ -244,52 +251,75 @@ impl<R: Rules> LazySearch<'_, R> {
         least.max(u64::from(self.furthest) / RETURNS_PER_STALLED_STEP)
     }
 
-    /// Searches depth first until it has passed `end` returns, or has taken the steps that
-    /// `step_limit` allows. A configuration is dead if every move from it has failed.
+    /// Searches depth first for a legal order of the history up to its first `end` returns. It
+    /// pauses with `End::Stalled` once it exceeds `step_limit`.
     fn run(&mut self, end: u32, step_limit: impl Fn(&Self) -> u64) -> End {
         while let Some(returning_slot) = self.walker.advance(end) {
-            if self.walker.here.position > self.furthest {
-                self.furthest = self.walker.here.position;
-                self.steps_at_progress = self.steps;
-            }
-
+            self.record_progress();
             if self.steps > step_limit(self) {
                 return End::Stalled;
             }
-            let total_steps = self.steps + self.walker.sequential_updates;
-            if let Some(reason) = self
-                .limits
-                .exhausted(total_steps, self.steps + 1, || self.bytes())
-            {
+            if let Some(reason) = self.exhausted_limit() {
                 return End::Exhausted(reason);
             }
 
-            // The operation in `returning_slot` returns and has not happened. Guess a move, and
-            // keep a frame only if there may be another.
+            // Guess first, because backtracking has to list all possible moves.
             self.steps += 1;
-            if !self.dead_ends.contains(&self.walker.here) {
-                let guess = self.walker.guess(returning_slot);
-                if guess.is_none() || self.walker.has_choice(returning_slot) {
-                    self.frames.push(LazyFrame {
-                        here: self.walker.here,
-                        trail: self.walker.trail.len(),
-                        moves: narrow(self.moves.len()),
-                        guess,
-                        is_listed: false,
-                    });
-                }
-                if let Some(guess) = guess {
-                    self.walker.make(guess, returning_slot);
-                    continue;
-                }
-            }
-
-            // The configuration is dead, or it has no guess and its new frame must list its moves.
-            if !self.backtrack() {
+            let has_moved = self.try_guessed_move(returning_slot) || self.backtrack();
+            if !has_moved {
                 return End::Dead;
             }
         }
         End::Reached
+    }
+
+    /// Notes the position and the step count if the search is further than ever before.
+    #[inline(always)]
+    fn record_progress(&mut self) {
+        if self.walker.here.position > self.furthest {
+            self.furthest = self.walker.here.position;
+            self.steps_at_progress = self.steps;
+        }
+    }
+
+    /// The steps that count against the budget, including updates that needed no search.
+    #[inline(always)]
+    fn total_steps(&self) -> u64 {
+        self.steps + self.walker.sequential_updates
+    }
+
+    /// The resource limit that forbids another step, if any.
+    #[inline(always)]
+    fn exhausted_limit(&self) -> Option<Reason> {
+        let turn = self.steps + 1;
+        self.limits
+            .exhausted(self.total_steps(), turn, || self.bytes())
+    }
+
+    /// Makes the most likely move, and pushes a frame to backtrack to if there may be others.
+    /// Returns false at a known dead end, or if there is no guess.
+    #[inline(always)]
+    fn try_guessed_move(&mut self, returning_slot: u8) -> bool {
+        if self.dead_ends.contains(&self.walker.here) {
+            return false;
+        }
+
+        let guess = self.walker.guess(returning_slot);
+        if guess.is_none() || self.walker.has_choice(returning_slot) {
+            self.frames.push(LazyFrame {
+                here: self.walker.here,
+                trail: self.walker.trail.len(),
+                moves: narrow(self.moves.len()),
+                guess,
+                is_listed: false,
+            });
+        }
+
+        let Some(guess) = guess else {
+            return false;
+        };
+        self.walker.make(guess, returning_slot);
+        true
     }
 
     /// Makes the next move of the last frame that has one.
@@ -316,42 +346,53 @@ impl<R: Rules> LazySearch<'_, R> {
         false
     }
 
-    /// Tries to prove the history illegal without backtracking through all of it. Returns whether
-    /// some window, the returns from an earlier frame to the furthest one reached, has no order
-    /// from any state.
+    /// Tries to prove the history illegal from a window of recent operations alone, which saves
+    /// backtracking through all of it. Returns whether that succeeded.
     fn refute(&mut self, smallest_window: u32, step_limit: u64) -> bool {
-        // The windows reuse the walker and the stacks, so the main search is saved and restored.
+        // Save the main search, because the windows reuse its walker and its stacks.
         let frames = std::mem::take(&mut self.frames);
         let moves = std::mem::take(&mut self.moves);
         let here = self.walker.here;
         let open = self.walker.open;
         let trail = std::mem::take(&mut self.walker.trail);
 
-        // A window starts at a frame. If it has an order, try one that is at least twice as long.
-        let mut min_returns = smallest_window;
-        let mut outcome = End::Reached;
-        for frame in frames.iter().rev() {
-            let is_too_short = frame.here.position + min_returns > self.furthest;
-            if is_too_short || frame.here.updates.count_ones() > MOST_UPDATES {
-                continue;
-            }
-
-            // Within a window, an unknown operation may happen again after each return.
-            self.walker.stays_used_mask = 0;
-            outcome = self.search_window(&frame.here, step_limit);
-            self.walker.stays_used_mask = u64::MAX;
-            if outcome != End::Reached {
-                break;
-            }
-            min_returns = (self.furthest - frame.here.position).saturating_mul(2);
-        }
+        // Let unknown operations happen again after each return, to save tracking which are used.
+        self.walker.stays_used_mask = 0;
+        let is_refuted = self.has_illegal_window(&frames, smallest_window, step_limit);
+        self.walker.stays_used_mask = u64::MAX;
 
         self.frames = frames;
         self.moves = moves;
         self.walker.here = here;
         self.walker.open = open;
         self.walker.trail = trail;
-        outcome == End::Dead
+        is_refuted
+    }
+
+    /// Searches ever longer windows, each from one of `frames` to the furthest return reached.
+    /// Returns whether it finds one that has no order from any state.
+    fn has_illegal_window(
+        &mut self,
+        frames: &[LazyFrame],
+        mut min_length: u32,
+        step_limit: u64,
+    ) -> bool {
+        for frame in frames.iter().rev() {
+            let start = &frame.here;
+            let is_too_short = start.position + min_length > self.furthest;
+            let is_too_costly = start.updates.count_ones() > MOST_UPDATES;
+            if is_too_short || is_too_costly {
+                continue;
+            }
+
+            match self.search_window(start, step_limit) {
+                End::Dead => return true,
+                End::Stalled | End::Exhausted(_) => return false,
+                // This window is legal, so try one that is at least twice as long.
+                End::Reached => min_length = (self.furthest - start.position).saturating_mul(2),
+            }
+        }
+        false
     }
 
     /// Searches the window from `start` to the furthest return, without assuming how the history
@@ -359,36 +400,46 @@ impl<R: Rules> LazySearch<'_, R> {
     /// state. Returns `End::Dead` only if none of these has an order.
     fn search_window(&mut self, start: &Here, step_limit: u64) -> End {
         for done_updates in subsets_of(start.updates) {
-            self.walker.go_back(start);
-            let opening = self.walker.opening(done_updates, self.furthest);
-            let Some(states) = self.walker.rules.starts(&opening) else {
+            let Some(states) = self.possible_states_at(start, done_updates) else {
+                // There are too many states to try, so do without windows from now on.
                 self.has_windows = false;
                 return End::Stalled;
             };
 
             for state in states {
-                // Start from the configuration that allows the most: pure operations are done,
-                // writes may have been overwritten unseen, and no unknown operation is used.
-                self.walker.go_back(&Here {
-                    state,
-                    done: start.pure | done_updates,
-                    open_at_last_write: start.writes,
-                    used: 0,
-                    unknown_at_last_write: start.unknown,
-                    needs_update: false,
-                    ..*start
-                });
-                self.frames.clear();
-                self.moves.clear();
-                self.walker.trail.truncate(0);
-
-                let end = self.run(self.furthest + 1, |_| step_limit);
-                if end != End::Dead {
-                    return end;
+                self.restart_at(start, done_updates, state);
+                let outcome = self.run(self.furthest + 1, |_| step_limit);
+                if outcome != End::Dead {
+                    return outcome;
                 }
             }
         }
         End::Dead
+    }
+
+    /// Goes back to `start`, and lists the states to try there if exactly `done_updates` of the
+    /// open updates have happened. Returns `None` if there are too many.
+    fn possible_states_at(&mut self, start: &Here, done_updates: u64) -> Option<Vec<u64>> {
+        self.walker.go_back(start);
+        let opening = self.walker.opening(done_updates, self.furthest);
+        self.walker.rules.starts(&opening)
+    }
+
+    /// Begins a new search at `start`, with the assumptions that allow the most: pure operations
+    /// are done, writes may have been overwritten unseen, and no unknown operation is used.
+    fn restart_at(&mut self, start: &Here, done_updates: u64, state: u64) {
+        self.walker.go_back(&Here {
+            state,
+            done: start.pure | done_updates,
+            open_at_last_write: start.writes,
+            used: 0,
+            unknown_at_last_write: start.unknown,
+            needs_update: false,
+            ..*start
+        });
+        self.frames.clear();
+        self.moves.clear();
+        self.walker.trail.truncate(0);
     }
 
     /// Memory in use, counting what growing would add.
@@ -396,6 +447,40 @@ impl<R: Rules> LazySearch<'_, R> {
         let stacks = self.frames.capacity() * size_of::<LazyFrame>()
             + self.moves.capacity() * size_of::<Move>();
         (3 * stacks + self.dead_ends.bytes() + self.walker.bytes()) as u64
+    }
+}
+
+/// How many steps the search may take without progress. It gets more only at the return where it
+/// last stalled.
+struct StallPatience {
+    usual_steps: u64,
+    stalled_at: u32,
+    steps_at_stall: u64,
+}
+
+impl StallPatience {
+    fn new(usual_steps: u64) -> Self {
+        StallPatience {
+            usual_steps,
+            stalled_at: 0,
+            steps_at_stall: usual_steps,
+        }
+    }
+
+    /// The steps that are allowed for getting past the return at `position`.
+    #[inline]
+    fn steps_at(&self, position: u32) -> u64 {
+        if position == self.stalled_at {
+            self.steps_at_stall
+        } else {
+            self.usual_steps
+        }
+    }
+
+    /// Allows more steps at `position`, and the usual number everywhere else.
+    fn increase_at(&mut self, position: u32) {
+        self.steps_at_stall = self.steps_at(position) * PATIENCE_GROWTH;
+        self.stalled_at = position;
     }
 }
 

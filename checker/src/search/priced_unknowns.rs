@@ -18,7 +18,7 @@
 mod prices;
 mod walk;
 
-use super::automaton::Problem;
+use super::automaton::{Automaton, Problem, StateId};
 use super::window::{Alike, Window};
 use super::{Found, Limits, Prunings, SearchAnswer, unless_model_is_faulty};
 use crate::spec::model::Model;
@@ -37,56 +37,71 @@ pub(crate) fn search_priced<M: Model>(
     prunings: Prunings,
     limits: Limits<'_>,
 ) -> Found {
-    raise_prices(Problem::new(model, starts, ops), prunings, limits)
+    refute_by_prices(Problem::new(model, starts, ops), prunings, limits)
 }
 
 /// Tries to prove that a history needs more operations of unknown outcome than it has. It never
 /// finds an order.
-///
-/// Such operations may happen any number of times here, at a price for each use. A real order uses
-/// each at most once. So if even the cheapest path costs more than all that were called, there is
-/// no order.
-fn raise_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {
+fn refute_by_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {
     let mut automaton = problem.automaton;
     let Some(window) = Window::new(&problem.ops, &automaton, Alike::All) else {
         return Found::impossible();
     };
-
-    let mut prices = Prices::equal(&window);
-    let mut found = Found::gave_up(None, Reason::Steps);
     if window.slots > MOST_OPEN {
-        return found;
+        return Found::gave_up(None, Reason::Steps);
     }
 
-    // Find the cheapest path past all returns, and raise the prices of what it overused, until no
-    // path is affordable or new prices no longer help.
-    loop {
-        let steps = limits.steps.saturating_sub(found.work.steps);
-        let limits = Limits { steps, ..limits };
-        let walk = Walk::new(&window, &mut automaton, &prices, prunings, limits);
-        let (end, work) = walk.run(&problem.starts);
-        found.work += work;
+    let mut result = raise_prices(&window, &mut automaton, &problem.starts, prunings, limits);
+    result.states = automaton.states();
+    result
+}
 
-        match end {
-            WalkEnd::GaveUp(reason) => {
-                found.answer = SearchAnswer::GaveUp(reason);
-                break;
-            }
-            WalkEnd::TooExpensive(returning) => {
-                found.furthest = Some(returning);
-                found.answer = unless_model_is_faulty(&automaton, SearchAnswer::NoOrder);
-                break;
-            }
-            WalkEnd::Paid(uses) => {
-                if !prices.adapt(uses) {
-                    break;
+/// Tries to prove a history illegal by putting a price on each use of a timed-out operation.
+///
+/// A legal order uses each such operation at most once, so it costs at most the sum of their
+/// prices. If even the cheapest path through the history costs more, no legal order exists.
+fn raise_prices(
+    history: &Window,
+    model: &mut Automaton<'_>,
+    start_states: &[StateId],
+    prunings: Prunings,
+    limits: Limits<'_>,
+) -> Found {
+    let mut prices = Prices::equal(history);
+    let mut result = Found::gave_up(None, Reason::Steps);
+
+    loop {
+        // Find the cheapest path at the current prices, with the steps that are left.
+        let steps = limits.steps.saturating_sub(result.work.steps);
+        let search = Walk::new(
+            history,
+            model,
+            &prices,
+            prunings,
+            Limits { steps, ..limits },
+        );
+        let (cheapest_path, work) = search.run(start_states);
+        result.work += work;
+
+        match cheapest_path {
+            // An affordable path proves nothing, so make what it overused dearer and try again.
+            WalkEnd::Paid(use_counts) => {
+                let is_worth_retrying = prices.adapt(use_counts);
+                if !is_worth_retrying {
+                    return result;
                 }
+            }
+            WalkEnd::TooExpensive(blocking_op) => {
+                result.furthest = Some(blocking_op);
+                result.answer = unless_model_is_faulty(model, SearchAnswer::NoOrder);
+                return result;
+            }
+            WalkEnd::GaveUp(reason) => {
+                result.answer = SearchAnswer::GaveUp(reason);
+                return result;
             }
         }
     }
-
-    found.states = automaton.states();
-    found
 }
 
 #[cfg(test)]

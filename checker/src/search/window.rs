@@ -65,45 +65,41 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// Precomputes the tables that a search needs about `ops`: the order of their returns, their
-    /// links, and how many have been called by each return. `None` if an operation returns before
-    /// its call, which no order explains.
+    /// Precomputes the lookup tables that a search needs about `ops`. Returns `None` if an
+    /// operation returns before its call, which no order explains.
     pub(crate) fn new(ops: &[Labelled], automaton: &Automaton<'_>, alike: Alike) -> Option<Self> {
-        if ops
-            .iter()
-            .any(|op| op.returned.is_some_and(|returned| returned < op.called))
-        {
+        if ops.iter().any(returns_before_call) {
             return None;
         }
 
-        let label: Vec<Label> = ops.iter().map(|op| op.input).collect();
+        // A completed operation gets a slot, its bit while it is open. Those of unknown outcome are
+        // grouped into classes of equal ones.
+        let mut window = Window::without_slots_or_classes(ops, automaton);
+        window.assign_slots();
+        window.assign_classes(alike);
+        Some(window)
+    }
+
+    /// Computes the order of the returns, the links, and the number of calls before each return.
+    fn without_slots_or_classes(ops: &[Labelled], automaton: &Automaton<'_>) -> Self {
         let returns = in_order_of_return(ops);
         let linked = linked(ops);
-        let mut window = Window {
-            pure: label
-                .iter()
-                .map(|&label| automaton.is_pure(label))
-                .collect(),
+        Window {
+            label: ops.iter().map(|op| op.input).collect(),
+            pure: ops.iter().map(|op| automaton.is_pure(op.input)).collect(),
             after: predecessors(ops),
             has_links: linked.contains(&true),
             linked,
             rank: ranks(&returns, ops.len()),
             calls_by_return: arrivals(ops, &returns),
+            returns,
             slot: vec![NONE; ops.len()],
             previous: vec![NONE; ops.len()],
             slots: 0,
             classes: Vec::new(),
             class: vec![NONE; ops.len()],
             optional: 0,
-            label,
-            returns,
-        };
-
-        // A completed operation gets a slot, its bit while it is open. Those of unknown outcome are
-        // grouped into classes of equal ones.
-        window.assign_slots();
-        window.assign_classes(alike);
-        Some(window)
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -178,6 +174,11 @@ impl Window {
             self.optional += class.ops.len();
         }
     }
+}
+
+/// Whether the times of an operation contradict each other.
+fn returns_before_call(op: &Labelled) -> bool {
+    op.returned.is_some_and(|returned| returned < op.called)
 }
 
 /// The required operations, sorted by return. A counting sort is used if the positions are dense.

@@ -29,41 +29,48 @@ const PRUNED_FACTOR: u64 = 2;
 /// The priced search, whose steps are fast, gets this many times the steps of the plain one.
 const PRICED_FACTOR: u64 = 8;
 
-/// Judges a counterexample again by independent methods, the simplest first. Returns the first
-/// method that also finds it illegal, or an error if one finds an order.
+/// Double-checks a counterexample with independent algorithms, the simplest first. Returns the
+/// first one that also finds it illegal, or an error if one finds a legal order.
 pub(super) fn confirm<I, O>(
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,
     budget: &Budget,
 ) -> Result<ConfirmedBy, String> {
-    let is_small = history.operations().len() <= ORACLE_MOST;
-    if is_small {
-        match judge.oracle(history, ORACLE_STATES) {
-            Some(false) => return Ok(ConfirmedBy::Oracle),
-            Some(true) => return Err("brute force explains the counterexample".to_owned()),
-            None => {}
+    let suits_brute_force = history.operations().len() <= ORACLE_MOST;
+    if suits_brute_force && let Some(is_legal) = judge.oracle(history, ORACLE_STATES) {
+        if is_legal {
+            return Err("brute force explains the counterexample".to_owned());
         }
+        return Ok(ConfirmedBy::Oracle);
     }
+    confirm_by_search(judge, history, budget)
+}
 
-    for (by, steps) in searches_to_try(history) {
+/// Runs one search algorithm after another on a counterexample, until one reaches a verdict.
+fn confirm_by_search<I, O>(
+    judge: &dyn Judge<I, O>,
+    history: &History<I, O>,
+    budget: &Budget,
+) -> Result<ConfirmedBy, String> {
+    for (algorithm, steps) in searches_to_try(history) {
         let limits = Limits {
             steps: steps.min(budget.steps),
             bytes: budget.bytes,
             budget,
         };
-        let found = judge
-            .judge_again(history, by, limits)
-            .ok_or("the counterexample is not of one key".to_owned())?;
-        match found.answer {
-            SearchAnswer::NoOrder => return Ok(by),
-            // The check was stopped; later searches would stop as well.
+        let Some(result) = judge.judge_again(history, algorithm, limits) else {
+            return Err("the counterexample is not of one key".to_owned());
+        };
+        match result.answer {
+            SearchAnswer::NoOrder => return Ok(algorithm),
+            SearchAnswer::Order(_) => return Err("a plain search explains it".to_owned()),
+            // The check was stopped, so later searches would stop as well.
             SearchAnswer::GaveUp(_) if budget.stopped() => break,
             SearchAnswer::GaveUp(_) => {}
-            SearchAnswer::Order(_) => return Err("a plain search explains it".to_owned()),
         }
     }
 
-    // No other method finished, so the verdict rests on the algorithm that found it.
+    // No search finished, so the verdict rests on the algorithm that found the violation.
     Ok(ConfirmedBy::Finder)
 }
 

@@ -108,29 +108,14 @@ impl ShrinkLog {
 }
 
 impl fmt::Display for ShrinkLog {
+    /// Prints a table of the shrinking passes, and then why each remaining operation was kept.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
             "pass        tried  accepted  refused  undecided  removed      steps"
         )?;
-        for row in &self.passes {
-            let end = if row.out_of_budget {
-                " (out of budget)"
-            } else {
-                ""
-            };
-            writeln!(
-                f,
-                "{:<10} {:>6} {:>9} {:>8} {:>10} {:>8} {:>10}  {}{end}",
-                row.name,
-                row.tried,
-                row.accepted,
-                row.refused,
-                row.undecided,
-                row.removed,
-                row.steps,
-                row.does
-            )?;
+        for pass in &self.passes {
+            write_table_row(f, pass)?;
         }
 
         writeln!(
@@ -142,4 +127,25 @@ impl fmt::Display for ShrinkLog {
         }
         Ok(())
     }
+}
+
+/// Prints the counters of one pass, followed by its description.
+fn write_table_row(f: &mut fmt::Formatter<'_>, pass: &PassLog) -> fmt::Result {
+    let warning = if pass.out_of_budget {
+        " (out of budget)"
+    } else {
+        ""
+    };
+    writeln!(
+        f,
+        "{:<10} {:>6} {:>9} {:>8} {:>10} {:>8} {:>10}  {}{warning}",
+        pass.name,
+        pass.tried,
+        pass.accepted,
+        pass.refused,
+        pass.undecided,
+        pass.removed,
+        pass.steps,
+        pass.does
+    )
 }

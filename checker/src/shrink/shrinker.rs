@@ -44,12 +44,14 @@ use testimony_core::{History, Operation, Outcome, Position};
 use super::judge::Judge;
 use super::log::{Pass, ShrinkLog};
 use super::reductions::{Anchor, JOINED, LATEST, Lead, Reductions, Relaxed};
-use crate::decide::solution::Solved;
+use crate::decide::solution::{Solution, Solved};
 use crate::spec::budget::Budget;
-use crate::spec::operations::{open, prefix, select};
+use crate::spec::operations::{prefix, select};
 use crate::spec::verdict::Note;
 use locality::LOCALIZE_PASSES;
 
+/// A step limit that is never reached.
+const UNLIMITED: u64 = u64::MAX;
 /// The least step limit for checking one candidate.
 const CHECK_STEPS: u64 = 50_000;
 /// A candidate may also cost this many times the steps of the first check.
@@ -129,44 +131,54 @@ pub(super) struct Shrinker<'a, I, O> {
     until: Option<Position>,
     follows_leads: bool,
     /// Whether an element is erased only if no other gets a new offset by that.
-    pub(super) keeps_offsets: bool,
+    keeps_offsets: bool,
     /// The pass that is running.
     pass: Pass,
     pub(super) log: ShrinkLog,
 }
 
 impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
-    /// Creates a shrinker for operations of one key that the judge found illegal.
+    /// Creates a shrinker, which reduces the illegal `operations` of one key to a small
+    /// counterexample. `failure_time` is a hint at when they become illegal.
     pub(super) fn new(
         judge: &'a dyn Judge<I, O>,
         budget: &'a Budget,
-        current: Vec<Operation<I, O>>,
-        until: Option<Position>,
+        operations: Vec<Operation<I, O>>,
+        failure_time: Option<Position>,
     ) -> Self {
-        // A long history gets as many steps as narrowing it may take.
-        let total_limit =
-            TOTAL_STEPS.max(current.len() as u64 * STEPS_PER_OPERATION * LOCALIZE_PASSES);
-
         Shrinker {
             judge,
             reductions: judge.reductions(),
             budget,
             phase_steps: 0,
             total_steps: 0,
-            total_limit,
             search_steps: 0,
-            // A small step budget limits shrinking, too.
-            search_limit: SEARCHED_MOST.min(budget.steps.saturating_mul(PHASE_FACTOR)),
-            check_limit: u64::MAX,
-            phase_limit: u64::MAX,
-            current,
+            total_limit: total_step_limit(operations.len()),
+            search_limit: search_step_limit(budget),
+            check_limit: UNLIMITED,
+            phase_limit: UNLIMITED,
+            current: operations,
             notes: Vec::new(),
             anchor: None,
-            until,
+            until: failure_time,
             follows_leads: true,
             keeps_offsets: false,
             pass: Pass::SUSPECTS,
             log: ShrinkLog::default(),
+        }
+    }
+
+    /// A new shrinker for `history` that changes no offsets, and continues this one's log.
+    pub(super) fn restart_keeping_offsets(
+        self,
+        history: &History<I, O>,
+        failure_time: Option<Position>,
+    ) -> Self {
+        let operations = history.operations().to_vec();
+        Shrinker {
+            keeps_offsets: true,
+            log: self.log,
+            ..Shrinker::new(self.judge, self.budget, operations, failure_time)
         }
     }
 
@@ -242,17 +254,32 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     /// Runs the fine-grained passes, on a history that is short or could not be narrowed further.
-    ///
-    /// To relax an operation is to drop it, or to forget its answer or its outcome. An anchor is an
-    /// operation after which the state is known, so that all before it can be dropped.
     fn shrink_nearby(&mut self) -> Shrunk<I, O> {
-        // The limits grow with the cost of one check of all that is left.
+        // Measure one check first, because a history that is hard to check needs higher limits.
         let Some(check_cost) = self.measure_check() else {
             return self.shrunk();
         };
         self.scale_limits_to(check_cost);
 
-        // The passes that drop many operations at once come before those that relax single ones.
+        // Drop operations in bulk first, because trying them one by one takes a check for each.
+        self.drop_in_bulk();
+        let checkpoint = self.shrunk();
+        if self.current.len() > MOST_RELAXED {
+            self.log.row(Pass::RELAX).out_of_budget = true;
+            return checkpoint;
+        }
+        self.new_phase().relax();
+
+        let result = self.shrunk();
+        if self.reads_best_from_start(&result) {
+            return result;
+        }
+        self.go_back_to(checkpoint);
+        self.retry_from_known_state(result)
+    }
+
+    /// Runs the passes that drop many operations at once.
+    fn drop_in_bulk(&mut self) {
         if self.follows_leads {
             self.new_phase().narrow_to_suspects();
         }
@@ -262,37 +289,26 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.new_phase().excerpt();
         self.new_phase().cut_to_prefix();
         self.new_phase().start_late();
+    }
 
-        let before_relaxing = self.shrunk();
-        if self.current.len() > MOST_RELAXED {
-            self.log.row(Pass::RELAX).out_of_budget = true;
-            return before_relaxing;
-        }
-        self.new_phase().relax();
-        let from_start = self.shrunk();
+    /// Whether a counterexample begins in the initial state, and is easiest to follow that way. It
+    /// is not if it is long, or concerns one element, for which two answers suffice in any state.
+    fn reads_best_from_start(&self, shrunk: &Shrunk<I, O>) -> bool {
+        shrunk.operations.len() <= SMALL
+            && shrunk.anchor.is_none()
+            && self.reductions.only_element(&shrunk.operations).is_none()
+    }
 
-        // A counterexample from the initial state is easier to follow than one from an anchor,
-        // unless it is long or concerns one element. For one element, two answers suffice whatever
-        // its earlier state.
-        let is_brief = from_start.operations.len() <= SMALL && from_start.anchor.is_none();
-        if is_brief
-            && self
-                .reductions
-                .only_element(&from_start.operations)
-                .is_none()
-        {
-            return from_start;
-        }
-
-        // Relax again from an anchor, and keep the shorter result.
-        self.go_back_to(before_relaxing);
+    /// Drops all before an operation that determines the state, and shrinks the rest. Returns the
+    /// result if it is shorter than `best`, and otherwise `best`.
+    fn retry_from_known_state(&mut self, best: Shrunk<I, O>) -> Shrunk<I, O> {
         if self.new_phase().anchor() {
             self.relax();
         }
-        if self.current.len() < from_start.operations.len() {
+        if self.current.len() < best.operations.len() {
             self.shrunk()
         } else {
-            from_start
+            best
         }
     }
 
@@ -324,8 +340,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn lift_limits(&mut self) {
-        self.check_limit = u64::MAX;
-        self.phase_limit = u64::MAX;
+        self.check_limit = UNLIMITED;
+        self.phase_limit = UNLIMITED;
         self.phase_steps = 0;
     }
 
@@ -401,32 +417,34 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         Some(before)
     }
 
-    /// Whether a candidate is proven illegal within the limits, so false also if it stays
-    /// undecided. The check is charged to the budgets and counted in the log.
+    /// Whether a candidate is proven illegal within the limits. An undecided one is not.
     fn is_illegal(&mut self, history: &History<I, O>) -> bool {
         if self.is_out_of_budget() {
             return false;
         }
-
-        // A judgement that is indispensable runs without a limit.
-        let search_steps_left = if self.check_limit == u64::MAX {
-            u64::MAX
-        } else {
-            self.search_limit - self.search_steps
-        };
-        let steps = self
-            .check_limit
-            .min(search_steps_left)
-            .min(self.budget.steps);
-        let budget = Budget {
-            steps,
-            threads: 1,
-            ..self.budget.clone()
-        };
-        let Ok(solution) = self.judge.solve(history, &budget) else {
+        let Ok(solution) = self.judge.solve(history, &self.budget_for_one_check()) else {
             return false;
         };
+        self.record_check(history, &solution);
+        matches!(solution.decision, Solved::Illegal(..))
+    }
 
+    /// The resources that the next check of a candidate may use.
+    fn budget_for_one_check(&self) -> Budget {
+        // A check without a limit is indispensable, so it may exceed the searches' total, too.
+        let steps = match self.check_limit {
+            UNLIMITED => UNLIMITED,
+            limit => limit.min(self.search_limit - self.search_steps),
+        };
+        Budget {
+            steps: steps.min(self.budget.steps),
+            threads: 1,
+            ..self.budget.clone()
+        }
+    }
+
+    /// Charges a check of `history` to the budgets, and counts it in the log.
+    fn record_check(&mut self, history: &History<I, O>, solution: &Solution) {
         // A check costs time for each operation, even if its search takes no step.
         let cost = solution.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
         self.phase_steps += cost;
@@ -441,7 +459,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             Solved::Orders(_) => row.refused += 1,
             Solved::Undecided(_) => row.undecided += 1,
         }
-        matches!(solution.decision, Solved::Illegal(..))
     }
 
     fn note_opened(&mut self, before: &[Operation<I, O>]) {
@@ -456,43 +473,47 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }));
     }
 
-    /// Cuts the history to its shortest prefix that is still illegal. That prefix usually ends near
-    /// the end, so the search goes back in doubling steps until a prefix is legal, and then
-    /// bisects.
+    /// Cuts the history to its shortest prefix that is still illegal.
     fn cut_to_prefix(&mut self) {
         self.pass = Pass::CUT;
-        let mut ends: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
-        ends.sort_unstable();
-        ends.dedup();
+        let mut returns: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
+        returns.sort_unstable();
+        returns.dedup();
+        if returns.is_empty() {
+            return;
+        }
 
-        // The length of a prefix is its number of `ends`.
-        let mut longest_legal = 0;
-        let mut shortest_illegal = ends.len();
+        // Even a prefix with all returns can be shorter, as it lacks the calls after the last one.
+        let needed_returns = self.shortest_illegal_length(&returns);
+        let prefix = self.prefix(returns[needed_returns - 1]);
+        if prefix.len() < self.current.len() || needed_returns < returns.len() {
+            self.adopt_if_illegal(prefix);
+        }
+    }
+
+    /// How many of the sorted `returns` a prefix needs to be illegal. That is usually nearly all,
+    /// so the search goes back in doubling steps until a prefix is legal, and then bisects.
+    fn shortest_illegal_length(&mut self, returns: &[Position]) -> usize {
+        let mut longest_legal: usize = 0;
+        let mut shortest_illegal = returns.len();
         let mut step = 1;
         while longest_legal + 1 < shortest_illegal && !self.is_out_of_budget() {
-            let length = if longest_legal == 0 {
-                shortest_illegal.saturating_sub(step).max(1)
-            } else {
+            let has_found_legal = longest_legal > 0;
+            let length = if has_found_legal {
                 longest_legal.midpoint(shortest_illegal)
+            } else {
+                shortest_illegal.saturating_sub(step).max(1)
             };
             step *= 2;
 
-            let prefix = History::from_operations(self.prefix(ends[length - 1]));
+            let prefix = History::from_operations(self.prefix(returns[length - 1]));
             if self.is_illegal(&prefix) {
                 shortest_illegal = length;
             } else {
                 longest_legal = length;
             }
         }
-        if shortest_illegal == 0 {
-            return;
-        }
-
-        // This also drops operations that were called after the last return and never returned.
-        let prefix = self.prefix(ends[shortest_illegal - 1]);
-        if prefix.len() < self.current.len() || shortest_illegal < ends.len() {
-            self.adopt_if_illegal(prefix);
-        }
+        shortest_illegal
     }
 
     fn prefix(&self, until: Position) -> Vec<Operation<I, O>> {
@@ -534,52 +555,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         true
     }
 
-    /// Returns the history from the anchor at `anchor_index` on: an operation after which the state
-    /// is known, whatever came before. Operations that returned before it are dropped, as are pure
-    /// ones that overlap it. Overlapping updates lose their answer or their outcome.
-    fn anchored_at(&self, anchor_index: usize, anchor: &Anchor<I, O>) -> Vec<Operation<I, O>> {
-        let anchor_op = &self.current[anchor_index];
-        let overlaps_anchor = |op: &Operation<I, O>| {
-            op.returned.is_some()
-                && Some(op.called) <= anchor_op.returned
-                && op.call != anchor_op.call
-        };
-
-        let mut keep = Vec::with_capacity(self.current.len());
-        for (index, op) in self.current.iter().enumerate() {
-            let is_dropped = if index == anchor_index {
-                // No operation is needed to set the initial state.
-                matches!(anchor, Anchor::Start)
-            } else {
-                op.returned.is_some_and(|end| end < anchor_op.called)
-                    || (overlaps_anchor(op) && self.judge.is_pure(op))
-            };
-            keep.push(!is_dropped);
-        }
-        let mut anchored = select(&self.current, &keep);
-
-        // The anchor becomes a write of its state. An update that overlaps it stays completed only
-        // if it can happen in any state, and so before that write.
-        for operation in &mut anchored {
-            if let Anchor::State(write) = anchor
-                && operation.call == anchor_op.call
-            {
-                operation.input = write.input.clone();
-                operation.outcome = write.outcome.clone();
-            } else if overlaps_anchor(operation) {
-                if let Anchor::State(_) = anchor
-                    && let Some(outcome) = self.reductions.always_legal_outcome(operation)
-                {
-                    operation.outcome = outcome;
-                } else {
-                    open(operation);
-                }
-            }
-        }
-
-        self.without_unnoticed(&anchored)
-    }
-
     /// Drops the operations of unknown outcome that no answer can depend on.
     fn without_unnoticed(&self, operations: &[Operation<I, O>]) -> Vec<Operation<I, O>> {
         let history = History::from_operations(operations.to_vec());
@@ -612,61 +587,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             }
             size = size.div_ceil(2);
         }
-    }
-
-    /// Tries to simplify the counterexample: drops the pure operations of `group`, and lets its
-    /// updates `forget` their answers or outcomes. The change is kept if the history stays illegal.
-    /// Returns whether it became shorter, so that other operations now have the group's indices.
-    fn relax_group(&mut self, group: std::ops::Range<usize>, forget: Forget) -> bool {
-        let length_before = self.current.len();
-        let mut relaxed = self.current.clone();
-        let mut keep = vec![true; length_before];
-        let mut has_changed = false;
-        let mut notes = Vec::new();
-        for index in group {
-            let is_unknown = relaxed[index].returned.is_none();
-            let keeps_answer = self.reductions.keeps_answer(&self.current, index);
-            if is_unknown || keeps_answer || self.is_anchor(index) || self.continues_a_drain(index)
-            {
-                continue;
-            }
-
-            // `select` passes the `after` link of a dropped operation on to its successor.
-            if self.judge.is_pure(&relaxed[index]) {
-                keep[index] = false;
-            } else if forget == Forget::Outcome && self.stands_for_others(&relaxed[index]) {
-                // If a merged addition became optional, it could be dropped as too large for a
-                // read. The explanation would then omit an amount that was certainly added.
-                continue;
-            } else if forget == Forget::Outcome {
-                open(&mut relaxed[index]);
-            } else if let Some(weaker) = self.reductions.weaker(&relaxed[index]) {
-                notes.push(weaken(&mut relaxed[index], weaker));
-            } else {
-                continue;
-            }
-            has_changed = true;
-        }
-        if !has_changed {
-            return false;
-        }
-
-        // Each unknown outcome multiplies the orders that the confirmation has to try, so a step
-        // that removes nothing may leave only a few.
-        let (relaxed, merge_notes) = self.simplified(&select(&relaxed, &keep));
-        if forget == Forget::Outcome && relaxed.len() == length_before {
-            let unknown = relaxed.iter().filter(|op| op.outcome == Outcome::Unknown);
-            if unknown.count() > MOST_OPENED {
-                return false;
-            }
-        }
-
-        if !self.adopt_if_illegal(relaxed) {
-            return false;
-        }
-        self.notes.extend(notes);
-        self.notes.extend(merge_notes);
-        self.current.len() < length_before
     }
 
     /// Removes the precondition of each unknown operation, if that lets other operations be
@@ -734,6 +654,16 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             }
         }
     }
+}
+
+/// The steps for all phases together. A long history gets as many as narrowing it may take.
+fn total_step_limit(operations: usize) -> u64 {
+    TOTAL_STEPS.max(operations as u64 * STEPS_PER_OPERATION * LOCALIZE_PASSES)
+}
+
+/// The steps for all searches together. A small step budget limits shrinking, too.
+fn search_step_limit(budget: &Budget) -> u64 {
+    SEARCHED_MOST.min(budget.steps.saturating_mul(PHASE_FACTOR))
 }
 
 fn weaken<I, O>(operation: &mut Operation<I, O>, weaker: Relaxed<I, O>) -> Note {

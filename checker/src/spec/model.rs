@@ -137,9 +137,9 @@ pub enum Breach<S, I, O> {
     OverwriteDependsOnState(S, I, Option<O>),
 }
 
-/// Looks for a breach of the model law, of [`Model::is_pure`], [`Model::overwrites`] and
-/// [`Model::advance`], among all combinations of the samples. A successor counts as the same if it
-/// is equal.
+/// Tests a model against the contract of [`Model`] on all combinations of the samples, and returns
+/// the first violation. It covers the model law, [`Model::is_pure`], [`Model::overwrites`] and
+/// [`Model::advance`]. A successor counts as the same if it is equal.
 pub fn breach<M: Model>(
     model: &M,
     states: &[M::State],
@@ -148,40 +148,56 @@ pub fn breach<M: Model>(
 ) -> Option<Breach<M::State, M::Input, M::Output>> {
     for state in states {
         for input in inputs {
-            // Test first the step whose answer is unknown.
-            let unseen = model.step(state, input, None);
-            if pure_step_changes_state(model, state, input, None, unseen.as_ref()) {
-                return Some(Breach::PureChangesState(state.clone(), input.clone(), None));
-            }
-            if advances_elsewhere(model, state, input, None) {
-                return Some(Breach::AdvancesElsewhere(
-                    state.clone(),
-                    input.clone(),
-                    None,
-                ));
-            }
-
-            // An overwrite must ignore the state, with any answer or none.
-            let mut answers = [None].into_iter().chain(outputs.iter().map(Some));
-            if let Some(seen) =
-                answers.find(|&seen| overwrite_depends_on_state(model, state, input, seen))
-            {
-                return Some(Breach::OverwriteDependsOnState(
-                    state.clone(),
-                    input.clone(),
-                    seen.cloned(),
-                ));
-            }
-
-            // Whatever a known answer allows, the unknown one must allow too.
-            for output in outputs {
-                if let Some(breach) = breach_of(model, state, input, output, unseen.as_ref()) {
-                    return Some(breach);
-                }
+            if let Some(breach) = breach_of_input(model, state, input, outputs) {
+                return Some(breach);
             }
         }
     }
     None
+}
+
+/// Looks for a breach when `input` is applied to `state`, with no answer or one of `outputs`.
+fn breach_of_input<M: Model>(
+    model: &M,
+    state: &M::State,
+    input: &M::Input,
+    outputs: &[M::Output],
+) -> Option<Breach<M::State, M::Input, M::Output>> {
+    let unseen = model.step(state, input, None);
+    if pure_step_changes_state(model, state, input, None, unseen.as_ref()) {
+        return Some(Breach::PureChangesState(state.clone(), input.clone(), None));
+    }
+    if advances_elsewhere(model, state, input, None) {
+        return Some(Breach::AdvancesElsewhere(
+            state.clone(),
+            input.clone(),
+            None,
+        ));
+    }
+    if let Some(breach) = breach_of_overwrite(model, state, input, outputs) {
+        return Some(breach);
+    }
+
+    // Whatever a known answer allows, the unknown one must allow too.
+    outputs
+        .iter()
+        .find_map(|output| breach_of(model, state, input, output, unseen.as_ref()))
+}
+
+/// Looks for an answer, known or not, with which `input` claims to ignore the state but does not.
+fn breach_of_overwrite<M: Model>(
+    model: &M,
+    state: &M::State,
+    input: &M::Input,
+    outputs: &[M::Output],
+) -> Option<Breach<M::State, M::Input, M::Output>> {
+    let mut answers = [None].into_iter().chain(outputs.iter().map(Some));
+    let answer = answers.find(|&answer| overwrite_depends_on_state(model, state, input, answer))?;
+    Some(Breach::OverwriteDependsOnState(
+        state.clone(),
+        input.clone(),
+        answer.cloned(),
+    ))
 }
 
 /// Looks for a breach in one step with a known answer. `unseen` is the state that the same step

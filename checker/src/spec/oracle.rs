@@ -23,13 +23,13 @@ pub fn is_linearizable<M: Model>(
     within(model, history, usize::MAX)
 }
 
-/// Like [`is_linearizable`], but also returns `None` after trying `states` states on one key. Where
-/// every order leads to another state, as with appends, a dozen concurrent operations have a
+/// Like [`is_linearizable`], but also returns `None` after trying `most_states` states on one key.
+/// Where every order leads to another state, as with appends, a dozen concurrent operations have a
 /// billion.
 pub(crate) fn within<M: Model>(
     model: &M,
     history: &History<M::Input, M::Output>,
-    states: usize,
+    most_states: usize,
 ) -> Option<bool> {
     let operations = history.operations();
     let keys = sorted_once(operations.iter().map(|op| model.key(&op.input)));
@@ -39,71 +39,100 @@ pub(crate) fn within<M: Model>(
             .filter(|&op| !matches!(operations[op].outcome, Outcome::Failed))
             .filter(|&op| model.key(&operations[op].input) == key)
             .collect();
-        if part.len() > MOST_OPERATIONS {
-            return None;
-        }
-
-        let mut tried = HashSet::new();
-        let start = model.init();
-        if !has_order(model, operations, &part, 0, &start, &mut tried, states) {
-            // A search that ran out of states has refuted nothing.
-            if tried.len() >= states {
-                return None;
-            }
+        let search = BruteForce {
+            model,
+            operations,
+            part: &part,
+            most_states,
+        };
+        if !search.is_linearizable()? {
             return Some(false);
         }
     }
     Some(true)
 }
 
-/// Whether the operations of `part` that are not yet done can follow from `state` in some order.
-/// Bit `n` of `done` stands for the operation `part[n]`.
-///
-/// `tried` keeps the search from visiting a configuration twice. Once it has `most_states` entries
-/// the search gives up, and a result of false proves nothing.
-fn has_order<M: Model>(
-    model: &M,
-    operations: &[Operation<M::Input, M::Output>],
-    part: &[usize],
-    done: u32,
-    state: &M::State,
-    tried: &mut Tried<M::State>,
+/// A search through all orders of the operations on one key.
+struct BruteForce<'a, M: Model> {
+    model: &'a M,
+    operations: &'a [Operation<M::Input, M::Output>],
+    /// The indices of the key's operations. Bit `n` of a set stands for the operation `part[n]`.
+    part: &'a [usize],
     most_states: usize,
-) -> bool {
-    let is_done = |place: usize| done >> place & 1 == 1;
-    let completed = |place: usize| matches!(operations[part[place]].outcome, Outcome::Completed(_));
+}
 
-    // Operations of unknown outcome need not happen at all.
-    if (0..part.len()).all(|place| is_done(place) || !completed(place)) {
-        return true;
-    }
-    if tried.len() >= most_states || !tried.insert((done, state.clone())) {
-        return false;
-    }
+impl<M: Model> BruteForce<'_, M> {
+    /// Whether some order is legal; `None` if there are too many operations or states to tell.
+    fn is_linearizable(&self) -> Option<bool> {
+        const NOTHING_DONE: u32 = 0;
 
-    for place in (0..part.len()).filter(|&place| !is_done(place)) {
-        let may_go_next = (0..part.len()).all(|other| {
-            let waiting = completed(other) && !is_done(other);
-            other == place || !waiting || !precedes(operations, part[other], part[place])
-        });
-        if !may_go_next {
-            continue;
+        if self.part.len() > MOST_OPERATIONS {
+            return None;
         }
+        let mut tried = HashSet::new();
+        if self.has_order(NOTHING_DONE, &self.model.init(), &mut tried) {
+            return Some(true);
+        }
+        // A search that ran out of states has refuted nothing.
+        if tried.len() >= self.most_states {
+            return None;
+        }
+        Some(false)
+    }
 
-        let operation = &operations[part[place]];
-        let seen = match &operation.outcome {
-            Outcome::Completed(output) => Some(output),
-            Outcome::Failed | Outcome::Unknown => None,
-        };
-        let Some(next) = model.step(state, &operation.input, seen) else {
-            continue;
-        };
-        let done = done | 1 << place;
-        if has_order(model, operations, part, done, &next, tried, most_states) {
+    /// Whether the operations outside the set `done` can follow from `state` in some order.
+    ///
+    /// `tried` prevents repeated work. Once it has `most_states` entries the search gives up, and
+    /// a result of false proves nothing.
+    fn has_order(&self, done: u32, state: &M::State, tried: &mut Tried<M::State>) -> bool {
+        if self.still_required(done).next().is_none() {
             return true;
         }
+        if tried.len() >= self.most_states || !tried.insert((done, state.clone())) {
+            return false;
+        }
+
+        for op in self.remaining(done) {
+            if !self.must_wait(op, done)
+                && let Some(next_state) = self.apply(op, state)
+                && self.has_order(done | 1 << op, &next_state, tried)
+            {
+                return true;
+            }
+        }
+        false
     }
-    false
+
+    /// The operations outside the set `done`.
+    fn remaining(&self, done: u32) -> impl Iterator<Item = usize> {
+        (0..self.part.len()).filter(move |&op| done >> op & 1 == 0)
+    }
+
+    /// The completed operations outside `done`. Those of unknown outcome need not happen at all.
+    fn still_required(&self, done: u32) -> impl Iterator<Item = usize> {
+        self.remaining(done)
+            .filter(move |&op| self.answer(op).is_some())
+    }
+
+    /// Whether an operation outside `done` has to come before `op`.
+    fn must_wait(&self, op: usize, done: u32) -> bool {
+        self.still_required(done)
+            .any(|other| other != op && precedes(self.operations, self.part[other], self.part[op]))
+    }
+
+    /// The state after `op`, or `None` if it is illegal in `state`.
+    fn apply(&self, op: usize, state: &M::State) -> Option<M::State> {
+        let input = &self.operations[self.part[op]].input;
+        self.model.step(state, input, self.answer(op))
+    }
+
+    /// The answer to `op`, if it completed.
+    fn answer(&self, op: usize) -> Option<&M::Output> {
+        match &self.operations[self.part[op]].outcome {
+            Outcome::Completed(output) => Some(output),
+            Outcome::Failed | Outcome::Unknown => None,
+        }
+    }
 }
 
 /// Whether completed operation `a` must come before `b`: it returned before `b` was called, or

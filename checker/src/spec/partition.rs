@@ -49,53 +49,110 @@ pub(crate) struct Asked<J, P> {
     pub(crate) seen: Option<P>,
 }
 
-/// Cuts a history by key, smallest key first, and leaves out the failed operations. `decode` puts
-/// an operation's call and answer into the model's terms; its first error is returned.
+/// Splits a history into one partition for each key, sorted by key, so that each can be checked on
+/// its own. `decode` converts an operation to the model's types; its first error is returned.
 pub(crate) fn split<I, O, J, P, E>(
     history: &History<I, O>,
     key_of: impl Fn(&I) -> Option<Value>,
     decode: impl Fn(&Operation<I, O>) -> Result<Asked<J, P>, E>,
 ) -> Result<Vec<Partition<J, P>>, E> {
     let operations = history.operations();
-    let (mut parts, places) = parts(operations, key_of);
+    let (mut partitions, assignment) = empty_partitions(operations, key_of);
+    let mut new_indices = IndicesInPartition::new(operations);
 
-    // Only `after` links need each operation's number within its partition.
-    let has_links = operations.iter().any(|op| op.after.is_some());
-    let mut numbers_in_part: Vec<u32> = vec![0; if has_links { operations.len() } else { 0 }];
-
-    for (number, operation) in operations.iter().enumerate() {
-        let Asked { input, seen } = decode(operation)?;
+    for (index, operation) in operations.iter().enumerate() {
+        let decoded = decode(operation)?;
+        // A failed operation had no effect, so there is nothing to check.
         if matches!(operation.outcome, Outcome::Failed) {
             continue;
         }
 
-        let part = &mut parts[places.part_of(number)].ops;
-        let after = predecessor(operations, &places, number).map(|before| numbers_in_part[before]);
-        if has_links {
-            numbers_in_part[number] = narrow(part.len());
-        }
-        let completed = matches!(operation.outcome, Outcome::Completed(_));
-        part.push(Op {
-            source: narrow(number),
-            input,
-            seen,
-            called: operation.called,
-            returned: if completed { operation.returned } else { None },
-            after,
-        });
+        // Indices change in a partition, so translate the link to the operation's predecessor.
+        let partition = &mut partitions[assignment.part_of(index)];
+        let after = predecessor(operations, &assignment, index).map(|old| new_indices.get(old));
+        new_indices.set(index, partition.ops.len());
+        partition.ops.push(to_op(operation, index, decoded, after));
     }
 
-    // A key whose operations have all failed is left out.
-    parts.retain(|part| !part.ops.is_empty());
-    Ok(parts)
+    partitions.retain(|partition| !partition.ops.is_empty());
+    Ok(partitions)
+}
+
+/// Combines the times of the history's operation number `index` with its decoded call and answer.
+fn to_op<I, O, J, P>(
+    operation: &Operation<I, O>,
+    index: usize,
+    decoded: Asked<J, P>,
+    after: Option<u32>,
+) -> Op<J, P> {
+    let completed = matches!(operation.outcome, Outcome::Completed(_));
+    Op {
+        source: narrow(index),
+        input: decoded.input,
+        seen: decoded.seen,
+        called: operation.called,
+        returned: if completed { operation.returned } else { None },
+        after,
+    }
+}
+
+/// Maps an operation's index in the history to that in its partition. Only `after` links need
+/// this, so it stores nothing for a history without them.
+struct IndicesInPartition(Vec<u32>);
+
+impl IndicesInPartition {
+    fn new<I, O>(operations: &[Operation<I, O>]) -> Self {
+        let has_links = operations.iter().any(|op| op.after.is_some());
+        let length = if has_links { operations.len() } else { 0 };
+        IndicesInPartition(vec![0; length])
+    }
+
+    #[inline]
+    fn get(&self, in_history: usize) -> u32 {
+        self.0[in_history]
+    }
+
+    #[inline]
+    fn set(&mut self, in_history: usize, in_partition: usize) {
+        if let Some(entry) = self.0.get_mut(in_history) {
+            *entry = narrow(in_partition);
+        }
+    }
 }
 
 /// Creates an empty partition for each key, smallest key first, and assigns each operation to one.
-fn parts<I, O, J, P>(
+fn empty_partitions<I, O, J, P>(
     operations: &[Operation<I, O>],
     key_of: impl Fn(&I) -> Option<Value>,
 ) -> (Vec<Partition<J, P>>, Places) {
-    // Number the keys as they appear, and count their operations.
+    let (keys, key_number_by_op) = count_keys(operations, key_of);
+    let mut sorted_key_numbers: Vec<usize> = (0..keys.len()).collect();
+    sorted_key_numbers.order_by_key(|&number| &keys[number].key);
+
+    let mut partitions = Vec::with_capacity(keys.len());
+    let mut partition_by_key_number = vec![0; keys.len()];
+    for number in sorted_key_numbers {
+        partition_by_key_number[number] = partitions.len();
+        partitions.push(Partition {
+            key: keys[number].key.clone(),
+            ops: Vec::with_capacity(keys[number].operations),
+            stall: None,
+        });
+    }
+
+    let assignment = Places {
+        partition_by_key_number,
+        key_number_by_op,
+    };
+    (partitions, assignment)
+}
+
+/// Lists the distinct keys as they appear, with their counts. Also returns, for each operation,
+/// the index of its key in that list.
+fn count_keys<I, O>(
+    operations: &[Operation<I, O>],
+    key_of: impl Fn(&I) -> Option<Value>,
+) -> (Vec<KeyCount>, Vec<u32>) {
     let mut key_numbers: FxHashMap<Option<Value>, u32> = FxHashMap::default();
     let mut keys: Vec<KeyCount> = Vec::new();
     let mut key_number_by_op: Vec<u32> = Vec::with_capacity(operations.len());
@@ -115,29 +172,7 @@ fn parts<I, O, J, P>(
         keys[key_number as usize].operations += 1;
         key_number_by_op.push(key_number);
     }
-
-    let mut sorted_keys: Vec<usize> = (0..keys.len()).collect();
-    sorted_keys.order_by_key(|&key| &keys[key].key);
-    let mut partition_by_key_number = vec![0; keys.len()];
-    for (partition, &key) in sorted_keys.iter().enumerate() {
-        partition_by_key_number[key] = partition;
-    }
-
-    let parts = sorted_keys
-        .iter()
-        .map(|&key| Partition {
-            stall: None,
-            key: keys[key].key.clone(),
-            ops: Vec::with_capacity(keys[key].operations),
-        })
-        .collect();
-    (
-        parts,
-        Places {
-            partition_by_key_number,
-            key_number_by_op,
-        },
-    )
+    (keys, key_number_by_op)
 }
 
 /// A key, and the number of operations on it.

@@ -34,6 +34,8 @@ use bridges::{Bridge, BridgeFinder, Goal};
 use spares::{Blame, Claim, Spares};
 use thrift::{RESTART_DISTANCE, Thrift};
 
+/// The first attempt uses unknown updates without waiting.
+const NO_PATIENCE: u64 = 0;
 /// The steps without progress after which the second attempt lets unknown updates happen.
 const FIRST_PATIENCE: u64 = 32;
 /// The factor by which each further attempt waits longer before it uses unknown updates.
@@ -45,46 +47,60 @@ const STALLS_PER_ATTEMPT: u64 = 128;
 /// update of unknown outcome.
 const CLAIM_DISTANCE: u32 = 12;
 
-/// Searches a register with any number of updates of unknown outcome, which it applies only where
-/// they make another operation legal. `rows` have no links, and are in call order. `None` if the
-/// object is no register, or more than 64 completed operations are open at once.
+/// Searches for a legal order of a register's operations, of which any number may have an unknown
+/// outcome. Those are applied only where they make another operation legal.
+///
+/// `rows` have no links, and are in call order. Returns `None` if the object is no register, or
+/// more than 64 completed operations are open at once.
 pub(crate) fn search_bridged(
     object: Arithmetic,
     rows: &[Row<Formula>],
     limits: Limits<'_>,
 ) -> Option<Found> {
-    if object.states != States::Names {
+    let is_register = object.states == States::Names;
+    if !is_register {
         return None;
     }
     let walker = Walker::from_completed(object, rows)?;
 
-    // The attempts can only find orders, so a plain stale read is refuted first.
-    if let Some(stale) = overwritten::first_stale(&walker) {
+    // Look for an obviously stale read first, because the search cannot prove a history illegal.
+    if let Some(stale_read) = overwritten::first_stale(&walker) {
         return Some(Found {
-            furthest: Some(stale),
+            furthest: Some(stale_read),
             ..Found::impossible()
         });
     }
 
-    // The first attempt uses unknown updates freely, and each retry waits longer before it does.
-    let mut found = attempt(walker, 0, limits);
-    let mut patience = FIRST_PATIENCE;
+    let first_result = attempt(walker, NO_PATIENCE, limits);
+    retry_while_stuck(first_result, object, rows, limits)
+}
 
+/// Repeats a search that got stuck, while steps are left. Each retry waits longer before it uses
+/// updates of unknown outcome.
+fn retry_while_stuck(
+    mut result: Found,
+    object: Arithmetic,
+    rows: &[Row<Formula>],
+    limits: Limits<'_>,
+) -> Option<Found> {
     // Cap the retries by the history's length: one attempt searches a short history exhaustively,
-    // so a longer wait before using unknown updates cannot help.
-    let max_patience = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS_PER_ATTEMPT;
-    while found.answer == SearchAnswer::GaveUp(Reason::Steps)
-        && found.work.steps < limits.steps
+    // so a longer wait cannot help.
+    let useful_steps = limits.steps.min((rows.len() as u64).saturating_pow(2));
+    let max_patience = useful_steps / STALLS_PER_ATTEMPT;
+
+    let mut patience = FIRST_PATIENCE;
+    while result.answer == SearchAnswer::GaveUp(Reason::Steps)
+        && result.work.steps < limits.steps
         && patience <= max_patience
     {
-        let steps = limits.steps - found.work.steps;
+        let steps = limits.steps - result.work.steps;
         let walker = Walker::from_completed(object, rows)?;
-        let mut next = attempt(walker, patience, Limits { steps, ..limits });
-        next.work += found.work;
-        found = next.after(&found);
+        let mut retry = attempt(walker, patience, Limits { steps, ..limits });
+        retry.work += result.work;
+        result = retry.after(&result);
         patience *= PATIENCE_GROWTH;
     }
-    Some(found)
+    Some(result)
 }
 
 /// Runs the search once. It uses updates of unknown outcome only after `patience` steps without
@@ -310,31 +326,43 @@ impl<'a> BridgedSearch<'a> {
         true
     }
 
-    /// Lists the chains of unknown updates that make an open operation legal, the best one last. A
-    /// read that does not return yet gets one only if the search has failed at its return before.
-    ///
-    /// Such a chain is a bridge. For a read of 3, it may be a timed-out write of 2 and a timed-out
-    /// swap of 2 for 3.
+    /// Lists the bridges that are worth trying, the best one last. A bridge is a chain of updates
+    /// of unknown outcome that makes an open operation legal: for a read of 3, it may be a
+    /// timed-out write of 2 and a timed-out swap of 2 for 3.
     fn list_bridges(&mut self, alternatives: &mut Alternatives, returning: u8) {
-        let here = &self.walker.here;
-        // Where the search is stuck, it notes the updates that it lacks, to reserve one on a retry.
-        let is_stalled_here =
-            self.thrift.is_last_stage() && here.position + CLAIM_DISTANCE >= self.thrift.furthest;
+        // Where the search is stuck, collect the updates that it lacks, to reserve one on a retry.
+        let mut claims = std::mem::take(&mut self.claims);
         let mut finder = BridgeFinder {
             walker: &self.walker,
             spares: &self.spares,
             avoided: &alternatives.avoided,
             blame: &mut alternatives.blame,
-            claims: is_stalled_here.then_some(&mut self.claims),
+            claims: self.is_stuck_nearby().then_some(&mut claims),
             bridges: Vec::new(),
             looks: 0,
         };
 
-        // If the returning operation was open at the last write, it may go just before that write.
-        let may_bridge = |slot| self.thrift.may_bridge(self.walker.op(slot));
+        self.find_bridges_before_last_write(&mut finder, returning);
+        self.find_bridges_now(&mut finder, returning);
+
+        self.looks += finder.looks;
+        alternatives.bridges = finder.bridges;
+        self.claims = claims;
+        self.sort_best_last(&mut alternatives.bridges, returning);
+    }
+
+    /// Whether the search is close to its furthest return, and cannot allow more bridges there.
+    fn is_stuck_nearby(&self) -> bool {
+        self.thrift.is_last_stage()
+            && self.walker.here.position + CLAIM_DISTANCE >= self.thrift.furthest
+    }
+
+    /// Finds the bridges that let the returning operation happen just before the last write.
+    fn find_bridges_before_last_write(&self, finder: &mut BridgeFinder<'_>, returning: u8) {
+        let here = &self.walker.here;
         if has(here.open_at_last_write, returning)
             && !has(here.writes, returning)
-            && may_bridge(returning)
+            && self.thrift.may_bridge(self.walker.op(returning))
         {
             finder.add(Goal {
                 slot: returning,
@@ -342,14 +370,19 @@ impl<'a> BridgedSearch<'a> {
                 called: self.called_at_write,
             });
         }
+    }
 
-        // A chain may also happen now, for an open operation that is not legal yet.
+    /// Finds the bridges that let an open operation happen now. A read that does not return yet
+    /// gets one only if the search has failed at its return before.
+    fn find_bridges_now(&self, finder: &mut BridgeFinder<'_>, returning: u8) {
+        let here = &self.walker.here;
         let pending_non_writes = (here.pure | here.updates) & !here.done;
         for slot in slots_of(pending_non_writes) {
-            let has_failed_before = self.has_failed_at[self.walker.op(slot) as usize];
+            let op = self.walker.op(slot);
+            let has_failed_before = self.has_failed_at[op as usize];
             let is_worth_trying = slot == returning || has_failed_before || has(here.updates, slot);
             if is_worth_trying
-                && may_bridge(slot)
+                && self.thrift.may_bridge(op)
                 && !self.walker.at(slot).label.is_legal_at(here.state)
             {
                 finder.add(Goal {
@@ -359,10 +392,6 @@ impl<'a> BridgedSearch<'a> {
                 });
             }
         }
-        self.looks += finder.looks;
-        alternatives.bridges = finder.bridges;
-
-        self.sort_best_last(&mut alternatives.bridges, returning);
     }
 
     /// Prefers chains that help the returning operation, then those that use no unknown write, then

@@ -108,14 +108,10 @@ impl<R: Rules> Walker<'_, R> {
 
     /// Guesses the next move towards linearizing the operation in the slot `returning`, which is
     /// about to return. `None` if no quick rule applies. It uses no operation of unknown outcome.
-    ///
-    /// A write sets the state whatever it was, while an update, such as a compare-and-set, depends
-    /// on it. Sets of open operations are bit masks, by slot.
     #[inline(always)]
     pub(super) fn guess(&mut self, returning: u8) -> Option<Move> {
-        let state = self.here.state;
         let is_write = has(self.here.writes, returning);
-        if !is_write && self.step(state, returning).is_some() {
+        if !is_write && self.step(self.here.state, returning).is_some() {
             return Some(Move::Now(returning));
         }
         // The last move was a write that only an update may follow, and no rule guesses that.
@@ -123,29 +119,40 @@ impl<R: Rules> Walker<'_, R> {
             return None;
         }
 
-        // A returning write is always legal. Any other operation needs an update or a write first.
-        let pending_updates = self.here.updates & !self.here.done & !(1 << returning);
-        let write_move = if is_write {
-            self.place_returning_write(returning)
+        // A write is always legal, but any other operation needs a change of state first.
+        let other_updates = self.here.updates & !self.here.done & !(1 << returning);
+        if is_write {
+            let write = self.place_returning_write(returning);
+            Some(self.prefer_legal_update(other_updates, write))
         } else {
-            if let Some(update) = self.first_enabling(pending_updates, returning) {
-                return Some(Move::Now(update));
-            }
-            let Some(write) = self.enabling_write(returning) else {
-                // No single operation is enough. A read of a counter may need several adds.
-                return self.first_legal(pending_updates).map(Move::Now);
-            };
-            write
-        };
+            self.guess_enabling_move(other_updates, returning)
+        }
+    }
 
-        // A compare-and-set had better happen before its value is overwritten.
-        if let Move::Now(_) = write_move
-            && let Some(update) =
-                slots_of(pending_updates).find(|&update| self.step(state, update).is_some())
-        {
+    /// Guesses which write, or which of the set `updates`, helps to make `returning` legal.
+    #[inline(always)]
+    fn guess_enabling_move(&mut self, updates: u64, returning: u8) -> Option<Move> {
+        if let Some(update) = self.first_enabling(updates, returning) {
             return Some(Move::Now(update));
         }
-        Some(write_move)
+        if let Some(write) = self.enabling_write(returning) {
+            return Some(self.prefer_legal_update(updates, write));
+        }
+        // No single operation is enough. A read of a counter may need several adds.
+        self.first_legal(updates).map(Move::Now)
+    }
+
+    /// Returns `write`, unless it would overwrite a state in which one of `updates` is legal. That
+    /// update, such as a compare-and-set, then goes first, because it may get no other chance.
+    #[inline(always)]
+    fn prefer_legal_update(&mut self, updates: u64, write: Move) -> Move {
+        let state = self.here.state;
+        match write {
+            Move::Now(_) => slots_of(updates)
+                .find(|&update| self.step(state, update).is_some())
+                .map_or(write, Move::Now),
+            Move::BeforeLastWrite(_) => write,
+        }
     }
 
     /// Places a write that returns. If its value seems unneeded, it goes before the last write,
@@ -216,56 +223,83 @@ impl<R: Rules> Walker<'_, R> {
 
     /// Appends every move towards linearizing the operation in the slot `returning`, except the one
     /// that was `tried`. The most promising move comes last.
-    ///
-    /// A move applies one open operation now, or inserts a write just before the last write, where
-    /// it leaves the current state as it is. A write ignores the state, and an update depends on
-    /// it.
     pub(super) fn list(&mut self, returning: u8, tried: Option<Move>, moves: &mut Vec<Move>) {
-        let here = self.here;
-        let write_returns = has(here.writes, returning);
-        let may_precede_last_write = has(here.open_at_last_write, returning) && !here.needs_update;
-
         let mut buffer = [0; 2 * SLOTS as usize];
         let slots = self.pending_changes_by_return(&mut buffer);
         let mut listing = MoveListing::new(moves, tried);
 
         for (index, &slot) in slots.iter().enumerate() {
-            let label = self.at(slot).label;
-            let Some(next_state) = self.step(here.state, slot) else {
+            let Some(effect) = self.preview(slot, returning) else {
                 continue;
             };
+            let is_promising = effect.passes_return && effect.is_completed;
 
-            // A write is useful if it gets past the return or allows an update. An unknown update
-            // is useful only if it changes the state.
-            let passes_return =
-                slot == returning || (!write_returns && self.step(next_state, returning).is_some());
-            let is_write = self.rules.overwrites(&label);
-            let is_completed = slot < SLOTS;
-            let is_promising = passes_return && is_completed;
-            let is_useful = if is_write {
-                !here.needs_update && (passes_return || self.allows_an_update(next_state))
-            } else {
-                is_completed || next_state != here.state
-            };
-
-            // Of equal operations, only the one that returns first is offered.
-            let earlier_equals = || {
-                slots[..index]
-                    .iter()
-                    .filter(|&&other| self.at(other).label == label)
-            };
-            if may_precede_last_write
-                && is_write
-                && passes_return
-                && here.was_open_at_last_write(slot)
-                && !earlier_equals().any(|&other| here.was_open_at_last_write(other))
+            // Equal operations are interchangeable, so offer only the one that returns first.
+            let earlier = &slots[..index];
+            if self.helps_before_last_write(&effect, returning)
+                && !self.had_equal_at_last_write(slot, earlier)
             {
                 listing.insert(Move::BeforeLastWrite(slot), is_promising);
             }
-            if is_useful && earlier_equals().next().is_none() {
+            if self.helps_now(&effect) && !self.has_equal(slot, earlier) {
                 listing.insert(Move::Now(slot), is_promising);
             }
         }
+    }
+
+    /// What the operation in `slot` would do in the current state; `None` if it is illegal.
+    #[inline(always)]
+    fn preview(&mut self, slot: u8, returning: u8) -> Option<MoveEffect> {
+        let next_state = self.step(self.here.state, slot)?;
+        let needs_state = !has(self.here.writes, returning);
+        let passes_return =
+            slot == returning || (needs_state && self.step(next_state, returning).is_some());
+        Some(MoveEffect {
+            slot,
+            next_state,
+            passes_return,
+            is_write: self.rules.overwrites(&self.at(slot).label),
+            is_completed: slot < SLOTS,
+        })
+    }
+
+    /// Whether an operation is worth applying now. A write must get past the return or allow an
+    /// update. An update of unknown outcome must change the state.
+    #[inline(always)]
+    fn helps_now(&mut self, effect: &MoveEffect) -> bool {
+        if effect.is_write {
+            !self.here.needs_update
+                && (effect.passes_return || self.allows_an_update(effect.next_state))
+        } else {
+            effect.is_completed || effect.next_state != self.here.state
+        }
+    }
+
+    /// Whether an operation is a write that can go just before the last write, together with
+    /// `returning`. There it leaves the current state as it is.
+    #[inline(always)]
+    fn helps_before_last_write(&self, effect: &MoveEffect, returning: u8) -> bool {
+        has(self.here.open_at_last_write, returning)
+            && !self.here.needs_update
+            && effect.is_write
+            && effect.passes_return
+            && self.here.was_open_at_last_write(effect.slot)
+    }
+
+    /// Whether one of `others` equals the operation in `slot`.
+    #[inline(always)]
+    fn has_equal(&self, slot: u8, others: &[u8]) -> bool {
+        let label = self.at(slot).label;
+        others.iter().any(|&other| self.at(other).label == label)
+    }
+
+    /// Whether one of `others` equals the operation in `slot`, and was open at the last write.
+    #[inline(always)]
+    fn had_equal_at_last_write(&self, slot: u8, others: &[u8]) -> bool {
+        let label = self.at(slot).label;
+        others
+            .iter()
+            .any(|&other| self.at(other).label == label && self.here.was_open_at_last_write(other))
     }
 
     /// Fills `buffer` with the slots of the writes and updates that have not happened, sorted by
@@ -294,6 +328,17 @@ impl<R: Rules> Walker<'_, R> {
                     .is_some_and(|next| next != state)
             })
     }
+}
+
+/// What applying the operation in `slot` would do.
+struct MoveEffect {
+    slot: u8,
+    next_state: u64,
+    /// Whether it is the returning operation, or makes that one legal.
+    passes_return: bool,
+    /// Whether it sets the state whatever that was, unlike an update such as a compare-and-set.
+    is_write: bool,
+    is_completed: bool,
 }
 
 /// Puts the moves of one configuration on a stack, with the promising ones on top. Within each

@@ -87,47 +87,53 @@ impl<'a, R: Rules> Walker<'a, R> {
         Walker::start(rules, rows, false)
     }
 
-    /// Creates a walker that stands before the first call. Each open operation gets a slot, its bit
-    /// in the search's sets; updates of unknown outcome get one only if `tracks_unknown`. `None` if
-    /// the slots do not suffice, or an operation returns before its call.
+    /// Creates a walker that stands before the first call. Returns `None` if its slots for open
+    /// operations do not suffice, or an operation returns before its call.
     fn start(rules: R, rows: &'a [Row<R::Label>], tracks_unknown: bool) -> Option<Self> {
-        let mut open = [0; 2 * SLOTS as usize];
-        let mut unknown_updates = 0;
-        let mut unknown_count = 0;
+        let mut walker = Walker::with_empty_tables(rules, rows, tracks_unknown);
         let mut returns = Returns::with_capacity(rows.len());
+        let mut free_unknown_slots = SLOTS..2 * SLOTS;
+
         for (op, row) in (0..).zip(rows) {
             if row.returned != NEVER {
                 returns.insert(op, row.called, row.returned)?;
-            } else if tracks_unknown && !rules.is_pure(&row.label) {
-                // An unknown update never returns, so it keeps one of the upper slots for good.
-                let slot = usize::from(SLOTS) + unknown_count;
-                if slot >= open.len() {
-                    return None;
-                }
-                open[slot] = op;
-                if !rules.overwrites(&row.label) {
-                    unknown_updates |= 1 << unknown_count;
-                }
-                unknown_count += 1;
+            } else if tracks_unknown && !walker.rules.is_pure(&row.label) {
+                // An update of unknown outcome never returns, so it keeps one slot for good.
+                walker.assign_unknown_slot(op, free_unknown_slots.next()?);
             }
         }
 
-        Some(Walker {
+        walker.returns = returns.in_order();
+        walker.slots = vec![0; rows.len()];
+        walker.trail = Trail::with_capacity(rows.len());
+        Some(walker)
+    }
+
+    /// A walker in the initial state, whose tables have yet to be allocated and filled in.
+    fn with_empty_tables(rules: R, rows: &'a [Row<R::Label>], tracks_unknown: bool) -> Self {
+        Walker {
             here: Here {
                 state: rules.initial(),
                 ..Here::default()
             },
             rules,
             rows,
-            returns: returns.in_order(),
-            slots: vec![0; rows.len()],
-            open,
+            returns: Vec::new(),
+            slots: Vec::new(),
+            open: [0; 2 * SLOTS as usize],
             tracks_unknown,
-            unknown_updates,
+            unknown_updates: 0,
             stays_used_mask: u64::MAX,
             sequential_updates: 0,
-            trail: Trail::with_capacity(rows.len()),
-        })
+            trail: Trail::default(),
+        }
+    }
+
+    /// Puts an operation of unknown outcome into `slot`, which is one of those from [`SLOTS`] on.
+    fn assign_unknown_slot(&mut self, op: u32, slot: u8) {
+        self.open[usize::from(slot)] = op;
+        let is_write = self.rules.overwrites(&self.rows[op as usize].label);
+        self.unknown_updates |= bit_if(!is_write, slot - SLOTS);
     }
 
     pub(super) fn returns(&self) -> u32 {
@@ -180,80 +186,98 @@ impl<'a, R: Rules> Walker<'a, R> {
         None
     }
 
-    /// Applies the next operations as long as they overlap no other, and so leave no choice.
-    /// Returns whether there were any.
+    /// The fast path for sequential parts of a history: applies the next operations for as long as
+    /// their order is forced, up to the position `end`. Returns whether there were any.
     #[inline(never)]
     fn replay_alone(&mut self, end: u32) -> bool {
-        let first = self.here.called;
+        let upcoming = &self.rows[self.here.called as usize..];
+        let max_count = (end - self.here.position) as usize;
         let mut state = self.here.state;
-        let mut op = first;
+        let mut count = 0;
         let mut updates = 0;
 
-        // Each row is paired with the next, whose call shows whether the two overlap.
-        for pair in self.rows[first as usize..]
-            .windows(2)
-            .take((end - self.here.position) as usize)
-        {
+        for pair in upcoming.windows(2).take(max_count) {
             let row = &pair[0];
             let overlaps_next = pair[1].called <= row.returned;
-            let (is_legal, next) = self.rules.step(state, &row.label);
-            let is_pure = self.rules.is_pure(&row.label);
-            // An unknown operation might have to come before one that is neither pure nor a write.
-            let has_choice =
-                self.here.unknown > 0 && (!is_pure & !self.rules.overwrites(&row.label));
-            if !is_legal || has_choice || overlaps_next {
+            let (is_legal, next_state) = self.rules.step(state, &row.label);
+            if !is_legal || self.may_need_unknown_first(&row.label) || overlaps_next {
                 break;
             }
-
-            updates += u64::from(!is_pure);
-            state = next;
-            op += 1;
+            state = next_state;
+            count += 1;
+            updates += u64::from(!self.rules.is_pure(&row.label));
         }
 
-        // These writes need no flag in the trail: no later operation overlaps them, so none can be
-        // linearized before them.
-        self.trail.extend(first..op);
+        self.pass_sequential(count, state);
         self.sequential_updates += updates;
-        self.here.position += op - first;
-        self.here.called = op;
-        self.here.state = state;
-        op > first
+        count > 0
     }
 
-    /// Handles the call of the next operation: gives it a free slot, its bit in the sets of open
-    /// operations. A pure operation, such as a read, happens at once if it is legal.
+    /// Whether an operation of unknown outcome might have to come before this legal one. That is
+    /// never so for a pure operation or a write.
+    #[inline(always)]
+    fn may_need_unknown_first(&self, label: &R::Label) -> bool {
+        self.here.unknown > 0 && (!self.rules.is_pure(label) & !self.rules.overwrites(label))
+    }
+
+    /// Moves past the next `count` operations, which overlap no other and lead to `state`.
+    #[inline(always)]
+    fn pass_sequential(&mut self, count: u32, state: u64) {
+        // The writes need no flag in the trail: no later operation overlaps them, so none can be
+        // linearized before them.
+        let first = self.here.called;
+        self.trail.extend(first..first + count);
+        self.here.position += count;
+        self.here.called += count;
+        self.here.state = state;
+    }
+
+    /// Handles the call of the next operation, by adding it to the open operations.
     #[inline(always)]
     fn call(&mut self, row: &Row<R::Label>) {
-        let label = &row.label;
-        let here = &mut self.here;
-        let is_pure = self.rules.is_pure(label);
-        let op = here.called;
-        here.called += 1;
+        let op = self.here.called;
+        self.here.called += 1;
 
-        // An unknown update got its slot at the start, if any, and is only counted here.
+        // An update of unknown outcome got its slot at the start, if any, so only count it.
         if row.returned == NEVER {
-            here.unknown += u8::from(self.tracks_unknown && !is_pure);
+            let is_pure = self.rules.is_pure(&row.label);
+            self.here.unknown += u8::from(self.tracks_unknown && !is_pure);
             return;
         }
 
-        let slot = lowest(!here.open());
+        // Apply a legal read at once, because it changes no state and so rules out no order.
+        let slot = self.assign_free_slot(op, &row.label);
+        let happens_now = self.is_pure_and_legal(&row.label);
+        self.here.done |= bit_if(happens_now, slot);
+        self.trail.push_if(happens_now, op);
+    }
+
+    /// Gives `op` the lowest free slot, and sets that bit among the open operations of its kind.
+    #[inline(always)]
+    fn assign_free_slot(&mut self, op: u32, label: &R::Label) -> u8 {
+        let is_pure = self.rules.is_pure(label);
         let is_write = self.rules.overwrites(label);
+        let slot = lowest(!self.here.open());
         self.slots[op as usize] = slot;
         self.open[usize::from(slot)] = op;
 
+        self.here.pure |= bit_if(is_pure, slot);
+        self.here.writes |= bit_if(is_write, slot);
+        self.here.updates |= bit_if(!is_pure & !is_write, slot);
+        slot
+    }
+
+    /// Whether an operation changes no state, and is legal in the current one.
+    #[inline(always)]
+    fn is_pure_and_legal(&mut self, label: &R::Label) -> bool {
+        let is_pure = self.rules.is_pure(label);
         // A cheap step is computed for every operation, to save an unpredictable branch.
-        let happens = if R::IS_CHEAP || is_pure {
-            let (is_legal, _) = self.rules.step(here.state, label);
+        if R::IS_CHEAP || is_pure {
+            let (is_legal, _) = self.rules.step(self.here.state, label);
             is_pure & is_legal
         } else {
             false
-        };
-
-        here.pure |= bit_if(is_pure, slot);
-        here.writes |= bit_if(is_write, slot);
-        here.updates |= bit_if(!is_pure & !is_write, slot);
-        here.done |= bit_if(happens, slot);
-        self.trail.push_if(happens, op);
+        }
     }
 
     /// Restores an earlier configuration, and returns the slot of the operation that returns there.

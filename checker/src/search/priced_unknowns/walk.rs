@@ -268,47 +268,37 @@ impl<'a, 'm> Walk<'a, 'm> {
         }
     }
 
-    /// Visits a configuration, a state with the bit set of open operations that have happened, as
-    /// in Dijkstra's algorithm. Applies the legal pure operations, and records `path` if it is the
-    /// cheapest so far to the result.
-    fn reach(&mut self, configuration: WalkPlace, path: Way) {
-        let WalkPlace { state, mut done } = configuration;
+    /// Records `path` if it is the cheapest so far to `node`, as in Dijkstra's algorithm.
+    fn reach(&mut self, mut node: WalkPlace, path: Way) {
         self.steps += 1;
 
         // A pure operation changes no state, so nothing is lost by applying it at once.
-        for index in 0..self.open.len() {
-            let open = self.open[index];
-            if open.is_eager
-                && open.may_happen(done)
-                && self.automaton.step(state, open.label).is_some()
-            {
-                done |= open.bit;
-            }
-        }
+        self.apply_legal_pure(&mut node);
 
-        // Once the returning operation has happened, the configuration belongs to the next
-        // position, where that operation's slot is free.
+        // Once the returning operation has happened, the node belongs to the next return, where
+        // that operation's slot is free.
         let returning_bit = 1 << self.window.slot[self.window.returns[self.position] as usize];
-        let has_returned = done & returning_bit != 0;
-        let configuration = WalkPlace {
-            state,
-            done: done & !returning_bit,
-        };
-        let cheapest_paths = if has_returned {
-            &mut self.next
-        } else {
-            &mut self.here
-        };
-
-        let best = cheapest_paths.entry(configuration).or_insert(Way {
-            cost: i64::MAX,
-            uses: NONE,
-        });
-        if path.cost < best.cost {
-            *best = path;
+        let has_returned = node.done & returning_bit != 0;
+        if has_returned {
+            node.done &= !returning_bit;
+            if insert_if_cheaper(&mut self.next, node, path) {
+                self.stored += 1;
+            }
+        } else if insert_if_cheaper(&mut self.here, node, path) {
             self.stored += 1;
-            if !has_returned {
-                self.queue.push(Reverse((path, configuration)));
+            self.queue.push(Reverse((path, node)));
+        }
+    }
+
+    /// Marks the open pure operations that are legal at `node` as done, if that pruning is on.
+    #[inline]
+    fn apply_legal_pure(&mut self, node: &mut WalkPlace) {
+        for open in &self.open {
+            if open.is_eager
+                && open.may_happen(node.done)
+                && self.automaton.step(node.state, open.label).is_some()
+            {
+                node.done |= open.bit;
             }
         }
     }
@@ -342,4 +332,20 @@ impl<'a, 'm> Walk<'a, 'm> {
         let known = ways * size_of::<(Way, WalkPlace)>() + self.trails.bytes();
         (known * 2 + self.automaton.bytes() + self.window.bytes()) as u64
     }
+}
+
+/// Stores `path` if it is cheaper than the known path to `node`, and returns whether it is.
+#[inline]
+fn insert_if_cheaper(paths: &mut FxHashMap<WalkPlace, Way>, node: WalkPlace, path: Way) -> bool {
+    const UNREACHED: Way = Way {
+        cost: i64::MAX,
+        uses: NONE,
+    };
+
+    let best = paths.entry(node).or_insert(UNREACHED);
+    let is_cheaper = path.cost < best.cost;
+    if is_cheaper {
+        *best = path;
+    }
+    is_cheaper
 }

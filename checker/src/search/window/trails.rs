@@ -44,48 +44,62 @@ impl Trails {
         self.links.len() >= self.room.max(Self::ROOM)
     }
 
-    /// Collects garbage. A trail is an order of operations, linked backwards from its end. This
-    /// drops the links that no trail in `ends` uses, and updates `ends` to the new indices.
+    /// Collects garbage by mark and compact: drops the links that cannot be reached from `ends`,
+    /// and updates `ends` to the new indices.
     pub(crate) fn collect(&mut self, ends: Vec<&mut u32>) {
-        const MARKED: u32 = 0;
-
-        // Mark the links behind each end.
-        let mut new_index = vec![NONE; self.links.len()];
-        for &&mut end in &ends {
-            let mut link = end;
-            while link != NONE && new_index[link as usize] == NONE {
-                new_index[link as usize] = MARKED;
-                link = self.links[link as usize].before;
-            }
-        }
-
-        // Move the marked links to the front, and note their new indices.
-        let mut kept = 0;
-        for link in 0..self.links.len() {
-            if new_index[link] != NONE {
-                let TrailLink { before, op } = self.links[link];
-                // Links point backwards, so the predecessor already has its new index.
-                let before = if before == NONE {
-                    NONE
-                } else {
-                    new_index[before as usize]
-                };
-                self.links[kept] = TrailLink { before, op };
-                new_index[link] = narrow(kept);
-                kept += 1;
-            }
-        }
-        self.links.truncate(kept);
-        for end in ends.into_iter().filter(|end| **end != NONE) {
-            *end = new_index[*end as usize];
+        let marks = self.mark_reachable(&ends);
+        let new_indices = self.compact(marks);
+        for end in ends {
+            relocate(end, &new_indices);
         }
 
         // Waiting until the links have doubled keeps the cost for each link constant.
-        self.room = kept * 2;
+        self.room = self.links.len() * 2;
+    }
+
+    /// A mark for each link, which is `NONE` if the link cannot be reached from `ends`.
+    fn mark_reachable(&self, ends: &[&mut u32]) -> Vec<u32> {
+        const REACHABLE: u32 = 0;
+
+        let mut marks = vec![NONE; self.links.len()];
+        for end in ends {
+            let mut link = **end;
+            while link != NONE && marks[link as usize] != REACHABLE {
+                marks[link as usize] = REACHABLE;
+                link = self.links[link as usize].before;
+            }
+        }
+        marks
+    }
+
+    /// Keeps only the marked links, and returns their new indices in the memory of `marks`.
+    fn compact(&mut self, marks: Vec<u32>) -> Vec<u32> {
+        let mut new_indices = marks;
+        let mut kept = 0;
+        for old_index in 0..self.links.len() {
+            if new_indices[old_index] == NONE {
+                continue;
+            }
+            // Links point backwards, so the predecessor already has its new index.
+            let mut link = self.links[old_index];
+            relocate(&mut link.before, &new_indices);
+            self.links[kept] = link;
+            new_indices[old_index] = narrow(kept);
+            kept += 1;
+        }
+        self.links.truncate(kept);
+        new_indices
     }
 
     /// Bytes, counting what growing and dropping would add.
     pub(crate) fn bytes(&self) -> usize {
         self.links.capacity() * (size_of::<TrailLink>() * 3 + size_of::<u32>())
+    }
+}
+
+/// Replaces the index of a link by its index after compaction. `NONE` stays as it is.
+fn relocate(link: &mut u32, new_indices: &[u32]) {
+    if *link != NONE {
+        *link = new_indices[*link as usize];
     }
 }

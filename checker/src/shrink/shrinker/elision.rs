@@ -1,4 +1,5 @@
-//! The passes that leave out elements, keep excerpts, and fold what no answer tells apart.
+//! The passes that leave out elements, keep excerpts, relax groups of operations, and fold what no
+//! answer tells apart.
 
 use std::ops::Range;
 use std::slice;
@@ -6,10 +7,10 @@ use std::slice;
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::{Operation, Outcome, Value};
 
-use super::{SMALL, STEPS_PER_OPERATION, Shrinker};
+use super::{Forget, MOST_OPENED, SMALL, STEPS_PER_OPERATION, Shrinker, weaken};
 use crate::shrink::log::Pass;
-use crate::shrink::reductions::{ELIDED, Lead};
-use crate::spec::operations::select;
+use crate::shrink::reductions::{ELIDED, Lead, Relaxed};
+use crate::spec::operations::{open, select};
 use crate::spec::values::distinct;
 use crate::spec::verdict::Note;
 
@@ -201,6 +202,99 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         self.notes.extend(notes);
         true
     }
+
+    /// Tries to simplify the counterexample: drops the pure operations of `group`, and lets its
+    /// updates `forget` their answers or outcomes. The change is kept if the history stays illegal.
+    /// Returns whether it became shorter, so that other operations now have the group's indices.
+    pub(super) fn relax_group(&mut self, group: Range<usize>, forget: Forget) -> bool {
+        let length_before = self.current.len();
+        let Some(relaxed) = self.with_group_relaxed(group, forget) else {
+            return false;
+        };
+        let (candidate, merge_notes) = self.simplified(&relaxed.operations);
+
+        // Each unknown outcome multiplies the orders that the confirmation has to try, so a step
+        // that removes nothing may leave only a few.
+        let removes_nothing = candidate.len() == length_before;
+        if forget == Forget::Outcome && removes_nothing && count_unknown(&candidate) > MOST_OPENED {
+            return false;
+        }
+
+        if !self.adopt_if_illegal(candidate) {
+            return false;
+        }
+        self.notes.extend(relaxed.notes);
+        self.notes.extend(merge_notes);
+        self.current.len() < length_before
+    }
+
+    /// A copy of the history with each operation of `group` simplified; `None` if none can be.
+    fn with_group_relaxed(&self, group: Range<usize>, forget: Forget) -> Option<RelaxedCopy<I, O>> {
+        let mut operations = self.current.clone();
+        let mut keep = vec![true; operations.len()];
+        let mut notes = Vec::new();
+        let mut has_changed = false;
+        for index in group {
+            match self.choose_edit(index, forget) {
+                Some(RelaxingEdit::Drop) => keep[index] = false,
+                Some(RelaxingEdit::MakeUnknown) => open(&mut operations[index]),
+                Some(RelaxingEdit::Weaken(to)) => notes.push(weaken(&mut operations[index], to)),
+                None => continue,
+            }
+            has_changed = true;
+        }
+        if !has_changed {
+            return None;
+        }
+
+        // `select` passes the `after` link of a dropped operation on to its successor.
+        Some(RelaxedCopy {
+            operations: select(&operations, &keep),
+            notes,
+        })
+    }
+
+    /// How to simplify the operation at `index`; `None` if it must stay as it is.
+    fn choose_edit(&self, index: usize, forget: Forget) -> Option<RelaxingEdit<I, O>> {
+        let operation = &self.current[index];
+        let is_unknown = operation.returned.is_none();
+        let keeps_answer = self.reductions.keeps_answer(&self.current, index);
+        if is_unknown || keeps_answer || self.is_anchor(index) || self.continues_a_drain(index) {
+            return None;
+        }
+        if self.judge.is_pure(operation) {
+            return Some(RelaxingEdit::Drop);
+        }
+
+        match forget {
+            // If a merged addition became optional, it could be dropped as too large for a read.
+            // The explanation would then omit an amount that was certainly added.
+            Forget::Outcome if self.stands_for_others(operation) => None,
+            Forget::Outcome => Some(RelaxingEdit::MakeUnknown),
+            Forget::Answer => self.reductions.weaker(operation).map(RelaxingEdit::Weaken),
+        }
+    }
+}
+
+/// A way to make one operation demand less of an order.
+enum RelaxingEdit<I, O> {
+    Drop,
+    MakeUnknown,
+    Weaken(Relaxed<I, O>),
+}
+
+/// A history after some edits, with the notes that tell the user of weakened operations.
+struct RelaxedCopy<I, O> {
+    operations: Vec<Operation<I, O>>,
+    notes: Vec<Note>,
+}
+
+/// How many of the operations have an unknown outcome.
+fn count_unknown<I, O: Eq>(operations: &[Operation<I, O>]) -> usize {
+    operations
+        .iter()
+        .filter(|op| op.outcome == Outcome::Unknown)
+        .count()
 }
 
 /// A note with `text` for each operation whose input or outcome differs from that in `before`.

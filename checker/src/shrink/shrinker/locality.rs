@@ -5,8 +5,8 @@ use testimony_core::{Operation, Position, Value};
 
 use super::{CHECK_FACTOR, CHECK_STEPS, LONG, PHASE_FACTOR, SMALL, STEPS_PER_OPERATION, Shrinker};
 use crate::shrink::log::Pass;
-use crate::shrink::reductions::{Folded, LATEST, Lead, SUMMED_UP};
-use crate::spec::operations::{prefix, select};
+use crate::shrink::reductions::{Anchor, Folded, LATEST, Lead, SUMMED_UP};
+use crate::spec::operations::{open, prefix, select};
 use crate::spec::verdict::Note;
 
 /// The budget for narrowing a long history, in passes over all its operations.
@@ -254,4 +254,57 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             .min_by_key(|(place, _)| length(&self.current[*place]));
         briefest.is_some_and(|(place, anchor)| self.start_at(place, &anchor))
     }
+
+    /// Returns the history from the anchor at `anchor_index` on. An anchor is an operation after
+    /// which the state is known, whatever came before.
+    pub(super) fn anchored_at(
+        &self,
+        anchor_index: usize,
+        anchor: &Anchor<I, O>,
+    ) -> Vec<Operation<I, O>> {
+        let anchor_op = &self.current[anchor_index];
+        let operations = self.current.iter();
+        let mut keep: Vec<bool> = operations
+            .map(|op| !self.is_superseded_by(op, anchor_op))
+            .collect();
+        // No operation is needed to set the initial state.
+        keep[anchor_index] = !matches!(anchor, Anchor::Start);
+
+        let mut anchored = select(&self.current, &keep);
+        for operation in &mut anchored {
+            if let Anchor::State(write) = anchor
+                && operation.call == anchor_op.call
+            {
+                // What led to the anchor's state is gone, so turn the anchor into a write of it.
+                operation.input = write.input.clone();
+                operation.outcome = write.outcome.clone();
+            } else if may_precede(operation, anchor_op) {
+                self.weaken_overlapping_update(operation, anchor);
+            }
+        }
+        self.without_unnoticed(&anchored)
+    }
+
+    /// Whether `op` returned before the anchor's call, or is pure and overlaps the anchor.
+    fn is_superseded_by(&self, op: &Operation<I, O>, anchor_op: &Operation<I, O>) -> bool {
+        op.returned.is_some_and(|end| end < anchor_op.called)
+            || (may_precede(op, anchor_op) && self.judge.is_pure(op))
+    }
+
+    /// Forgets the answer or the outcome of an update that overlaps the anchor. It stays completed
+    /// only if it can happen in any state, and so before the anchor's write.
+    fn weaken_overlapping_update(&self, update: &mut Operation<I, O>, anchor: &Anchor<I, O>) {
+        if let Anchor::State(_) = anchor
+            && let Some(outcome) = self.reductions.always_legal_outcome(update)
+        {
+            update.outcome = outcome;
+        } else {
+            open(update);
+        }
+    }
+}
+
+/// Whether `op` is another completed operation that was called by the time the anchor returned.
+fn may_precede<I, O>(op: &Operation<I, O>, anchor_op: &Operation<I, O>) -> bool {
+    op.returned.is_some() && Some(op.called) <= anchor_op.returned && op.call != anchor_op.call
 }

@@ -97,50 +97,39 @@ impl BridgeFinder<'_> {
             })
     }
 
-    /// Searches backwards, breadth first, for chains of unknown updates that lead to `value`. An
-    /// unknown write ends the search, because it can start a chain in every state.
-    ///
-    /// Equal updates form a class, whose `from` is the value that a swap expects, or `None` for a
-    /// write. Each chain that is found is added to `self.bridges`.
-    fn reach_value(&mut self, mut value: u64, goal: Goal) {
-        let wanted = value;
-        let mut reached = FxHashSet::default();
-
-        // `hops` is also the queue of the search. `next` is the hop that starts at `value`.
-        let mut hops: Vec<Hop> = Vec::new();
-        let mut next: Option<usize> = None;
+    /// Collects the chains of unknown updates that leave the value `wanted` in the register. It
+    /// searches backwards from that value, breadth first.
+    fn reach_value(&mut self, wanted: u64, goal: Goal) {
+        let mut tree = HopTree::new(wanted);
+        let mut value = wanted;
         loop {
-            let mut has_write = false;
-            for &class in self.spares.leading_to(value) {
-                let from = self.spares.classes[class].from;
-                let is_visited = from == Some(wanted) || reached.contains(&from);
-                if is_visited || !self.may_spend(class, goal) {
-                    continue;
-                }
-                reached.insert(from);
-                hops.push(Hop { class, next });
+            self.add_hops_to(value, &mut tree, goal);
 
-                // If a chain can start here, its hops lead forwards to the wanted value.
-                if let Some(mut bridge) = self.empty_bridge_from(from, goal) {
-                    let chain = std::iter::successors(hops.last(), |hop| Some(&hops[hop.next?]));
-                    bridge.classes.extend(chain.map(|hop| hop.class));
-                    self.bridges.push(bridge);
-                }
-                has_write |= from.is_none();
-            }
-            if has_write {
+            // A write can start a chain in every state, so longer chains are not needed.
+            if tree.has_write {
                 return;
             }
+            match tree.dequeue_value(self.spares) {
+                Some(earlier_value) => value = earlier_value,
+                None => return,
+            }
+        }
+    }
 
-            let next_in_queue = next.map_or(0, |hop| hop + 1);
-            let Some(from) = hops
-                .get(next_in_queue)
-                .and_then(|hop| self.spares.classes[hop.class].from)
-            else {
-                return;
-            };
-            value = from;
-            next = Some(next_in_queue);
+    /// Extends `tree` by the available updates that write `value`, and collects each chain that
+    /// can start with one of them.
+    fn add_hops_to(&mut self, value: u64, tree: &mut HopTree, goal: Goal) {
+        for &class in self.spares.leading_to(value) {
+            let expected = self.spares.classes[class].from;
+            if tree.has_visited(expected) || !self.may_spend(class, goal) {
+                continue;
+            }
+            tree.enqueue(class, expected);
+
+            if let Some(mut bridge) = self.empty_bridge_from(expected, goal) {
+                bridge.classes.extend(tree.newest_chain());
+                self.bridges.push(bridge);
+            }
         }
     }
 
@@ -196,5 +185,58 @@ impl BridgeFinder<'_> {
                 self.bridges.push(bridge(class));
             }
         }
+    }
+}
+
+/// The state of a breadth-first search, backwards from the value `wanted`.
+struct HopTree {
+    wanted: u64,
+    /// The values that the hops expect. `None` stands for a write, which expects nothing.
+    visited: FxHashSet<Option<u64>>,
+    /// All hops found so far. Those after `current` are the queue.
+    hops: Vec<Hop>,
+    /// The hop that was dequeued last, to which new hops lead.
+    current: Option<usize>,
+    has_write: bool,
+}
+
+impl HopTree {
+    fn new(wanted: u64) -> Self {
+        HopTree {
+            wanted,
+            visited: FxHashSet::default(),
+            hops: Vec::new(),
+            current: None,
+            has_write: false,
+        }
+    }
+
+    /// Whether a way from `expected` to the wanted value is already known.
+    fn has_visited(&self, expected: Option<u64>) -> bool {
+        expected == Some(self.wanted) || self.visited.contains(&expected)
+    }
+
+    /// Adds an update of `class` that leads from `expected` to the current hop.
+    fn enqueue(&mut self, class: usize, expected: Option<u64>) {
+        self.visited.insert(expected);
+        self.hops.push(Hop {
+            class,
+            next: self.current,
+        });
+        self.has_write |= expected.is_none();
+    }
+
+    /// Moves on to the next hop in the queue, and returns the value that it expects.
+    fn dequeue_value(&mut self, spares: &Spares) -> Option<u64> {
+        let index = self.current.map_or(0, |current| current + 1);
+        let hop = self.hops.get(index)?;
+        self.current = Some(index);
+        spares.classes[hop.class].from
+    }
+
+    /// The classes of the updates that lead from the newest hop to the wanted value.
+    fn newest_chain(&self) -> impl Iterator<Item = usize> {
+        let chain = std::iter::successors(self.hops.last(), move |hop| Some(&self.hops[hop.next?]));
+        chain.map(|hop| hop.class)
     }
 }

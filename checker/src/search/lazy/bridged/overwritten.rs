@@ -16,41 +16,64 @@ use crate::search::lazy::position::Walker;
 /// Finds the first operation to return that saw a stale value: one whose writes had all been
 /// overwritten before its call. O(n).
 pub(super) fn first_stale(walker: &Walker<'_, Arithmetic>) -> Option<u32> {
-    let rows = walker.rows;
-    // For each value, the latest return among its writers that have been called.
-    let mut last_write_returns: FxHashMap<u64, Position> = FxHashMap::default();
-    let mut evidence = OverwriteEvidence::default();
-    let mut cutoffs = Vec::with_capacity(rows.len());
-
+    let mut detector = StaleValueDetector::new(walker.rows);
     for position in 0..walker.returns() {
         let op = walker.returning_at(position)?;
-        let returning = &rows[op as usize];
+        let returning = &walker.rows[op as usize];
 
-        // At each call, note a cutoff: the writes of its value that returned before it are
-        // overwritten.
-        while let Some(row) = rows.get(cutoffs.len())
-            && row.called <= returning.returned
-        {
-            cutoffs.push(evidence.cutoff_for(row));
-            if let Some(value) = row.label.written() {
-                let last = last_write_returns.entry(value).or_default();
-                *last = row.returned.max(*last);
-            }
-        }
-
-        // The operation is stale if every writer of its value had returned before its cutoff.
-        if let Some(value) = returning.label.needed()
-            && let Some(cutoff) = cutoffs[op as usize]
-            && last_write_returns
-                .get(&value)
-                .is_none_or(|&returned| returned < cutoff)
-        {
+        detector.record_calls_until(returning.returned);
+        if detector.saw_stale_value(op as usize) {
             return Some(op);
         }
-
-        evidence.record_return(returning);
+        detector.evidence.record_return(returning);
     }
     None
+}
+
+/// Follows the calls and returns of a history in time, to tell which values are overwritten.
+struct StaleValueDetector<'a> {
+    rows: &'a [Row<Formula>],
+    /// For each value, the latest return among its writers that have been called.
+    last_write_returns: FxHashMap<u64, Position>,
+    /// A time for each operation called so far. It cannot have seen a write that returned earlier.
+    cutoffs: Vec<Option<Position>>,
+    evidence: OverwriteEvidence<'a>,
+}
+
+impl<'a> StaleValueDetector<'a> {
+    fn new(rows: &'a [Row<Formula>]) -> Self {
+        StaleValueDetector {
+            rows,
+            last_write_returns: FxHashMap::default(),
+            cutoffs: Vec::with_capacity(rows.len()),
+            evidence: OverwriteEvidence::default(),
+        }
+    }
+
+    /// Records the cutoff and the written value of each further operation called by `time`.
+    fn record_calls_until(&mut self, time: Position) {
+        while let Some(row) = self.rows.get(self.cutoffs.len())
+            && row.called <= time
+        {
+            self.cutoffs.push(self.evidence.cutoff_for(row));
+            if let Some(value) = row.label.written() {
+                let last_return = self.last_write_returns.entry(value).or_default();
+                *last_return = row.returned.max(*last_return);
+            }
+        }
+    }
+
+    /// Whether every writer of the value that `op` saw had returned before its cutoff.
+    fn saw_stale_value(&self, op: usize) -> bool {
+        let Some(value) = self.rows[op].label.needed() else {
+            return false;
+        };
+        let Some(cutoff) = self.cutoffs[op] else {
+            return false;
+        };
+        let last_return = self.last_write_returns.get(&value);
+        last_return.is_none_or(|&returned| returned < cutoff)
+    }
 }
 
 /// The returned operations which prove that earlier writes are overwritten. Those that were called
