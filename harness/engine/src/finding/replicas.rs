@@ -137,6 +137,16 @@ impl FinalStates {
         }
     }
 
+    /// The time since the first poll.
+    fn elapsed(&self, now: Nanos) -> Duration {
+        now.since(self.since_first.since)
+    }
+
+    /// When the polling ends, however busy the machine is.
+    fn deadline(&self, limit: Duration) -> Nanos {
+        self.since_first.end(limit)
+    }
+
     /// Lists those of `nodes` that have not answered yet.
     fn unread_nodes(&self, nodes: &BTreeMap<NodeName, Convergence>) -> Vec<NodeName> {
         nodes
@@ -187,73 +197,122 @@ impl Replicas {
         None
     }
 
-    /// Compares the states of `nodes` once faults and updates have stopped.
-    ///
-    /// Replicas that still change may be catching up. So a difference is a violation only if all
-    /// nodes that promise to converge answer, and no state has changed for `limit`. If the wait
-    /// ends before that, the finding has an excuse.
+    /// Checks whether the replicas have converged after all faults and updates have stopped.
+    /// The caller polls this with freshly read `states` for as long as it returns `Pending`.
     pub(super) fn settle(
         &mut self,
         now: Nanos,
         nodes: &BTreeMap<NodeName, Convergence>,
         states: &States,
-        patience: &Patience,
+        clock: &Patience,
         limit: Duration,
     ) -> Settling {
-        let new_wait = patience.begin(now);
-        let final_states = self.final_states.get_or_insert(FinalStates::new(new_wait));
-        final_states.update(states, new_wait);
-        let latest = &final_states.latest;
-        let elapsed = now.since(final_states.since_first.since);
-        let is_past_deadline = now >= final_states.since_first.end(limit);
+        let read_timeout = self.read_timeout(limit);
+        let cause = self.divergence_cause();
 
-        // Nothing is compared until every node has answered once.
-        let unread = final_states.unread_nodes(nodes);
+        // Remember each node's latest state, because not every node answers every poll.
+        let timer = clock.begin(now);
+        let seen = self.final_states.get_or_insert(FinalStates::new(timer));
+        seen.update(states, timer);
+        let elapsed = seen.elapsed(now);
+        let is_past_deadline = now >= seen.deadline(limit);
+
+        // Compare nothing until every node has answered once.
+        let unread = seen.unread_nodes(nodes);
         if !unread.is_empty() {
-            let timeout = if self.is_repeat {
-                limit
-            } else {
-                limit.min(ANSWER_TIME)
-            };
-            if is_past_deadline || patience.waited(final_states.since_first, now) >= timeout {
+            if is_past_deadline || clock.waited(seen.since_first, now) >= read_timeout {
                 return Settling::Failed(unread_finding(now, unread, self.are_statuses));
             }
             return Settling::Pending(elapsed);
         }
 
-        // The nodes that promise to converge must all be equal. The others need only equal those at
-        // the same position.
-        let mut converging = latest.clone();
-        converging.retain(|node, _| nodes.get(node) == Some(&Convergence::Eventually));
-        let converging_differ = group_by_content(&converging).len() > 1;
-        if !converging_differ
-            && at_equal_positions(latest).all(|(node, other)| latest[node] == latest[other])
-        {
-            let has_compared_any =
-                converging.len() > 1 || at_equal_positions(latest).next().is_some();
-            self.equal_after = has_compared_any.then_some(elapsed);
+        let comparison = StateComparison::new(&seen.latest, nodes);
+        if comparison.has_converged() {
+            self.equal_after = comparison.has_compared_any().then_some(elapsed);
             return Settling::Equal;
         }
 
-        // A node that has stopped answering may have caught up since its last answer.
-        let all_still_answer = converging.keys().all(|node| states.contains_key(node));
-        let has_stopped_changing = patience.waited(final_states.since_change, now) >= limit;
-        if converging_differ && all_still_answer && has_stopped_changing {
-            let when = format!("{} after the last change", span::format(limit));
-            let finding = divergence_finding(now, &converging, &when);
-            let cause = if self.are_statuses {
-                "status"
-            } else {
-                "no convergence"
-            };
-            return Settling::Failed(finding.because(cause));
+        // A replica that still changes may be catching up, so only a lasting difference is a bug.
+        let has_stopped_changing = clock.waited(seen.since_change, now) >= limit;
+        if has_stopped_changing && comparison.is_difference_confirmed_by(states) {
+            Settling::Failed(comparison.lasting_difference(now, limit).because(cause))
+        } else if is_past_deadline {
+            Settling::Failed(comparison.inconclusive_difference(now))
+        } else {
+            Settling::Pending(elapsed)
         }
+    }
 
-        if !is_past_deadline {
-            return Settling::Pending(elapsed);
+    /// How much of `limit` a node gets for its first answer.
+    fn read_timeout(&self, limit: Duration) -> Duration {
+        if self.is_repeat {
+            limit
+        } else {
+            limit.min(ANSWER_TIME)
         }
-        let finding = divergence_finding(now, latest, "at the end of the run");
-        Settling::Failed(finding.with_excuse(Excuse::Restless))
+    }
+
+    /// The cause that the finding for a lasting difference names.
+    fn divergence_cause(&self) -> &'static str {
+        if self.are_statuses {
+            "status"
+        } else {
+            "no convergence"
+        }
+    }
+}
+
+/// One comparison of the replicas' latest states.
+struct StateComparison<'a> {
+    all: &'a States,
+    /// The states of the nodes that promise to converge.
+    converging: States,
+    converging_differ: bool,
+}
+
+impl<'a> StateComparison<'a> {
+    fn new(all: &'a States, promises: &BTreeMap<NodeName, Convergence>) -> Self {
+        let mut converging = all.clone();
+        converging.retain(|node, _| promises.get(node) == Some(&Convergence::Eventually));
+        let converging_differ = group_by_content(&converging).len() > 1;
+        StateComparison {
+            all,
+            converging,
+            converging_differ,
+        }
+    }
+
+    /// Whether the nodes that promise to converge are all equal. The others need only equal those
+    /// at the same position.
+    fn has_converged(&self) -> bool {
+        !self.converging_differ
+            && at_equal_positions(self.all).all(|(node, other)| self.all[node] == self.all[other])
+    }
+
+    /// Whether any two nodes had to be equal.
+    fn has_compared_any(&self) -> bool {
+        self.converging.len() > 1 || at_equal_positions(self.all).next().is_some()
+    }
+
+    /// Whether the nodes that promise to converge differ, and are all among the fresh `answers`. A
+    /// node that has stopped answering may have caught up since.
+    fn is_difference_confirmed_by(&self, answers: &States) -> bool {
+        self.converging_differ
+            && self
+                .converging
+                .keys()
+                .all(|node| answers.contains_key(node))
+    }
+
+    /// Builds the violation for replicas that differ, and have not changed for `limit`.
+    fn lasting_difference(&self, now: Nanos, limit: Duration) -> Finding {
+        let when = format!("{} after the last change", span::format(limit));
+        divergence_finding(now, &self.converging, &when)
+    }
+
+    /// Builds the excused finding for replicas that might still have converged.
+    fn inconclusive_difference(&self, now: Nanos) -> Finding {
+        divergence_finding(now, self.all, "at the end of the run").with_excuse(Excuse::Restless)
     }
 }
 

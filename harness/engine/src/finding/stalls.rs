@@ -90,31 +90,30 @@ impl Service {
         node_count: usize,
     ) -> Option<Excuse> {
         let is_no_node_answering = silence.unanswering.len() == node_count;
+        let is_answering = !silence.unanswering.contains(node);
+
         if let Some(excuse) = self.lab_excuse(is_no_node_answering) {
-            return Some(excuse);
+            Some(excuse)
+        } else if !faults.damaged.is_empty() {
+            Some(Excuse::AfterDamage)
+        } else if unhealed_fault_explains(silence, faults) {
+            Some(Excuse::Unhealed)
+        } else if is_answering && !self.has_served_before(silence, node_count) {
+            // A node that answers but takes no update may be a replica that never does.
+            Some(Excuse::NeverServed)
+        } else {
+            None
         }
-        if !faults.damaged.is_empty() {
-            return Some(Excuse::AfterDamage);
-        }
+    }
 
-        // An unhealed kill or pause of a silent node is no excuse: its heal fails because the node
-        // does not come back, which is the stall.
-        for action in faults.in_effect() {
-            if !kills_or_pauses_any(action, &silence.nodes) {
-                return Some(Excuse::Unhealed);
-            }
-        }
-
-        // A node that answers but takes no update may be a replica that never does.
-        let has_served_before = if silence.nodes.len() == node_count {
+    /// Whether the run has seen the service that is missing now: that of any node if all are
+    /// silent, and otherwise that of every node.
+    fn has_served_before(&self, silence: &Silence, node_count: usize) -> bool {
+        if silence.nodes.len() == node_count {
             self.has_any_served
         } else {
             self.have_all_served
-        };
-        if !has_served_before && !silence.unanswering.contains(node) {
-            return Some(Excuse::NeverServed);
         }
-        None
     }
 
     /// The reason why the lab may have caused a silence: a node has no process, or no node of an
@@ -147,6 +146,14 @@ impl Service {
             None => format!("no update through {node} ended"),
         }
     }
+}
+
+/// Whether a fault that is still in effect may cause the silence. A kill or pause of a silent node
+/// does not count: its heal fails because the node does not come back, which is the stall.
+fn unhealed_fault_explains(silence: &Silence, faults: &Faults) -> bool {
+    faults
+        .in_effect()
+        .any(|action| !kills_or_pauses_any(action, &silence.nodes))
 }
 
 /// Whether the action stops one of `nodes`. A restart on an unwritable disk does not count.

@@ -177,20 +177,20 @@ impl Draft {
             .is_some_and(|(own, others)| own != others)
     }
 
-    /// Merges two drafts field by field, and prefers the values of `over`. This is the part of
-    /// [`overlay`](Self::overlay) that concerns the fields of this struct.
+    /// Merges two partial configurations field by field. Where both set a value, `over` wins.
     pub(super) fn overlay_fields(self, over: Draft) -> Draft {
         let mut settings = self.settings;
         settings.extend(over.settings);
 
-        // Listed injections take precedence over a nemesis, so they would hide that of `over`.
-        let listed = if over.nemesis.is_some() {
-            None
+        // If `over` asks for random faults, drop our fixed list of faults, which would hide them.
+        let asks_for_random_faults = over.nemesis.is_some();
+        let injections = if asks_for_random_faults {
+            over.injections
         } else {
-            self.injections
+            over.injections.or(self.injections)
         };
 
-        // A mode belongs to its target.
+        // If `over` names a target system, drop our mode, which that system may not have.
         let mode = if over.target.is_some() {
             over.mode
         } else {
@@ -223,7 +223,7 @@ impl Draft {
                 (below, above) => above.or(below),
             },
             nemesis: over.nemesis.or(self.nemesis),
-            injections: over.injections.or(listed),
+            injections,
             script: over.script.or(self.script),
             system: over.system.or(self.system),
             external: over.external.or(self.external),

@@ -14,6 +14,10 @@ use crate::nemesis::{self, NemesisParams};
 use crate::units::span;
 use crate::workload::{WorkloadKind, WorkloadParams};
 
+const DEFAULT_NODES: u32 = 5;
+const DEFAULT_CLIENTS: u32 = 10;
+/// In operations per second, over all clients.
+const DEFAULT_RATE: u32 = 200;
 /// The weight of each fault in `[system.faults]`. Its user has written it for this system, so it
 /// comes more often than any built-in kind.
 const DECLARED_WEIGHT: u32 = 6;
@@ -26,82 +30,97 @@ impl Scenario {
         self.check_readable()?;
         let mut target = target.clone();
         self.add_own_test(&mut target);
-        let target = &target;
 
-        // The draft's values come first, then those of the target's profile, then the defaults.
-        let draft = &self.draft;
-        let (name, mode) = target_and_mode(draft, target)?;
-        let profile = profile(draft, mode.as_deref(), target)?;
-        let seed = draft.seed.ok_or(PlanError::NoSeed)?;
-        let plan = Plan {
-            version: VERSION,
-            seed,
-            target: name,
-            mode,
-            lab: lab(draft, target)?,
-            nodes: draft
-                .nodes
-                .or(profile.nodes)
-                .or(listed_nodes(&self))
-                .unwrap_or(5),
-            clients: draft.clients.or(profile.clients).unwrap_or(10),
-            clients_at: clients_at(&self, &profile, target)?,
-            rate: draft.rate.or(profile.rate).unwrap_or(200),
-            warm_up: draft.warm_up.unwrap_or(Duration::from_secs(2)),
-            time: draft.time.unwrap_or(Duration::from_secs(30)),
-            recovery: draft
-                .recovery
-                .or(profile.recovery)
-                .unwrap_or(Duration::from_secs(15)),
-            final_reads: draft.final_reads.unwrap_or(Duration::from_secs(10)),
-            call_timeout: draft.call_timeout.unwrap_or(Duration::from_secs(1)),
-            verify_timeout: draft.verify_timeout.unwrap_or(Duration::from_secs(5)),
-            start_wait: draft.start_wait.unwrap_or(Duration::from_secs(1)),
-            settings: settings(&self, &profile, target)?,
-            workload: workload(draft, &profile, target)?,
-            bug: draft.bug.clone(),
-            program: draft.program.clone(),
-            site_delays: draft.site_delays,
-            system: None,
-            external: draft.external.clone(),
-            injections: Vec::new(),
-            script: draft.script.clone(),
-        };
+        let (name, mode) = target_and_mode(&self.draft, &target)?;
+        let profile = profile(&self.draft, mode.as_deref(), &target)?;
+        let plan = self.plan_with_defaults(name, mode, &profile, &target)?;
 
         // Every stored plan names its version, so a draft without one is new.
-        let mut spec = self
-            .spec_with(plan)?
-            .fit_virtual_lab(draft.version.is_none());
+        let is_new = self.draft.version.is_none();
+        let mut spec = self.spec_with(plan)?.fit_virtual_lab(is_new);
         spec.validate()?;
         spec.check_own()?;
         spec.check_own_test(target.leaderless)?;
 
-        spec.plan.injections = match draft.injections.clone() {
+        self.schedule_faults(&mut spec, &profile, &target)?;
+        self.check_scheduled_plan(&spec, &target)?;
+        Ok(spec)
+    }
+
+    /// Builds a test plan from the user's configuration. A value that the user left out comes from
+    /// the `profile` of the system under test, or else from a built-in default.
+    fn plan_with_defaults(
+        &self,
+        target_name: String,
+        mode: Option<String>,
+        profile: &RunProfile,
+        target: &TargetInfo,
+    ) -> Result<Plan, PlanError> {
+        let config = &self.draft;
+        let node_count = config.nodes.or(profile.nodes).or(listed_nodes(self));
+        let recovery = config.recovery.or(profile.recovery);
+
+        Ok(Plan {
+            version: VERSION,
+            seed: config.seed.ok_or(PlanError::NoSeed)?,
+            target: target_name,
+            mode,
+            lab: lab(config, target)?,
+            nodes: node_count.unwrap_or(DEFAULT_NODES),
+            clients: config
+                .clients
+                .or(profile.clients)
+                .unwrap_or(DEFAULT_CLIENTS),
+            clients_at: clients_at(self, profile, target)?,
+            rate: config.rate.or(profile.rate).unwrap_or(DEFAULT_RATE),
+            warm_up: config.warm_up.unwrap_or(Duration::from_secs(2)),
+            time: config.time.unwrap_or(Duration::from_secs(30)),
+            recovery: recovery.unwrap_or(Duration::from_secs(15)),
+            final_reads: config.final_reads.unwrap_or(Duration::from_secs(10)),
+            call_timeout: config.call_timeout.unwrap_or(Duration::from_secs(1)),
+            verify_timeout: config.verify_timeout.unwrap_or(Duration::from_secs(5)),
+            start_wait: config.start_wait.unwrap_or(Duration::from_secs(1)),
+            settings: settings(self, profile, target)?,
+            workload: workload(config, profile, target)?,
+            bug: config.bug.clone(),
+            program: config.program.clone(),
+            site_delays: config.site_delays,
+            external: config.external.clone(),
+            script: config.script.clone(),
+
+            // The caller fills these in.
+            system: None,
+            injections: Vec::new(),
+        })
+    }
+
+    /// Adds to `spec` the faults that the user has listed, or else a random schedule.
+    fn schedule_faults(
+        &self,
+        spec: &mut RunSpec,
+        profile: &RunProfile,
+        target: &TargetInfo,
+    ) -> Result<(), PlanError> {
+        let chosen = self.draft.nemesis.as_ref();
+        spec.plan.injections = match self.draft.injections.clone() {
             Some(listed) => numbered(listed),
-            None => spec.draw(
-                draft.nemesis.as_ref(),
-                &self.chosen_faults,
-                &profile.nemesis,
-                target,
-            )?,
+            None => spec.draw(chosen, &self.chosen_faults, &profile.nemesis, target)?,
         };
         spec.check_tempo(target.leaderless)?;
         spec.check_updates_until()?;
 
         // Faults follow the measured failover only if the user has not chosen their lengths.
-        let has_lengths = draft.injections.is_some()
-            || draft
-                .nemesis
-                .as_ref()
-                .is_some_and(|nemesis| nemesis.duration.is_some() || !nemesis.durations.is_empty());
-        if !has_lengths {
+        if !sets_fault_durations(&self.draft) {
             spec.measure_tempo();
         }
+        Ok(())
+    }
 
-        // The first validation did not see the injections.
+    /// Validates a plan again now that it has its faults, and checks that the target supports them.
+    fn check_scheduled_plan(&self, spec: &RunSpec, target: &TargetInfo) -> Result<(), PlanError> {
         spec.validate()?;
         // A stored plan names both its version and `start_wait`, and a scenario hardly ever does.
-        let is_stored_plan = draft.version.is_some() && draft.start_wait.is_some();
+        let is_stored_plan = self.draft.version.is_some() && self.draft.start_wait.is_some();
         if !is_stored_plan {
             spec.check_unstored()?;
         }
@@ -110,73 +129,43 @@ impl Scenario {
             spec.supports(target, kind)?;
             large_enough(kind, spec.nodes)?;
         }
-        Ok(spec)
+        Ok(())
     }
 }
 
+/// Whether the user has chosen how long faults last.
+fn sets_fault_durations(draft: &Draft) -> bool {
+    let nemesis = draft.nemesis.as_ref();
+    draft.injections.is_some()
+        || nemesis
+            .is_some_and(|nemesis| nemesis.duration.is_some() || !nemesis.durations.is_empty())
+}
+
 impl RunSpec {
-    /// Draws the schedule of faults from the `profile`, overridden by the user's `chosen` nemesis.
-    /// A kind that the user names must be possible; an impossible one of the profile is left out.
+    /// Generates the random schedule of faults (crashes, partitions and so on) for one test run.
     fn draw(
         &self,
-        chosen: Option<&NemesisDraft>,
-        commands: &[String],
-        profile: &NemesisDraft,
+        user_settings: Option<&NemesisDraft>,
+        custom_fault_names: &[String],
+        default_settings: &NemesisDraft,
         target: &TargetInfo,
     ) -> Result<Vec<PlannedInjection>, PlanError> {
-        let mut requested_kinds: BTreeSet<FaultKind> = BTreeSet::new();
-        if let Some(chosen) = chosen {
-            for kind in chosen.kinds.iter().flatten() {
-                large_enough(*kind, self.nodes)?;
-                requested_kinds.insert(*kind);
-            }
-            requested_kinds.extend(chosen.weights.keys());
-        }
-        for kind in &requested_kinds {
-            self.supports(target, *kind)?;
-        }
+        // Fail if the user asks for an impossible fault. Impossible defaults are merely left out.
+        let requested_kinds = self.validate_requested_kinds(user_settings, target)?;
 
-        let draft = match chosen {
-            Some(chosen) => profile.overlay(chosen),
-            None => profile.clone(),
+        let settings = match user_settings {
+            Some(overrides) => default_settings.overlay(overrides),
+            None => default_settings.clone(),
         };
-        let mut params = self.nemesis(&draft, commands, target)?;
-        // Faults that a lab gained later come only if named, so that seeds keep their schedules.
-        let lab = self.lab_kind().row();
-        params.weights.retain(|kind, _| {
-            requested_kinds.contains(kind) || !lab.named_only.contains(&kind.needs())
-        });
+        let mut params = self.schedule_params(&settings, custom_fault_names, target)?;
+        self.drop_unrequested_opt_in_faults(&mut params, &requested_kinds);
 
-        let mut schedule = nemesis::schedule_up_to(
-            nemesis::INJECTIONS_MAX,
-            self.seed,
-            &params,
-            self.nodes,
-            &self.service_names(),
-            self.time,
-        )
-        .ok_or_else(|| too_many_faults(self.time))?;
-        self.name_nodes_of(&mut schedule);
-
-        // The schedule knows only the names of the user's faults, and not whether they have a heal.
-        let declared = self.declared_faults();
-        for injection in &mut schedule {
-            if let Fault::Command { name, node } = &injection.fault {
-                injection.fault = declared.planned(name.clone(), node.clone());
-                if injection.fault.is_instant() {
-                    injection.duration = Duration::ZERO;
-                }
-            }
-        }
-
-        let speaks_maelstrom = lab.nodes == NodeSource::Stdio;
-        if speaks_maelstrom && !requested_kinds.contains(&FaultKind::LossyLinks) {
-            nemesis::never_twice(&mut schedule);
-        }
+        let mut schedule = self.random_schedule(&params)?;
+        self.resolve_custom_faults(&mut schedule);
+        self.drop_unrequested_message_duplication(&mut schedule, &requested_kinds);
 
         // A run that is meant to have faults must not pass without any.
-        let nothing_offered = draft.kinds.is_none() && target.faults.is_empty();
-        if schedule.is_empty() && !draft.is_none() && !nothing_offered {
+        if schedule.is_empty() && expects_faults(&settings, target) {
             return Err(PlanError::NoFaultFits {
                 time: span::format(self.time),
                 nodes: self.nodes,
@@ -185,14 +174,106 @@ impl RunSpec {
         Ok(schedule)
     }
 
+    /// Returns the kinds of faults that the user has named or weighted. Fails if one is impossible.
+    fn validate_requested_kinds(
+        &self,
+        user_settings: Option<&NemesisDraft>,
+        target: &TargetInfo,
+    ) -> Result<BTreeSet<FaultKind>, PlanError> {
+        let mut requested: BTreeSet<FaultKind> = BTreeSet::new();
+        if let Some(settings) = user_settings {
+            for kind in settings.kinds.iter().flatten() {
+                large_enough(*kind, self.nodes)?;
+                requested.insert(*kind);
+            }
+            requested.extend(settings.weights.keys());
+        }
+        for kind in &requested {
+            self.supports(target, *kind)?;
+        }
+        Ok(requested)
+    }
+
+    /// Drops the faults that a lab gained later, unless named, so that seeds keep their schedules.
+    fn drop_unrequested_opt_in_faults(
+        &self,
+        params: &mut NemesisParams,
+        requested: &BTreeSet<FaultKind>,
+    ) {
+        let lab = self.lab_kind().row();
+        params
+            .weights
+            .retain(|kind, _| requested.contains(kind) || !lab.named_only.contains(&kind.needs()));
+    }
+
+    /// Draws a schedule for the plan's nodes from its seed. Fails if it has too many faults.
+    fn random_schedule(&self, params: &NemesisParams) -> Result<Vec<PlannedInjection>, PlanError> {
+        let mut schedule = nemesis::schedule_up_to(
+            nemesis::INJECTIONS_MAX,
+            self.seed,
+            params,
+            self.nodes,
+            &self.service_names(),
+            self.time,
+        )
+        .ok_or_else(|| too_many_faults(self.time))?;
+        self.name_nodes_of(&mut schedule);
+        Ok(schedule)
+    }
+
+    /// Makes the user's faults instant if they have no heal. A new schedule knows only their names.
+    fn resolve_custom_faults(&self, schedule: &mut [PlannedInjection]) {
+        let declared = self.declared_faults();
+        for injection in schedule {
+            if let Fault::Command { name, node } = &injection.fault {
+                injection.fault = declared.planned(name.clone(), node.clone());
+                if injection.fault.is_instant() {
+                    injection.duration = Duration::ZERO;
+                }
+            }
+        }
+    }
+
+    /// Keeps Maelstrom nodes from getting a message twice, unless the user asks for lossy links.
+    fn drop_unrequested_message_duplication(
+        &self,
+        schedule: &mut [PlannedInjection],
+        requested: &BTreeSet<FaultKind>,
+    ) {
+        let speaks_maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
+        if speaks_maelstrom && !requested.contains(&FaultKind::LossyLinks) {
+            nemesis::never_twice(schedule);
+        }
+    }
+
     /// The parameters from which a schedule of faults is drawn: the possible kinds with their
     /// weights, and the draft's durations and gaps or else the defaults.
-    fn nemesis(
+    fn schedule_params(
         &self,
         draft: &NemesisDraft,
         commands: &[String],
         target: &TargetInfo,
     ) -> Result<NemesisParams, PlanError> {
+        let mut params = self.default_schedule_params(draft, target);
+        for (kind, weight) in &mut params.weights {
+            let default_weight = self.declared_weight(*kind).max(*weight);
+            *weight = draft.weights.get(kind).copied().unwrap_or(default_weight);
+        }
+
+        let names_no_kind = draft.kinds.is_none() && draft.weights.is_empty();
+        params.swarm = draft.swarm.unwrap_or(names_no_kind);
+        params.duration = draft.duration.unwrap_or(params.duration);
+        params.gap = draft.gap.unwrap_or(params.gap);
+        params.overlap = draft.overlap.unwrap_or(params.overlap);
+        params.durations.clone_from(&draft.durations);
+        params.commands = self.declared_faults().commands(commands);
+
+        check_percent(params.overlap)?;
+        Ok(params)
+    }
+
+    /// The default parameters for those of the draft's kinds of faults that this run can inject.
+    fn default_schedule_params(&self, draft: &NemesisDraft, target: &TargetInfo) -> NemesisParams {
         let kinds = draft.kinds.as_ref().unwrap_or(&target.faults);
         // Faults that must be asked for by name are not among a target's usual ones, so a weight
         // alone adds them.
@@ -205,31 +286,16 @@ impl RunSpec {
             .chain(added)
             .filter(|kind| !self.keys.left_out.contains(kind))
             .filter(|kind| declared.can_inject(**kind, &self.lab));
-        let mut params = NemesisParams::of(possible.copied());
+        NemesisParams::of(possible.copied())
+    }
 
-        // The user's own faults were written for this system, so they come more often than others.
-        for (kind, weight) in &mut params.weights {
-            let mut declared_weight = 0;
-            for fault in self.keys.own_test.faults.values() {
-                if fault.kind() == *kind {
-                    declared_weight += DECLARED_WEIGHT;
-                }
-            }
-            let usual = declared_weight.max(*weight);
-            *weight = draft.weights.get(kind).copied().unwrap_or(usual);
-        }
-
-        params.duration = draft.duration.unwrap_or(params.duration);
-        params.gap = draft.gap.unwrap_or(params.gap);
-        params.overlap = draft.overlap.unwrap_or(params.overlap);
-        params.swarm = draft
-            .swarm
-            .unwrap_or(draft.kinds.is_none() && draft.weights.is_empty());
-        params.durations.clone_from(&draft.durations);
-        params.commands = declared.commands(commands);
-
-        check_percent(params.overlap)?;
-        Ok(params)
+    /// The total weight of the user's own faults of this kind.
+    fn declared_weight(&self, kind: FaultKind) -> u32 {
+        let faults = self.keys.own_test.faults.values();
+        faults
+            .filter(|fault| fault.kind() == kind)
+            .map(|_| DECLARED_WEIGHT)
+            .sum()
     }
 
     /// Whether the target can be put under a kind of fault in the plan's lab.
@@ -254,6 +320,12 @@ impl RunSpec {
             known_words: possible.iter().map(ToString::to_string).collect(),
         })
     }
+}
+
+/// Whether faults are switched on, and the settings or the target offer any.
+fn expects_faults(settings: &NemesisDraft, target: &TargetInfo) -> bool {
+    let are_any_offered = settings.kinds.is_some() || !target.faults.is_empty();
+    are_any_offered && !settings.is_none()
 }
 
 fn too_many_faults(time: Duration) -> PlanError {
@@ -409,30 +481,37 @@ fn workload(
             usual(target)
         };
     }
-    let workload = merged.resolve();
 
-    own_test::check_declared(workload.name, target)?;
-    let model = workload.name.model();
+    let workload = merged.resolve();
+    check_workload_support(target, workload.name)?;
+    Ok(workload)
+}
+
+/// Checks that the target supports both the workload's model and the workload itself.
+fn check_workload_support(target: &TargetInfo, workload: WorkloadKind) -> Result<(), PlanError> {
+    own_test::check_declared(workload, target)?;
+    let model = workload.model();
     if !target.models.contains(&model) {
         return Err(PlanError::Model {
             target: target.name.clone(),
             model: model.name(),
-            workload: workload.name.name(),
+            workload: workload.name(),
         });
     }
 
-    // A target that lists no workloads supports the ordinary ones of its models.
     let supported = WorkloadKind::all()
-        .filter(|kind| {
-            if target.workloads.is_empty() {
-                target.models.contains(&kind.model()) && !kind.row().must_be_listed
-            } else {
-                target.workloads.contains(kind)
-            }
-        })
+        .filter(|kind| supports_workload(target, *kind))
         .map(|kind| kind.name().to_owned());
-    check_known(target, "workload", workload.name.name(), supported)?;
-    Ok(workload)
+    check_known(target, "workload", workload.name(), supported)
+}
+
+/// Whether the target lists the workload. With no list, it has the ordinary ones of its models.
+fn supports_workload(target: &TargetInfo, kind: WorkloadKind) -> bool {
+    if target.workloads.is_empty() {
+        target.models.contains(&kind.model()) && !kind.row().must_be_listed
+    } else {
+        target.workloads.contains(&kind)
+    }
 }
 
 /// The default workload: the first whose model the target supports, which is `kv` for a map.

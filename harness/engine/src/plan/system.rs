@@ -26,54 +26,8 @@ impl RunSpec {
         if let Some(problem) = self.compose_problem() {
             return Err(PlanError::Own(problem));
         }
-
-        let external = self.lab_kind().row().nodes == NodeSource::Running;
-        let maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
-        let containers = self.keys().compose.is_some();
-        let own = self.target == "own";
-        let starts = self
-            .system
-            .as_ref()
-            .is_some_and(|system| system.start.is_some());
-        let problems = [
-            (
-                own && self.system.is_none(),
-                "target `own` needs [system]: `testimony init` writes one",
-            ),
-            (
-                !own && self.system.is_some(),
-                "[system] describes a system of your own: target = \"own\"",
-            ),
-            (
-                own && !external && !containers && !starts,
-                "the nodes cannot be started without [system.start]",
-            ),
-            (
-                external && starts,
-                "the external lab starts no nodes: remove [system.start]",
-            ),
-            (
-                external && self.external.is_none(),
-                "the external lab needs [external] with its nodes",
-            ),
-            (
-                !external && self.external.is_some(),
-                "[external] is for lab = \"external\"",
-            ),
-            (
-                maelstrom && self.program.is_none(),
-                "name the program that the nodes run: `testimony run --lab maelstrom -- \
-                 ./node.py`",
-            ),
-            (
-                !maelstrom && self.program.is_some(),
-                "a program after `--` is for --lab maelstrom",
-            ),
-        ];
-        for (applies, problem) in problems {
-            if applies {
-                return Err(PlanError::Own(problem.to_owned()));
-            }
+        if let Some(problem) = self.system_table_problem().or(self.node_source_problem()) {
+            return Err(PlanError::Own(problem.to_owned()));
         }
 
         self.check_description()?;
@@ -81,6 +35,44 @@ impl RunSpec {
         self.check_excuses()?;
         self.check_variables()?;
         self.check_external_nodes()
+    }
+
+    /// Returns an error message if `[system]` or `[system.start]` is missing or out of place.
+    fn system_table_problem(&self) -> Option<&'static str> {
+        let is_own_target = self.target == "own";
+        let is_external = self.lab_kind().row().nodes == NodeSource::Running;
+        let needs_start = is_own_target && !is_external && self.keys().compose.is_none();
+        let system = self.system.as_ref();
+        let has_start = system.is_some_and(|system| system.start.is_some());
+
+        if is_own_target && system.is_none() {
+            Some("target `own` needs [system]: `testimony init` writes one")
+        } else if !is_own_target && system.is_some() {
+            Some("[system] describes a system of your own: target = \"own\"")
+        } else if needs_start && !has_start {
+            Some("the nodes cannot be started without [system.start]")
+        } else if is_external && has_start {
+            Some("the external lab starts no nodes: remove [system.start]")
+        } else {
+            None
+        }
+    }
+
+    /// Returns an error message if `[external]` or the nodes' program is missing or out of place.
+    fn node_source_problem(&self) -> Option<&'static str> {
+        let source = self.lab_kind().row().nodes;
+        let problem = if source == NodeSource::Running && self.external.is_none() {
+            "the external lab needs [external] with its nodes"
+        } else if source != NodeSource::Running && self.external.is_some() {
+            "[external] is for lab = \"external\""
+        } else if source == NodeSource::Stdio && self.program.is_none() {
+            "name the program that the nodes run: `testimony run --lab maelstrom -- ./node.py`"
+        } else if source != NodeSource::Stdio && self.program.is_some() {
+            "a program after `--` is for --lab maelstrom"
+        } else {
+            return None;
+        };
+        Some(problem)
     }
 
     /// Refuses an excuse for wrong answers if the rest of the history could not be judged. A hunt
@@ -110,13 +102,7 @@ impl RunSpec {
         if let Some(problem) = system.problem(&self.node_names(), self.keys().compose.is_some()) {
             return Err(PlanError::Own(problem));
         }
-
-        let has_tcp_node = self
-            .external
-            .iter()
-            .flat_map(|external| external.nodes.values())
-            .any(|endpoint| endpoint.scheme() == "tcp");
-        if system.uses_http() && has_tcp_node {
+        if system.uses_http() && self.has_external_tcp_node() {
             let problem = "HTTP requests need http:// or https:// in [external.nodes]";
             return Err(PlanError::Own(problem.to_owned()));
         }
@@ -126,8 +112,20 @@ impl RunSpec {
         if system.client.is_some() || self.keys().own_test.workload.is_some() {
             return Ok(());
         }
+        self.check_http_suffices(&system.http)
+    }
 
-        if system.http.is_empty() {
+    /// Whether `[external.nodes]` has a `tcp://` address.
+    fn has_external_tcp_node(&self) -> bool {
+        self.external
+            .iter()
+            .flat_map(|external| external.nodes.values())
+            .any(|endpoint| endpoint.scheme() == "tcp")
+    }
+
+    /// Checks that the workload can run on the requests of `[system.http]` alone.
+    fn check_http_suffices(&self, requests: &Requests) -> Result<(), PlanError> {
+        if requests.is_empty() {
             return Err(PlanError::Own(
                 "the scenario does not say how to call the system: add [system.http] or \
                  [system.client], or a program in [system.workload]"
@@ -140,7 +138,7 @@ impl RunSpec {
                     .into(),
             ));
         }
-        self.check_requests(&system.http)
+        self.check_requests(requests)
     }
 
     /// Checks that `[system.http]` describes every operation that the workload calls.

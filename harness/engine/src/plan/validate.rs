@@ -173,20 +173,23 @@ fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
 
     // Without the operation that shows the state, such as a read, a lost update goes unnoticed.
     let observer = workload.name.watch();
-    let observer_weight = weight_in(workload, &observer);
-    if observer_weight == 0 {
+    if weight_in(workload, &observer) == 0 {
         return Err(PlanError::Size {
             field: watched_field(&observer),
             value: "0".into(),
             problem: unwatched(&observer),
         });
     }
+    check_mix_has_updates(workload, &observer)
+}
 
-    let update_weight = workload.mix.total() - observer_weight - u64::from(workload.mix.contains);
+/// Checks that the mix changes the state which the operation `observer` shows.
+fn check_mix_has_updates(workload: &WorkloadParams, observer: &Function) -> Result<(), PlanError> {
+    let observing_weight = weight_in(workload, observer) + u64::from(workload.mix.contains);
+    let update_weight = workload.mix.total() - observing_weight;
     if update_weight == 0 {
-        // A workload with a single operation, such as unique ids or echo, needs no update in its
-        // mix.
-        if allowed.len() == 1 {
+        // A workload with a single operation, such as unique ids or echo, needs no update.
+        if workload.name.row().weighted.len() == 1 {
             return Ok(());
         }
         return Err(PlanError::Size {
@@ -230,6 +233,7 @@ fn unwatched(watch: &Function) -> &'static str {
     }
 }
 
+/// Checks that a fault names distinct nodes, and has valid parameters.
 fn check_fault(fault: &Fault) -> Result<(), &'static str> {
     let named: Vec<&Selector> = fault.selectors();
     if named.is_empty() {
@@ -239,7 +243,12 @@ fn check_fault(fault: &Fault) -> Result<(), &'static str> {
     if distinct.len() < named.len() {
         return Err("names a node twice");
     }
+    check_fault_parameters(fault)
+}
 
+/// Rejects a fault whose parameters make no sense, such as a network partition with only one side.
+/// The error message completes a sentence about the fault.
+fn check_fault_parameters(fault: &Fault) -> Result<(), &'static str> {
     match fault {
         Fault::Partition { groups }
             if groups.iter().filter(|group| !group.is_empty()).count() < 2 =>

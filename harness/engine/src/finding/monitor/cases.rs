@@ -1,6 +1,7 @@
 //! Tells the monitor the events of each case in `cases.txt`, and compares its findings.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::cluster::node::{Link, NodeName};
@@ -33,42 +34,14 @@ fn monitor(lines: &[(&str, &str)]) -> Monitor {
     Monitor::new(nodes(), rules, required).with_faults(DeclaredFaults::new(&test, None))
 }
 
-/// Tells the monitor of one event of `cases.txt`, such as `isolate 1 n2` or `n1 exits 1`. A fault
-/// has the form `VERB NUMBER ARGUMENT`. With `ask` it is requested but not verified, and with
-/// `lose` it is never healed.
+/// Tells the monitor of one event of `cases.txt`, such as `isolate 1 n2` or `n1 exits 1`.
 fn apply_event(monitor: &mut Monitor, second: u64, event: &str) {
     let now = Nanos::from_secs(second);
-    let (verb, rest) = event.split_once(' ').unwrap_or((event, ""));
-    let (number, argument) = rest.split_once(' ').unwrap_or((rest, ""));
-    let mut inject = |action: Action| {
-        let injection = number.parse().unwrap();
-        let kind = match action {
-            Action::Kill { .. } => FaultKind::KillOne,
-            _ => FaultKind::Halves,
-        };
-        monitor.excusing(now, injection, kind);
-        monitor.injecting(now, injection, &action);
-        if verb != "ask" {
-            monitor.injected(now, injection);
-        }
-        if verb == "lose" {
-            monitor.never_heals(injection);
-        }
-    };
+    let (verb, rest) = split_first_word(event);
     match verb {
-        "ask" | "inject" => inject(serde_json::from_str(argument).unwrap()),
-        "lose" => inject(Action::Kill {
-            nodes: [NodeName::new(argument)].into(),
-        }),
-        "isolate" => {
-            let link = |other: &NodeName| Link::new(&NodeName::new(argument), other);
-            let others = nodes()
-                .into_iter()
-                .filter(|other| other.as_str() != argument);
-            let links = others.map(|other| link(&other)).collect();
-            inject(Action::Cut { links });
-        }
+        "ask" | "inject" | "lose" | "isolate" => inject_fault(monitor, now, verb, rest),
         "heal" => {
+            let (number, _) = split_first_word(rest);
             let injection = number.parse().unwrap();
             monitor.healing(now, injection);
             // The heal of a kill that failed does not end while the old process is there.
@@ -79,6 +52,48 @@ fn apply_event(monitor: &mut Monitor, second: u64, event: &str) {
         "interrupt" => monitor.interrupted(now),
         "updates" => fail_updates(monitor, second, rest),
         node => apply_node_event(monitor, now, &NodeName::new(node), rest),
+    }
+}
+
+/// Splits a line into its first word and the rest, which may be empty.
+fn split_first_word(line: &str) -> (&str, &str) {
+    line.split_once(' ').unwrap_or((line, ""))
+}
+
+/// Tells the monitor of a fault of the form `VERB NUMBER ARGUMENT`. With `ask` it is requested but
+/// not verified, and with `lose` it is never healed.
+fn inject_fault(monitor: &mut Monitor, now: Nanos, verb: &str, rest: &str) {
+    let (number, argument) = split_first_word(rest);
+    let action = parse_action(verb, argument);
+    let injection = number.parse().unwrap();
+    let kind = match action {
+        Action::Kill { .. } => FaultKind::KillOne,
+        _ => FaultKind::Halves,
+    };
+
+    monitor.excusing(now, injection, kind);
+    monitor.injecting(now, injection, &action);
+    if verb != "ask" {
+        monitor.injected(now, injection);
+    }
+    if verb == "lose" {
+        monitor.never_heals(injection);
+    }
+}
+
+/// Parses a fault's argument, which is a node's name for `lose` and `isolate`, and otherwise JSON.
+fn parse_action(verb: &str, argument: &str) -> Action {
+    match verb {
+        "lose" => Action::Kill {
+            nodes: [NodeName::new(argument)].into(),
+        },
+        "isolate" => {
+            let isolated = NodeName::new(argument);
+            let others = nodes().into_iter().filter(|other| *other != isolated);
+            let links = others.map(|other| Link::new(&isolated, &other)).collect();
+            Action::Cut { links }
+        }
+        _ => serde_json::from_str(argument).unwrap(),
     }
 }
 
@@ -170,38 +185,50 @@ fn in_brief(findings: &[Finding]) -> String {
     }
 }
 
-#[test]
-fn every_case_gets_its_findings() {
-    let mut wrong = Vec::new();
-    let cases = Vec::from_iter(include_str!("cases.txt").split("\ncase ").skip(1));
-    assert!(cases.len() > 30);
-    for text in cases {
-        let (claim, text) = text.split_once('\n').unwrap();
-        let (events, expected) = text.split_once("=> ").unwrap();
-        let words = |line: &'static str| line.split_once(' ').unwrap_or((line, ""));
-        let lines = Vec::from_iter(events.lines().map(words));
-        let mut monitor = monitor(&lines);
-        let timed = lines.iter();
-        let timed = timed.filter_map(|(second, event)| Some((second.parse().ok()?, *event)));
-        let (early, late): (Vec<(u64, &str)>, Vec<_>) = timed.partition(|(second, _)| *second == 0);
-        for (second, event) in early {
-            apply_event(&mut monitor, second, event);
-        }
-        monitor.in_real_time(SECOND);
-        if !lines.contains(&("fresh", "")) {
-            for node in nodes() {
-                monitor.served(Nanos::from_secs(1), &node);
-            }
-        }
-        for (second, event) in late {
-            apply_event(&mut monitor, second, event);
-        }
-        let actual = in_brief(&monitor.findings());
-        if Some(&*actual) != expected.lines().next() {
-            wrong.push(format!("{claim}: {actual}"));
+/// Feeds the lines of one case to a new monitor, and returns its findings.
+fn run_case(script: &str) -> Vec<Finding> {
+    let lines = Vec::from_iter(script.lines().map(split_first_word));
+    let mut monitor = monitor(&lines);
+
+    // The events of second 0 happen while the cluster starts.
+    apply_events_in(&mut monitor, &lines, 0..=0);
+    monitor.in_real_time(SECOND);
+    if !lines.contains(&("fresh", "")) {
+        for node in nodes() {
+            monitor.served(Nanos::from_secs(1), &node);
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+
+    apply_events_in(&mut monitor, &lines, 1..=u64::MAX);
+    monitor.findings()
+}
+
+/// Applies the lines that begin with a time within `seconds`.
+fn apply_events_in(monitor: &mut Monitor, lines: &[(&str, &str)], seconds: RangeInclusive<u64>) {
+    for (first_word, event) in lines {
+        if let Ok(second) = first_word.parse::<u64>()
+            && seconds.contains(&second)
+        {
+            apply_event(monitor, second, event);
+        }
+    }
+}
+
+#[test]
+fn every_case_gets_its_findings() {
+    let cases = Vec::from_iter(include_str!("cases.txt").split("\ncase ").skip(1));
+    assert!(cases.len() > 30);
+
+    let mut failures = Vec::new();
+    for case in cases {
+        let (title, body) = case.split_once('\n').unwrap();
+        let (script, expected) = body.split_once("=> ").unwrap();
+        let actual = in_brief(&run_case(script));
+        if Some(actual.as_str()) != expected.lines().next() {
+            failures.push(format!("{title}: {actual}"));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]

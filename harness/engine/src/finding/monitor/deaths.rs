@@ -35,24 +35,16 @@ impl Monitor {
         shortage: Shortage,
     ) -> bool {
         let log_tail = self.tails.remove(node).unwrap_or_default();
-        let ended = Ended {
-            time: now,
-            node: node.clone(),
-            exit,
-            lines: Vec::new(),
-            excuse: None,
-            occasion: None,
-        };
-        let ended = self.with_log_and_excuse(ended, &log_tail, shortage);
+        let record = self.with_log_and_excuse(exit_record(now, node, exit), &log_tail, shortage);
 
         // After an expected exit the node is restarted, unless its data is damaged.
-        let is_expected = ended.is_expected();
+        let is_expected = record.is_expected();
         if is_expected && !self.faults.damaged.contains(node) {
             let delay = self.restart_delay(now, node);
             self.restarts.insert(node.clone(), now + delay);
         }
 
-        self.ended.push(ended);
+        self.ended.push(record);
         self.forget_process(node);
         self.await_return(now, node);
         is_expected
@@ -83,28 +75,22 @@ impl Monitor {
         exit: Exit,
         shortage: Shortage,
     ) {
-        // A node that was asked to end may do so with any code.
-        let was_asked = matches!(occasion, Occasion::GracefulStop | Occasion::EndOfRun);
-        if was_asked && matches!(exit.sign(), Sign::Exit | Sign::Killed) {
+        // A node that was asked to stop may do so with any code.
+        let was_asked_to_stop = matches!(occasion, Occasion::GracefulStop | Occasion::EndOfRun);
+        if was_asked_to_stop && matches!(exit.sign(), Sign::Exit | Sign::Killed) {
             return;
         }
 
+        // Keep the log during the run, because the node's next process may be writing to it.
         if occasion == Occasion::EndOfRun {
             self.tails.remove(node);
         }
-        // During the run the log stays, because the node's next process may be writing to it
-        // already.
-        let tail = self.tails.get(node).cloned().unwrap_or_default();
-        let ended = Ended {
-            time: now,
-            node: node.clone(),
-            exit: Some(exit),
-            lines: Vec::new(),
-            excuse: None,
-            occasion: Some(occasion),
-        };
-        let ended = self.with_log_and_excuse(ended, &tail, shortage);
-        self.ended.push(ended);
+        let log_tail = self.tails.get(node).cloned().unwrap_or_default();
+
+        let mut record = exit_record(now, node, Some(exit));
+        record.occasion = Some(occasion);
+        let record = self.with_log_and_excuse(record, &log_tail, shortage);
+        self.ended.push(record);
     }
 
     /// Adds to an exit the node's last lines, and its excuse if it has one.
@@ -188,5 +174,17 @@ impl Monitor {
         };
         let due = self.restarts.extract_if(.., is_due);
         due.map(|(node, _)| node).collect()
+    }
+}
+
+/// Creates the record of a node's exit, without its log or its circumstances.
+fn exit_record(time: Nanos, node: &NodeName, exit: Option<Exit>) -> Ended {
+    Ended {
+        time,
+        node: node.clone(),
+        exit,
+        lines: Vec::new(),
+        excuse: None,
+        occasion: None,
     }
 }

@@ -15,6 +15,9 @@ use crate::units::span;
 
 /// The lab tells the user when it has waited this long for the replicas.
 const NOTICE_AFTER: Duration = Duration::from_secs(5);
+/// The longest pause between two checks on silent nodes. The lab's next report may show that a node
+/// is gone, or the user may interrupt.
+const RECOVERY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The end of a run counts as starved if it has lost more than `1 / STARVED_PARTS` of its time.
 const STARVED_PARTS: u32 = 4;
 
@@ -65,8 +68,8 @@ impl Monitor {
         true
     }
 
-    /// Compares the states of the `nodes` that keep a replica, after the final reads. Returns
-    /// whether the comparison is over; until then the lab reads the states again.
+    /// Checks whether the replicas on `nodes` have become equal after the final reads. Returns
+    /// whether the comparison is over; until then the lab reads the `states` again.
     pub fn settle(
         &mut self,
         now: Nanos,
@@ -79,11 +82,21 @@ impl Monitor {
         states.retain(|node, _| nodes.contains_key(node));
 
         self.compare(now, states.clone());
+
         // Waiting is pointless if the run has already failed, or if a fault could not be healed.
         if self.is_decided() || self.faults.has_unhealed() {
             return true;
         }
+        self.poll_convergence(now, &nodes, &states)
+    }
 
+    /// Compares the nodes' latest states and records the result. Returns whether it is final.
+    fn poll_convergence(
+        &mut self,
+        now: Nanos,
+        nodes: &BTreeMap<NodeName, Convergence>,
+        states: &BTreeMap<NodeName, ReplicaState>,
+    ) -> bool {
         let limit = self.limit();
         // The lab compares either the status fields that the nodes must agree on, or their data.
         let (comparison, proof) = match &mut self.statuses {
@@ -92,20 +105,25 @@ impl Monitor {
         };
         comparison.is_repeat = self.rules.recurred.contains(&proof);
 
-        match comparison.settle(now, &nodes, &states, &self.patience, limit) {
+        match comparison.settle(now, nodes, states, &self.patience, limit) {
             Settling::Pending(waited) => {
-                self.members.begin_to_ask();
-                if waited >= NOTICE_AFTER {
-                    let limit = span::format(limit);
-                    let notice = format!("the replicas are not equal yet; they get {limit}");
-                    self.notice.get_or_insert(Notice::new(notice));
-                }
+                self.keep_waiting_for_replicas(waited, limit);
                 return false;
             }
             Settling::Equal => self.saw(proof),
             Settling::Failed(finding) => self.report_divergence(finding),
         }
         true
+    }
+
+    /// Has removed nodes added again so that they can catch up, and tells the user of a long wait.
+    fn keep_waiting_for_replicas(&mut self, waited: Duration, limit: Duration) {
+        self.members.begin_to_ask();
+        if waited >= NOTICE_AFTER {
+            let limit = span::format(limit);
+            let notice = format!("the replicas are not equal yet; they get {limit}");
+            self.notice.get_or_insert(Notice::new(notice));
+        }
     }
 
     /// Records that the comparison of the replicas has failed.
@@ -144,31 +162,41 @@ impl Monitor {
         }
 
         let mut text = "The workload program completed no operation".to_owned();
+        let mut excuse = self.idle_workload_excuse();
         if was_awaited {
             let limit = span::format(self.limit_after_heal());
             text += &format!(" within {limit} of the last heal.");
+            excuse = excuse.or(self.starved_recovery_excuse(now));
         } else {
             text += " after the last heal.";
+            excuse = excuse.or(Some(Excuse::NotAwaited));
         }
-        let finding =
-            Finding::new(FindingKind::Stall, now, Vec::new(), text).showing(Symptom::IdleWorkload);
 
-        // The time in which the machine was starved does not count as waited.
-        let waited = self.patience.waited(self.recovery.unwrap_or_default(), now);
-        let excuse = if !self.rules.stall && self.required.recovery.is_none() {
+        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
+        self.report(finding.showing(Symptom::IdleWorkload).with_any(excuse));
+    }
+
+    /// Looks for a setting or a fault that allows the workload program to make no progress.
+    fn idle_workload_excuse(&self) -> Option<Excuse> {
+        if !self.rules.stall && self.required.recovery.is_none() {
             Some(Excuse::SwitchedOff)
         } else if !self.faults.damaged.is_empty() {
             Some(Excuse::AfterDamage)
         } else if self.is_under_fault() {
             Some(Excuse::Unhealed)
-        } else if !was_awaited {
-            Some(Excuse::NotAwaited)
-        } else if waited < self.limit_after_heal() {
+        } else {
+            None
+        }
+    }
+
+    /// Blames the machine if it was too busy to give the cluster its whole time for recovery.
+    fn starved_recovery_excuse(&self, now: Nanos) -> Option<Excuse> {
+        let waited = self.patience.waited(self.recovery.unwrap_or_default(), now);
+        if waited < self.limit_after_heal() {
             Some(Excuse::Starved)
         } else {
             None
-        };
-        self.report(finding.with_any(excuse));
+        }
     }
 
     /// Records that a check which the run needs in order to pass has succeeded.
@@ -388,60 +416,70 @@ impl Monitor {
         (is_repeat || silence.may_be_overload) && excuse.is_of_a_wait()
     }
 
-    /// Returns how much longer to wait for `nodes` to serve again. Once `limit` is used up, reports
-    /// a crash or a stall and returns `None`. Time in which the machine was overloaded does not
-    /// count, up to a hard deadline.
+    /// Decides whether to keep waiting for unresponsive `nodes` to recover, and reports them if
+    /// they have run out of time. Returns the delay until the next check, or `None` to stop.
     fn wait_or_report_silence(
         &mut self,
         now: Nanos,
         nodes: Vec<NodeName>,
         limit: Duration,
-        mut excuse: Option<Excuse>,
+        excuse: Option<Excuse>,
         silence: &Silence,
     ) -> Option<Duration> {
-        let wait = self.recovery.unwrap_or_default();
+        let panic_report = self.reportable_panic_among(&nodes);
+        let time_left = self.recovery_time_left(now, limit, panic_report.as_ref());
+        let has_time_left = !time_left.is_zero();
 
-        // A silent node that has panicked gets no extra time for an overloaded machine. With a dead
-        // thread it often spins, and so causes that load itself.
-        let crash = if self.rules.crash {
-            self.panics.crash_among(&nodes)
+        // If the user cut the wait short, the nodes might still have recovered, so report nothing.
+        if has_time_left && silence.is_interrupted {
+            return None;
+        }
+
+        // The countdown pauses while the machine is overloaded, so a hard deadline bounds the wait.
+        let hard_deadline = self.recovery.unwrap_or_default().end(limit);
+        if has_time_left && now < hard_deadline {
+            self.tell_user_of_wait(&nodes, limit);
+            return Some(time_left.min(RECOVERY_POLL_INTERVAL));
+        }
+
+        if let Some(panic_report) = panic_report {
+            self.report(panic_report);
+        } else if has_time_left {
+            // The hard deadline came first, so blame the overloaded machine.
+            self.report_silence(now, nodes, limit, Some(Excuse::Starved), silence);
         } else {
-            None
-        };
-        let waited = match crash {
+            self.report_silence(now, nodes, limit, excuse, silence);
+        }
+        None
+    }
+
+    /// Returns the finding for a panic of one of `nodes`, unless the scenario ignores crashes.
+    fn reportable_panic_among(&self, nodes: &[NodeName]) -> Option<Finding> {
+        if !self.rules.crash {
+            return None;
+        }
+        self.panics.crash_among(nodes)
+    }
+
+    /// Returns how much of `limit` is left. Time in which the machine was overloaded counts only
+    /// after a panic, since a node with a dead thread often spins, and so causes that load itself.
+    fn recovery_time_left(&self, now: Nanos, limit: Duration, panic: Option<&Finding>) -> Duration {
+        let wait = self.recovery.unwrap_or_default();
+        let waited = match panic {
             Some(_) => now.since(wait.since),
             None => self.patience.waited(wait, now),
         };
-        let time_left = limit.saturating_sub(waited);
-        let has_time_left = !time_left.is_zero();
-        let hard_deadline = wait.end(limit);
+        limit.saturating_sub(waited)
+    }
 
-        if silence.is_interrupted && has_time_left {
-            return None;
-        }
-        if has_time_left && now < hard_deadline {
-            let notice = format!(
-                "still waiting for {} to serve again; the limit is {}",
-                listed(&nodes),
-                span::format(limit)
-            );
-            self.notice.get_or_insert(Notice::new(notice));
-            // Wait a second at most: the lab's next report may show that a node is gone, or the
-            // user may interrupt.
-            return Some(time_left.min(Duration::from_secs(1)));
-        }
-
-        // The wait is over. If time is still left, the machine was too busy to give it to the
-        // nodes.
-        if let Some(crash) = crash {
-            self.report(crash);
-            return None;
-        }
-        if has_time_left {
-            excuse = Some(Excuse::Starved);
-        }
-        self.report_silence(now, nodes, limit, excuse, silence);
-        None
+    /// Tells the user which nodes the run is waiting for, unless there is a notice already.
+    fn tell_user_of_wait(&mut self, nodes: &[NodeName], limit: Duration) {
+        let notice = format!(
+            "still waiting for {} to serve again; the limit is {}",
+            listed(nodes),
+            span::format(limit)
+        );
+        self.notice.get_or_insert(Notice::new(notice));
     }
 
     /// The reason why the system may not be to blame for this node's silence.

@@ -9,6 +9,7 @@ use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::fault::action::Action;
 use crate::finding::excuses::Excusable;
+use crate::finding::patience::Wait;
 use crate::finding::record::{Finding, FindingKind, Symptom, listed};
 use crate::finding::stalls::lapses::{FaultEffects, Threshold};
 use crate::finding::stalls::outages::{Downtime, FROZEN_FOR};
@@ -47,22 +48,25 @@ impl Monitor {
         self.function_lapses.call_ended(function, ending);
     }
 
-    /// Advances the timers (lapses) that measure how long each node and each function has not
-    /// served. They stand still while a stall is excused or a node has exited, and a run that
-    /// requires progress counts that time as unwatched.
+    /// Advances the monitor's clock to `now`. Stall detection pauses while a stall is excused or a
+    /// node has exited, and a run that requires progress counts that time as unwatched.
     pub(super) fn pass_time(&mut self, now: Nanos) {
         let elapsed = now.since(self.ticked_at);
         self.ticked_at = self.ticked_at.max(now);
 
-        let is_unwatched = self.excuses.cover(Excusable::Stall, now) || !self.exited.is_empty();
-        if is_unwatched && self.required.progress.is_some() && self.recovery.is_none() {
-            let unwatched = &mut self.end.observations.progress_unwatched;
-            *unwatched = *unwatched + elapsed;
+        let is_paused = self.excuses.cover(Excusable::Stall, now) || !self.exited.is_empty();
+        if is_paused {
+            if self.required.progress.is_some() && self.recovery.is_none() {
+                let unwatched = &mut self.end.observations.progress_unwatched;
+                *unwatched = *unwatched + elapsed;
+            }
+        } else if self.watches_lapses() && self.service.has_any_served() {
+            self.advance_lapse_timers(now, elapsed);
         }
-        if is_unwatched || !self.watches_lapses() || !self.service.has_any_served() {
-            return;
-        }
+    }
 
+    /// Advances the timers that measure how long each node and each function has not served.
+    fn advance_lapse_timers(&mut self, now: Nanos, elapsed: Duration) {
         // Mild faults, such as a wrong clock, keep no node from serving.
         let is_calm = self.faults.are_mild();
         // The cluster has settled once it has served after the last fault began or ended.
@@ -143,46 +147,49 @@ impl Monitor {
     /// Reports a stall of a single node: one that has completed no update for the whole time limit
     /// while no fault was in effect. Other nodes may still serve.
     pub(super) fn judge_lapses(&mut self, now: Nanos, status: &ClusterStatus) {
-        let mut silent_nodes = self.suspects();
         let are_faults_over = self.recovery.is_some();
         if self.is_under_fault() || are_faults_over || self.excuses.cover(Excusable::Stall, now) {
-            silent_nodes.clear();
+            self.lapse_waits.clear();
+            return;
         }
+
+        // Keep one timer for each node, for as long as it stays silent.
+        let silent_nodes = self.suspects();
         self.lapse_waits
             .retain(|node, _| silent_nodes.contains(node));
-
-        let limit = self.limit();
         for node in silent_nodes {
-            // Time in which the machine is overloaded does not count as waited, up to a hard
-            // deadline. If only that deadline is reached, the node is excused.
-            let wait = *self
-                .lapse_waits
-                .entry(node.clone())
-                .or_insert(self.patience.begin(now));
-            let has_failed_for_limit = self.patience.waited(wait, now) >= limit
-                && self.lapses.failed_updates(&node) >= ATTEMPTS_MIN;
-            // The silence of the whole cluster has a finding of its own.
-            let has_stalled_alone = has_failed_for_limit && self.long_outage(now).is_none();
-            let is_past_deadline = now >= wait.end(limit);
-            let is_wait_over = has_stalled_alone || is_past_deadline;
-            if !is_wait_over || self.is_decided() {
-                continue;
-            }
-
-            let text = format!(
-                "No fault was in effect from {} on, but {node} completed no update within {}.",
-                wait.since,
-                span::format(limit)
-            );
-            let is_no_node_answering = status.nodes.values().all(|node| !node.alive);
-            let excuse = if has_failed_for_limit {
-                self.service.lab_excuse(is_no_node_answering)
-            } else {
-                Some(Excuse::Starved)
-            };
-            let finding = Finding::new(FindingKind::Stall, now, vec![node], text);
-            self.report(finding.showing(Symptom::Outage).with_any(excuse));
+            let new_wait = self.patience.begin(now);
+            let wait = *self.lapse_waits.entry(node.clone()).or_insert(new_wait);
+            self.report_node_if_overdue(now, node, wait, status);
         }
+    }
+
+    /// Reports a silent node once the `wait` for it is over. Time in which the machine is
+    /// overloaded does not count, up to a hard deadline. That deadline alone accuses no node.
+    fn report_node_if_overdue(
+        &mut self,
+        now: Nanos,
+        node: NodeName,
+        wait: Wait,
+        status: &ClusterStatus,
+    ) {
+        let limit = self.limit();
+        let has_stalled = self.patience.waited(wait, now) >= limit
+            && self.lapses.failed_updates(&node) >= ATTEMPTS_MIN;
+        // The silence of the whole cluster has a finding of its own.
+        let has_stalled_alone = has_stalled && self.long_outage(now).is_none();
+        let is_wait_over = has_stalled_alone || now >= wait.end(limit);
+        if !is_wait_over || self.is_decided() {
+            return;
+        }
+
+        let excuse = if has_stalled {
+            let is_no_node_answering = status.nodes.values().all(|answer| !answer.alive);
+            self.service.lab_excuse(is_no_node_answering)
+        } else {
+            Some(Excuse::Starved)
+        };
+        self.report(stalled_node_finding(now, node, wait.since, limit).with_any(excuse));
     }
 
     /// The symptom of an interrupted run that is waiting for a node. The run may be ended before it
@@ -249,6 +256,15 @@ impl Monitor {
             );
         }
     }
+}
+
+/// Builds the finding for a node that has completed no update within `limit`, from `since` on.
+fn stalled_node_finding(now: Nanos, node: NodeName, since: Nanos, limit: Duration) -> Finding {
+    let text = format!(
+        "No fault was in effect from {since} on, but {node} completed no update within {}.",
+        span::format(limit)
+    );
+    Finding::new(FindingKind::Stall, now, vec![node], text).showing(Symptom::Outage)
 }
 
 /// The service of the cluster as a whole.

@@ -41,14 +41,25 @@ pub fn of_exit(
         return None;
     }
 
-    // Only the exit codes that stand for a finding accuse the system. With any other, the program
-    // itself may have failed.
-    let is_listed = program
-        .finding_codes()
+    let mut finding = classify_failure(kind, program, time, exit, last_lines);
+    finding.lines = last_lines
         .iter()
-        .any(|code| exit.code == Some(i32::from(*code)));
+        .map(|line| shortened(line, EVIDENCE_MAX))
+        .collect();
+    Some(finding)
+}
+
+/// Decides what a test program's failure means. Only the exit codes that stand for a finding accuse
+/// the system. With any other, the program itself may be at fault.
+fn classify_failure(
+    kind: FindingKind,
+    program: &TestProgram,
+    time: Nanos,
+    exit: Exit,
+    last_lines: &[String],
+) -> Finding {
     let name = kind.name();
-    let mut finding = if is_listed {
+    if has_finding_code(program, exit) {
         let text = format!("The {name} program reported a finding with {exit}.");
         Finding::new(kind, time, Vec::new(), text).because(&cause(exit, last_lines))
     } else if exit.is_of_unstarted_program() {
@@ -61,11 +72,13 @@ pub fn of_exit(
         Finding::new(kind, time, Vec::new(), text)
             .because(&cause(exit, last_lines))
             .with_excuse(Excuse::UnlistedExit)
-    };
+    }
+}
 
-    finding.lines = last_lines
+/// Whether the program exited with one of the codes by which it reports a finding.
+fn has_finding_code(program: &TestProgram, exit: Exit) -> bool {
+    program
+        .finding_codes()
         .iter()
-        .map(|line| shortened(line, EVIDENCE_MAX))
-        .collect();
-    Some(finding)
+        .any(|code| exit.code == Some(i32::from(*code)))
 }

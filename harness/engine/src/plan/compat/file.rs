@@ -95,45 +95,70 @@ fn read<T: DeserializeOwned>(
     move_promise(file.get_mut());
     rename_weights(file.get_mut());
 
-    // A `[system]` that holds only the user's own test describes no system.
-    let mut description: BTreeMap<String, Description> = take(&mut file, &[SYSTEM])?;
-    let own_test = description
-        .get_mut(SYSTEM)
-        .map(Description::take_test)
-        .unwrap_or_default();
-    description
-        .retain(|_, system| own_test == OwnTest::default() || *system != Description::default());
+    // `T` refuses unknown keys, so those for which it has no field are taken out first.
+    let mut extras = take_extra_keys(&mut file)?;
+    let chosen_faults = std::mem::take(&mut extras.chosen_faults);
+    let mut value = T::deserialize(Deserializer::from(file))?;
+
+    let (system, settings) = fields(&mut value);
+    *system = extras.hide_tables(settings);
+    put_chosen(&chosen_faults, settings);
+    Ok(value)
+}
+
+/// Removes from the file all that a plan has no field for, and returns it as a scenario.
+fn take_extra_keys(file: &mut Spanned<DeTable<'_>>) -> Result<Scenario, Error> {
+    let mut system: Option<Description> = take_optional(file, SYSTEM)?;
+    let own_test = split_off_own_test(&mut system);
 
     // The names of the user's faults have to become kinds before the nemesis and triggers are read.
-    let external = match file.get_ref().get(EXTERNAL) {
-        Some(table) => {
-            let table = ValueDeserializer::from(table.clone());
-            Some(External::deserialize(table)?)
-        }
-        None => None,
-    };
+    let external = read_external(file.get_ref())?;
     let declared = DeclaredFaults::new(&own_test, external.as_ref());
     let chosen = rename_faults(file.get_mut(), &declared);
 
-    // `T` refuses unknown keys, so those for which it has no field are taken out first.
-    let mut virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
-    let mut keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
+    let virtual_lab: Option<Virtual> = take_optional(file, VIRTUAL)?;
+    let mut keys: ScenarioKeys = take(file, ScenarioKeys::NAMES)?;
     keys.own_test = own_test;
     for (trigger, names) in keys.triggers.iter_mut().zip(chosen.triggers) {
         trigger.faults.extend(names);
     }
-    let mut value = T::deserialize(Deserializer::from(file))?;
-
-    let (system, settings) = fields(&mut value);
-    let tables = Scenario {
+    Ok(Scenario {
         keys,
-        system: description.remove(SYSTEM),
-        virtual_lab: virtual_lab.remove(VIRTUAL),
+        system,
+        virtual_lab,
+        chosen_faults: chosen.nemesis,
         ..Scenario::default()
+    })
+}
+
+/// Takes the user's own test out of `[system]`. A table that held only that describes no system,
+/// and becomes `None`.
+fn split_off_own_test(system: &mut Option<Description>) -> OwnTest {
+    let Some(description) = system else {
+        return OwnTest::default();
     };
-    *system = tables.hide_tables(settings);
-    put_chosen(&chosen.nemesis, settings);
-    Ok(value)
+    let own_test = description.take_test();
+    if own_test != OwnTest::default() && *description == Description::default() {
+        *system = None;
+    }
+    own_test
+}
+
+/// Reads `[external]`, and leaves it in the file.
+fn read_external(file: &DeTable<'_>) -> Result<Option<External>, Error> {
+    let Some(table) = file.get(EXTERNAL) else {
+        return Ok(None);
+    };
+    External::deserialize(ValueDeserializer::from(table.clone())).map(Some)
+}
+
+/// Removes one top-level key from the file, and reads its value if it was there.
+fn take_optional<T: DeserializeOwned>(
+    file: &mut Spanned<DeTable<'_>>,
+    name: &str,
+) -> Result<Option<T>, Error> {
+    let mut entries: BTreeMap<String, T> = take(file, &[name])?;
+    Ok(entries.remove(name))
 }
 
 /// Removes these top-level keys from the file, and reads them.

@@ -74,43 +74,44 @@ impl Limit {
                 value,
                 range,
                 advice,
-            } => {
-                let count = value(spec)?;
-                if range.contains(&count) {
-                    return None;
-                }
-                Some(Excess {
-                    value: count.to_string(),
-                    advice,
-                })
-            }
+            } => out_of_range(value(spec)?, range, advice),
             Limit::Share(value) => {
-                let share = value(spec)?;
-                if (0.0..=1.0).contains(&share) {
-                    return None;
-                }
-                Some(Excess {
-                    value: share.to_string(),
-                    advice: "give a share from 0 to 1",
-                })
+                out_of_range(value(spec)?, &(0.0..=1.0), "give a share from 0 to 1")
             }
             Limit::PositiveSpan(value) if value(spec)?.is_zero() => Some(Excess {
                 value: "0s".to_owned(),
                 advice: "give a duration above zero, for example 1s",
             }),
-            Limit::Span(value) | Limit::PositiveSpan(value) => {
-                let duration = value(spec)?;
-                if duration <= SPAN_MAX {
-                    return None;
-                }
-                Some(Excess {
-                    value: span::format(duration),
-                    advice: "a duration in a plan is at most one week",
-                })
-            }
+            Limit::Span(value) | Limit::PositiveSpan(value) => too_long(value(spec)?),
             Limit::Other(excess_in) => excess_in(spec),
         }
     }
+}
+
+/// Refuses a number outside `range`.
+fn out_of_range<T: Copy + PartialOrd + ToString>(
+    number: T,
+    range: &RangeInclusive<T>,
+    advice: &'static str,
+) -> Option<Excess> {
+    if range.contains(&number) {
+        return None;
+    }
+    Some(Excess {
+        value: number.to_string(),
+        advice,
+    })
+}
+
+/// Refuses a duration of more than a week.
+fn too_long(duration: Duration) -> Option<Excess> {
+    if duration <= SPAN_MAX {
+        return None;
+    }
+    Some(Excess {
+        value: span::format(duration),
+        advice: "a duration in a plan is at most one week",
+    })
 }
 
 /// Refuses the key `disk` in a lab without power losses, where a run would pass without testing it.

@@ -13,74 +13,114 @@ use crate::plan::{Plan, RunSpec};
 /// that is longer.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// Lists smaller plans for shrinking to try, those most likely to keep the finding first. Each has
-/// a label for what was reduced. `plan` should end soon after its finding.
+/// Lists smaller versions of a failing test plan, those most likely to still fail first. Each has
+/// a label for what was reduced. `plan` should end soon after its failure.
 pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
-    let spec = &RunSpec::of(plan);
-    let count = plan.injections.len();
-    let sizes: Vec<usize> = (0..usize::BITS)
-        .map(|power| 1 << power)
-        .take_while(|size| *size < count)
-        .collect();
+    let spec = RunSpec::of(plan);
+    // Keys and clients can be reduced only if neither a script nor a program dictates the calls.
+    let generates_calls = plan.script.is_none() && spec.workload_program().is_none();
+    let mut candidates = Vec::new();
 
-    // Keep only the last faults: none, then one, two, four, and so on.
-    let mut cuts = vec![("injections", with_only(spec, &|_| false))];
-    for &size in &sizes {
-        let last_faults = with_only(spec, &|index| index + size >= count);
-        cuts.push(("injections", last_faults));
+    // Try the last few faults first, because they cause most failures.
+    for smaller in with_only_last_faults(&spec) {
+        candidates.push(("injections", smaller));
     }
-
-    // Even with all faults kept, the time before the first and after the last may shrink.
-    cuts.push(("time", with_only(spec, &|_| true)));
-
-    let has_clients = spec.workload_program().is_none();
-    if plan.script.is_none() && has_clients {
+    candidates.push(("time", with_idle_time_trimmed(&spec)));
+    if generates_calls {
         let mut one_key = plan.clone();
         one_key.workload.keys = 1;
-        cuts.push(("keys", one_key));
+        candidates.push(("keys", one_key));
     }
 
-    // Leave out each half of the faults, then each quarter, and so on. Early faults go first.
-    for &size in sizes.iter().rev() {
-        for part in 0..count.div_ceil(size) {
-            let other_parts = with_only(spec, &|index| index / size != part);
-            cuts.push(("injections", other_parts));
+    for smaller in without_each_chunk_of_faults(&spec) {
+        candidates.push(("injections", smaller));
+    }
+    if let Some(smaller) = without_last_two_nodes(plan) {
+        candidates.push(("nodes", smaller));
+    }
+    if generates_calls {
+        let mut fewer_clients = plan.clone();
+        fewer_clients.clients /= 2;
+        candidates.push(("processes", fewer_clients));
+    }
+    if let Some(shorter) = with_time_after_faults_halved(plan) {
+        candidates.push(("time", shorter));
+    }
+
+    keep_valid_and_distinct(candidates, plan)
+}
+
+/// Lists the plans that keep only the last faults: none, then one, two, four, and so on.
+fn with_only_last_faults(spec: &RunSpec) -> Vec<Plan> {
+    let count = spec.injections.len();
+    let mut plans = vec![with_only(spec, &|_| false)];
+    for size in powers_of_two_below(count) {
+        plans.push(with_only(spec, &|index| index + size >= count));
+    }
+    plans
+}
+
+/// The plan with all of its faults, and without needless time around them.
+fn with_idle_time_trimmed(spec: &RunSpec) -> Plan {
+    with_only(spec, &|_| true)
+}
+
+/// Lists the plans that lack a half of the faults, then a quarter, and so on. Early ones go first.
+fn without_each_chunk_of_faults(spec: &RunSpec) -> Vec<Plan> {
+    let count = spec.injections.len();
+    let mut plans = Vec::new();
+    for size in powers_of_two_below(count).into_iter().rev() {
+        for chunk in 0..count.div_ceil(size) {
+            plans.push(with_only(spec, &|index| index / size != chunk));
         }
     }
+    plans
+}
 
-    if let Some(one_fewer) = fewer::without_node(plan, plan.nodes)
-        && let Some(two_fewer) = fewer::without_node(&one_fewer, one_fewer.nodes)
-    {
-        cuts.push(("nodes", two_fewer));
+/// Lists 1, 2, 4 and so on, up to but not including `end`.
+fn powers_of_two_below(end: usize) -> Vec<usize> {
+    (0..usize::BITS)
+        .map(|exponent| 1 << exponent)
+        .take_while(|power| *power < end)
+        .collect()
+}
+
+/// The plan with two nodes fewer, if it can spare them.
+fn without_last_two_nodes(plan: &Plan) -> Option<Plan> {
+    let one_fewer = fewer::without_node(plan, plan.nodes)?;
+    fewer::without_node(&one_fewer, one_fewer.nodes)
+}
+
+/// Halves the time after the last fault. `None` if the calls are listed, or little would be saved.
+fn with_time_after_faults_halved(plan: &Plan) -> Option<Plan> {
+    if plan.script.is_some() {
+        return None;
     }
+    let faults_end = plan
+        .injections
+        .iter()
+        .map(|injection| injection.at + injection.duration)
+        .max()
+        .unwrap_or_default();
+    let end = plan.warm_up + (plan.time + faults_end) / 2;
+    if end + PAUSE_MIN >= plan.warm_up + plan.time {
+        return None;
+    }
+    Some(plan.until(end))
+}
 
-    if plan.script.is_none() {
-        if has_clients {
-            let mut fewer_clients = plan.clone();
-            fewer_clients.clients /= 2;
-            cuts.push(("processes", fewer_clients));
-        }
-
-        // Halve the time after the last fault.
-        let faults_end = plan
-            .injections
-            .iter()
-            .map(|injection| injection.at + injection.duration)
-            .max()
-            .unwrap_or_default();
-        let end = plan.warm_up + (plan.time + faults_end) / 2;
-        if end + PAUSE_MIN < plan.warm_up + plan.time {
-            cuts.push(("time", plan.until(end)));
+/// Keeps the valid candidates that differ from the `original` and from all earlier ones.
+fn keep_valid_and_distinct(
+    candidates: Vec<(&'static str, Plan)>,
+    original: &Plan,
+) -> Vec<(&'static str, Plan)> {
+    let mut kept: Vec<(&str, Plan)> = Vec::new();
+    for (label, plan) in candidates {
+        if plan != *original && is_valid(&plan) && kept.iter().all(|(_, known)| *known != plan) {
+            kept.push((label, plan));
         }
     }
-
-    let mut distinct: Vec<(&str, Plan)> = Vec::new();
-    for (what, cut) in cuts {
-        if cut != *plan && is_valid(&cut) && distinct.iter().all(|(_, known)| *known != cut) {
-            distinct.push((what, cut));
-        }
-    }
-    distinct
+    kept
 }
 
 /// The plan with only the injections that have these numbers. `None` if it has none of them, or

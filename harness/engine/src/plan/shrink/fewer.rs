@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::node::NodeName;
-use crate::fault::Selector;
+use crate::fault::{Fault, Selector};
 use crate::plan::{Plan, PlannedCall, RunSpec};
 
 /// The plan without its `number`-th node. The later nodes move up, faults leave it out, and its
@@ -18,29 +18,33 @@ pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
         return None;
     }
 
-    let nodes = plan.nodes - 1;
+    let remaining_nodes = plan.nodes - 1;
     let mut fewer = plan.clone();
-    fewer.nodes = nodes;
-
-    fewer.injections.retain_mut(|injection| {
-        let renamed = injection.fault.renamed(|selector| match selector {
-            Selector::Node(name) => name_without_node(plan, number, name).map(Selector::Node),
-            Selector::Follower(place) if *place >= nodes => None,
-            Selector::Follower(_) | Selector::Leader => Some(selector.clone()),
-        });
-        // A fault that hit only the removed node goes with it.
-        let Some(fault) = renamed else {
-            return false;
-        };
-        injection.fault = fault;
-        true
-    });
-
+    fewer.nodes = remaining_nodes;
+    fewer
+        .injections
+        .retain_mut(|injection| remove_node_from_fault(plan, number, &mut injection.fault));
     for call in calls(&mut fewer) {
-        let neighbour = plan.node(number.min(nodes));
+        let neighbour = plan.node(number.min(remaining_nodes));
         call.node = name_without_node(plan, number, &call.node).unwrap_or(neighbour);
     }
     Some(fewer)
+}
+
+/// Adapts a fault to the removal of the `number`-th node. Returns whether to keep the fault: one
+/// that hit only the removed node goes with it.
+fn remove_node_from_fault(plan: &Plan, number: u32, fault: &mut Fault) -> bool {
+    let remaining_nodes = plan.nodes - 1;
+    let renamed = fault.renamed(|selector| match selector {
+        Selector::Node(name) => name_without_node(plan, number, name).map(Selector::Node),
+        Selector::Follower(place) if *place >= remaining_nodes => None,
+        Selector::Follower(_) | Selector::Leader => Some(selector.clone()),
+    });
+    let Some(renamed) = renamed else {
+        return false;
+    };
+    *fault = renamed;
+    true
 }
 
 /// The new name of a node once the `number`-th is gone. `None` for that node itself.

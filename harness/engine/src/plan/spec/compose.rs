@@ -96,38 +96,58 @@ impl RunSpec {
 
 /// A setting of `[system]` that the compose file decides, or that containers cannot support.
 fn ignored_in_containers(system: &Description) -> Option<String> {
-    let setup = system.setup.clone().unwrap_or_default();
-    let upgrade = system.upgrade.as_ref();
-    let image = upgrade.and_then(|upgrade| upgrade.image.as_ref());
+    match unsupported_key(system).or_else(|| unsupported_variation(system)) {
+        Some(problem) => Some(problem.to_owned()),
+        None => unknown_setup_placeholder(system),
+    }
+}
 
+/// Returns an error message if `[system]` has a key that does not apply to containers.
+fn unsupported_key(system: &Description) -> Option<&'static str> {
+    let setup = system.setup.as_ref();
     let problem = if system.start.is_some() || system.first.is_some() || system.unprivileged {
         "the compose file says how nodes start: remove `start`, `first` and `unprivileged` from \
          [system]"
-    } else if setup.prepare.is_some() {
+    } else if setup.is_some_and(|setup| setup.prepare.is_some()) {
         "the compose lab has no `prepare`: use a service that the nodes depend on"
     } else if system.members.is_some() || !system.survives.is_empty() {
         "the compose lab changes no members and damages no files: remove `members` and `survives` \
          from [system]"
-    } else if system.roles.values().any(changes_start) {
-        "in the compose lab, a role has only `nodes` and `clients`"
-    } else if upgrade.is_some_and(|upgrade| changes_start(upgrade) || upgrade.image.is_none()) {
-        "in the compose lab, [system.upgrade] has only `image`"
-    } else if system.roles.values().any(|role| role.image.is_some()) {
-        "`image` belongs in [system.upgrade]"
-    } else if image.is_some_and(|image| image.words().next().is_some()) {
-        "`image` takes no placeholder but {var.NAME}"
     } else {
-        let unknown = [&setup.bootstrap, &setup.join, &setup.command]
-            .into_iter()
-            .flatten()
-            .flat_map(Template::<InSetup>::words)
-            .find(|word| !PLACEHOLDERS.contains(word))?;
-        let known = PLACEHOLDERS.map(|word| format!("{{{word}}}")).join(", ");
-        return Some(format!(
-            "{{{unknown}}} has no value in the compose lab, which fills in {known}"
-        ));
+        return None;
     };
-    Some(problem.to_owned())
+    Some(problem)
+}
+
+/// Returns an error message if a role or the upgrade changes more than containers allow.
+fn unsupported_variation(system: &Description) -> Option<&'static str> {
+    let upgrade = system.upgrade.as_ref();
+    let image = upgrade.and_then(|upgrade| upgrade.image.as_ref());
+    if system.roles.values().any(changes_start) {
+        Some("in the compose lab, a role has only `nodes` and `clients`")
+    } else if upgrade.is_some_and(|upgrade| changes_start(upgrade) || upgrade.image.is_none()) {
+        Some("in the compose lab, [system.upgrade] has only `image`")
+    } else if system.roles.values().any(|role| role.image.is_some()) {
+        Some("`image` belongs in [system.upgrade]")
+    } else if image.is_some_and(|image| image.words().next().is_some()) {
+        Some("`image` takes no placeholder but {var.NAME}")
+    } else {
+        None
+    }
+}
+
+/// Returns an error message if `[system.setup]` has a placeholder without a value for a container.
+fn unknown_setup_placeholder(system: &Description) -> Option<String> {
+    let setup = system.setup.clone().unwrap_or_default();
+    let unknown = [&setup.bootstrap, &setup.join, &setup.command]
+        .into_iter()
+        .flatten()
+        .flat_map(Template::<InSetup>::words)
+        .find(|word| !PLACEHOLDERS.contains(word))?;
+    let known = PLACEHOLDERS.map(|word| format!("{{{word}}}")).join(", ");
+    Some(format!(
+        "{{{unknown}}} has no value in the compose lab, which fills in {known}"
+    ))
 }
 
 fn changes_start(variation: &Variation) -> bool {

@@ -104,32 +104,18 @@ impl RunSpec {
         let declared = self.declared_faults();
 
         for injection in &self.injections {
-            let (Fault::Command { name, node } | Fault::Once { name, node }) = &injection.fault
-            else {
-                continue;
-            };
-            let problem = if declared.get(name).is_none() {
-                format!("has no command: describe [system.faults.{name}]")
-            } else if declared.planned(name.clone(), node.clone()) != injection.fault {
-                r#"needs `do = "command"` if its fault has a heal, and else `do = "once"`"#
-                    .to_owned()
-            } else {
-                continue;
-            };
-            return Err(PlanError::Injection {
-                id: injection.id,
-                kind: injection.kind,
-                problem,
-            });
+            if let Some(problem) = mismatch_with_declaration(&injection.fault, &declared) {
+                return Err(PlanError::Injection {
+                    id: injection.id,
+                    kind: injection.kind,
+                    problem,
+                });
+            }
         }
 
         for (number, trigger) in (1..).zip(&self.keys.triggers) {
             for name in &trigger.faults {
-                // A fault with `as` goes by its built-in name in a trigger.
-                if declared
-                    .get(name)
-                    .is_none_or(|fault| fault.built_in.is_some())
-                {
+                if !is_usable_in_trigger(name, &declared) {
                     let problem = format!("there is no [system.faults.{name}] without `as`");
                     return Err(PlanError::Trigger { number, problem });
                 }
@@ -173,53 +159,61 @@ impl RunSpec {
         fault: &DeclaredFault,
         is_leaderless: bool,
     ) -> Option<String> {
-        let node_source = self.lab_kind().row().nodes;
         let placeholders: Vec<_> = fault.steps().flat_map(|(_, step)| step.words()).collect();
         let needs_leader = fault.node != Aim::Any
             || fault.kind() == FaultKind::TransferLeader
             || placeholders.iter().any(|word| word.starts_with("leader-"));
 
-        let is_word = name
-            .chars()
-            .all(|letter| letter.is_alphanumeric() || "-_".contains(letter));
-        let is_taken = NemesisDraft::from_words(name).is_ok() || Strike::from_name(name).is_some();
-        let is_external_too = self
-            .external
-            .iter()
-            .any(|external| external.faults.contains_key(name));
-        // This count includes the fault itself.
-        let with_same_built_in = self
-            .keys
-            .own_test
-            .faults
-            .values()
-            .filter(|other| other.built_in.is_some() && other.built_in == fault.built_in)
-            .count();
-
-        let problem = if !is_word || !(1..=NAME_MAX).contains(&name.len()) {
-            "a name has 1 to 60 letters, digits, hyphens and underscores"
-        } else if is_taken && (fault.built_in.is_none() || fault.kind().name() != name) {
-            "a built-in fault has this name: choose another, or supply that fault with `as`"
-        } else if is_external_too {
-            "[external.faults] has a fault of this name too: remove one"
-        } else if with_same_built_in > 1 {
-            "another fault has the same `as`: remove one"
+        let problem = if let Some(problem) = self.fault_name_problem(name, fault) {
+            problem
         } else if needs_leader && is_leaderless {
             "it needs a leader, but no node says that it leads: describe [system.leader]"
         } else if fault.requests().next().is_some() && self.description().is_none() {
             "requests are for a system of your own: give a command, such as curl with {url}"
-        } else if fault.exits && node_source == NodeSource::Running {
+        } else if fault.exits && self.lab_kind().row().nodes == NodeSource::Running {
             "this lab sees no exits and restarts no node: use `verify` and `heal`, not `exits`"
         } else if let Some(word) = placeholders.iter().find(|word| !self.has_placeholder(word)) {
-            return Some(format!(
-                "{{{word}}} has no value for {} in the {} lab",
-                self.system_name(),
-                self.lab
-            ));
+            return Some(self.describe_unknown_placeholder(word));
         } else {
             fault.problem()?
         };
         Some(problem.to_owned())
+    }
+
+    /// Returns an error message if a declared fault's name is malformed, or it or `as` is taken.
+    fn fault_name_problem(&self, name: &str, fault: &DeclaredFault) -> Option<&'static str> {
+        let is_built_in_name =
+            NemesisDraft::from_words(name).is_ok() || Strike::from_name(name).is_some();
+        let supplies_that_built_in = fault.built_in.is_some() && fault.kind().name() == name;
+        let external = self.external.as_ref();
+
+        if !is_valid_fault_name(name) {
+            Some("a name has 1 to 60 letters, digits, hyphens and underscores")
+        } else if is_built_in_name && !supplies_that_built_in {
+            Some("a built-in fault has this name: choose another, or supply that fault with `as`")
+        } else if external.is_some_and(|external| external.faults.contains_key(name)) {
+            Some("[external.faults] has a fault of this name too: remove one")
+        } else if self.is_built_in_supplied_twice(fault) {
+            Some("another fault has the same `as`: remove one")
+        } else {
+            None
+        }
+    }
+
+    /// Whether another declared fault supplies the same built-in one as `fault`.
+    fn is_built_in_supplied_twice(&self, fault: &DeclaredFault) -> bool {
+        let faults = self.keys.own_test.faults.values();
+        let suppliers = faults.filter(|other| other.built_in == fault.built_in);
+        fault.built_in.is_some() && suppliers.count() > 1
+    }
+
+    /// The error message for a placeholder that has no value in this plan's lab.
+    fn describe_unknown_placeholder(&self, word: &str) -> String {
+        format!(
+            "{{{word}}} has no value for {} in the {} lab",
+            self.system_name(),
+            self.lab
+        )
     }
 
     /// Whether a placeholder of a fault has a value in this plan's lab.
@@ -242,42 +236,38 @@ impl RunSpec {
     /// Checks that `[system.workload]` fits the lab and the rest of the scenario, and returns the
     /// first mistake as a message.
     fn workload_problem(&self, workload: &OwnWorkload) -> Option<&'static str> {
-        let keys = &self.keys;
         let nodes = self.lab_kind().row().nodes;
-        if matches!(nodes, NodeSource::Simulated | NodeSource::Stdio) {
-            return Some("the nodes of this lab have no addresses that a program could call");
-        }
-        if workload.kind().unwrap_or_default().model() != self.model() {
-            return Some(
-                "it replaces the bundled workloads: leave out --workload and `workload.name`",
-            );
-        }
-
         // A workload either lists operations for a client program, or is a program itself.
         let is_program = workload.operations.is_empty();
-        let system = self.description();
-        if !is_program && system.is_none_or(|system| system.client.is_none()) {
-            return Some("`operations` need a client program: add [system.client]");
-        }
+        let client = self.description().and_then(|system| system.client.as_ref());
+        let needs_history = self.promise().is_some() || self.keys.require_availability.is_some();
 
-        let needs_calls = self.script.is_some()
-            || keys.require_progress.is_some()
-            || keys.require_recovery.is_some();
-        let reads_keys = system
-            .and_then(|system| system.replica.as_ref())
-            .is_some_and(|replica| replica.read.is_some());
-        if is_program && (needs_calls || reads_keys) {
-            return Some(
-                "the run does not see a program's calls as they happen: remove [script], \
-                 `require_progress`, `require_recovery` and `system.replica.read`",
-            );
-        }
+        let problem = if matches!(nodes, NodeSource::Simulated | NodeSource::Stdio) {
+            "the nodes of this lab have no addresses that a program could call"
+        } else if workload.kind().unwrap_or_default().model() != self.model() {
+            "it replaces the bundled workloads: leave out --workload and `workload.name`"
+        } else if !is_program && client.is_none() {
+            "`operations` need a client program: add [system.client]"
+        } else if is_program && self.needs_to_see_calls() {
+            "the run does not see a program's calls as they happen: remove [script], \
+             `require_progress`, `require_recovery` and `system.replica.read`"
+        } else if needs_history && !self.has_history() {
+            "`promise` and `require_availability` need a history: name its `model`"
+        } else {
+            return None;
+        };
+        Some(problem)
+    }
 
-        let needs_history = self.promise().is_some() || keys.require_availability.is_some();
-        if needs_history && !self.has_history() {
-            return Some("`promise` and `require_availability` need a history: name its `model`");
-        }
-        None
+    /// Whether the scenario has a key that works only if the run sees each call as it happens.
+    fn needs_to_see_calls(&self) -> bool {
+        let replica = self
+            .description()
+            .and_then(|system| system.replica.as_ref());
+        self.script.is_some()
+            || self.keys.require_progress.is_some()
+            || self.keys.require_recovery.is_some()
+            || replica.is_some_and(|replica| replica.read.is_some())
     }
 
     fn findings_problem(&self) -> Option<&'static str> {
@@ -297,6 +287,33 @@ impl RunSpec {
         };
         Some(problem)
     }
+}
+
+/// Returns an error message if a fault of the user's is not declared, or is declared otherwise.
+fn mismatch_with_declaration(fault: &Fault, declared: &DeclaredFaults) -> Option<String> {
+    let (Fault::Command { name, node } | Fault::Once { name, node }) = fault else {
+        return None;
+    };
+    if declared.get(name).is_none() {
+        Some(format!("has no command: describe [system.faults.{name}]"))
+    } else if declared.planned(name.clone(), node.clone()) != *fault {
+        Some(r#"needs `do = "command"` if its fault has a heal, and else `do = "once"`"#.to_owned())
+    } else {
+        None
+    }
+}
+
+/// Whether a trigger may name this declared fault. One with `as` goes by its built-in name there.
+fn is_usable_in_trigger(name: &str, declared: &DeclaredFaults) -> bool {
+    declared
+        .get(name)
+        .is_some_and(|fault| fault.built_in.is_none())
+}
+
+/// Whether the name has an allowed length, and only letters, digits, hyphens and underscores.
+fn is_valid_fault_name(name: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_alphanumeric() || "-_".contains(letter);
+    name.chars().all(is_allowed) && (1..=NAME_MAX).contains(&name.len())
 }
 
 /// Refuses the workload `own` where the scenario declares nothing for it.

@@ -36,16 +36,8 @@ impl RunSpec {
 
     /// The first mistake in the scenario's services, as a sentence for the user.
     fn service_problem(&self) -> Option<String> {
-        let names = self.service_names();
-        if names.len() > SERVICES_MAX {
-            return Some(format!("a run has at most {SERVICES_MAX} services"));
-        }
-        if let Some(name) = names.iter().find(|name| !is_fit_name(name)) {
-            return Some(format!(
-                "a service cannot be called `{}`: use letters, digits, hyphens and underscores, \
-                 and no name of a node such as `n1` or `leader`",
-                name.as_str().escape_debug()
-            ));
+        if let Some(problem) = name_list_problem(&self.service_names()) {
+            return Some(problem);
         }
 
         // The remaining rules are about `[system.services]`.
@@ -57,24 +49,45 @@ impl RunSpec {
                 self.lab
             ));
         }
-
-        for name in system.used_services() {
-            if !system.services.contains_key(name) {
-                return Some(format!(
-                    "the scenario uses {{service.{name}.…}}, but has no [system.services.{name}]"
-                ));
-            }
-        }
-
-        let unused = system
-            .services
-            .keys()
-            .find(|name| !system.tells_nodes_of(name))?;
-        Some(format!(
-            "no node is told where `{unused}` is, so its faults would test nothing: use \
-             {{service.{unused}.ip}} and {{service.{unused}.port}} in [system.start]"
-        ))
+        undefined_service_problem(system).or_else(|| unused_service_problem(system))
     }
+}
+
+/// Returns an error message if there are too many services, or one has an invalid name.
+fn name_list_problem(names: &[NodeName]) -> Option<String> {
+    if names.len() > SERVICES_MAX {
+        return Some(format!("a run has at most {SERVICES_MAX} services"));
+    }
+    let invalid = names.iter().find(|name| !is_fit_name(name))?;
+    Some(format!(
+        "a service cannot be called `{}`: use letters, digits, hyphens and underscores, and no \
+         name of a node such as `n1` or `leader`",
+        invalid.as_str().escape_debug()
+    ))
+}
+
+/// Returns an error message if a placeholder names a service that does not exist.
+fn undefined_service_problem(system: &Description) -> Option<String> {
+    for name in system.used_services() {
+        if !system.services.contains_key(name) {
+            return Some(format!(
+                "the scenario uses {{service.{name}.…}}, but has no [system.services.{name}]"
+            ));
+        }
+    }
+    None
+}
+
+/// Returns an error message if there is a service whose address no node is given.
+fn unused_service_problem(system: &Description) -> Option<String> {
+    let unused = system
+        .services
+        .keys()
+        .find(|name| !system.tells_nodes_of(name))?;
+    Some(format!(
+        "no node is told where `{unused}` is, so its faults would test nothing: use \
+         {{service.{unused}.ip}} and {{service.{unused}.port}} in [system.start]"
+    ))
 }
 
 /// Whether a fault can tell this name from those of nodes, and a folder can have it.

@@ -34,32 +34,19 @@ impl RunSpec {
         let mut spec = self.clone();
         spec.change_keys(|keys| keys.triggers.clear());
         let plan = &mut spec.plan;
-        let strikes = &log.injections;
-
-        if log.backlog.is_some() {
-            // Add the longest triggered fault, which kept a node away until it lagged. Its time did
-            // not count towards the fault phase.
-            let longest = strikes.iter().map(|strike| strike.duration).max();
-            plan.time += longest.unwrap_or_default();
-        }
-        if log.has_held {
-            // Faults that were held may have lasted beyond the planned time.
-            for strike in strikes {
-                plan.time = plan.time.max(strike.at + strike.duration);
-            }
-        }
+        plan.time = extended_fault_phase(plan.time, log);
 
         // Drop each planned kill at an election that has fired: the log has it under the same id,
         // with its actual time.
         plan.injections
-            .retain(|planned| strikes.iter().all(|strike| strike.id != planned.id));
+            .retain(|planned| log.injections.iter().all(|fired| fired.id != planned.id));
 
-        // A valid plan has no injection that ends after its time.
-        for strike in strikes {
-            if strike.at < plan.time {
+        // Cut the faults off at the plan's end, because a valid plan has none that lasts longer.
+        for fired in &log.injections {
+            if fired.at < plan.time {
                 plan.injections.push(PlannedInjection {
-                    duration: strike.duration.min(plan.time - strike.at),
-                    ..strike.clone()
+                    duration: fired.duration.min(plan.time - fired.at),
+                    ..fired.clone()
                 });
             }
         }
@@ -78,39 +65,66 @@ impl RunSpec {
 
     /// Refuses a trigger that waits for events which the lab cannot see.
     pub(in crate::plan) fn check_events(&self) -> Result<(), PlanError> {
-        let lab = self.lab_kind();
         for (number, trigger) in (1..).zip(&self.keys.triggers) {
-            let holds_a_call = matches!(trigger.on, EventPattern::Before(_))
-                || trigger.strike.contains(&Strike::FailCall);
-            if holds_a_call && !self.can_hold_calls() {
-                let problem = "for `before` and `fail-call`, set `lab` to netns or virtual".into();
-                return Err(PlanError::Trigger { number, problem });
-            }
-
-            // The key `holds` keeps faults, not calls, for as long as the simulator asks for them.
-            if trigger.holds > 0 && (!lab.is_simulated() || self.keys.sim.patience.is_none()) {
-                let problem = "for `holds`, set `lab` to sim and give a `sim.patience`".into();
-                return Err(PlanError::Trigger { number, problem });
-            }
-
-            let is_seen = match trigger.on {
-                EventPattern::Sync => lab.can(Capability::Disks),
-                EventPattern::Send => {
-                    !matches!(lab.row().nodes, NodeSource::Running | NodeSource::Stdio)
-                }
-                EventPattern::Log(_) => lab.row().nodes != NodeSource::Running,
-                EventPattern::MemberChange => lab.is_simulated(),
-                _ => true,
-            };
-            if !is_seen {
-                let problem = format!(
-                    "the {lab} lab does not see `{}`; `testimony manual triggers` lists the events \
-                     of each lab",
-                    trigger.on
-                );
+            if let Some(problem) = self.unsupported_trigger_problem(trigger) {
                 return Err(PlanError::Trigger { number, problem });
             }
         }
         Ok(())
     }
+
+    /// Returns an error message if the trigger needs something that the lab cannot do.
+    fn unsupported_trigger_problem(&self, trigger: &Trigger) -> Option<String> {
+        let lab = self.lab_kind();
+        let holds_a_call = matches!(trigger.on, EventPattern::Before(_))
+            || trigger.strike.contains(&Strike::FailCall);
+        // The key `holds` keeps faults, not calls, for as long as the simulator asks for them.
+        let can_hold_faults = lab.is_simulated() && self.keys.sim.patience.is_some();
+
+        if holds_a_call && !self.can_hold_calls() {
+            Some("for `before` and `fail-call`, set `lab` to netns or virtual".into())
+        } else if trigger.holds > 0 && !can_hold_faults {
+            Some("for `holds`, set `lab` to sim and give a `sim.patience`".into())
+        } else if !self.can_observe_event(&trigger.on) {
+            Some(format!(
+                "the {lab} lab does not see `{}`; `testimony manual triggers` lists the events of \
+                 each lab",
+                trigger.on
+            ))
+        } else {
+            None
+        }
+    }
+
+    /// Whether the plan's lab sees events of this kind.
+    fn can_observe_event(&self, event: &EventPattern) -> bool {
+        let lab = self.lab_kind();
+        match event {
+            EventPattern::Sync => lab.can(Capability::Disks),
+            EventPattern::Send => {
+                !matches!(lab.row().nodes, NodeSource::Running | NodeSource::Stdio)
+            }
+            EventPattern::Log(_) => lab.row().nodes != NodeSource::Running,
+            EventPattern::MemberChange => lab.is_simulated(),
+            _ => true,
+        }
+    }
+}
+
+/// The `planned` length of the fault phase, plus the time by which triggered faults prolonged it.
+fn extended_fault_phase(planned: Duration, log: &StrikeLog) -> Duration {
+    let mut length = planned;
+    if log.backlog.is_some() {
+        // Add the longest triggered fault, which kept a node away until it lagged. Its time did
+        // not count towards the fault phase.
+        let longest = log.injections.iter().map(|fault| fault.duration).max();
+        length += longest.unwrap_or_default();
+    }
+    if log.has_held {
+        // Faults that were held may have lasted beyond the planned time.
+        for fault in &log.injections {
+            length = length.max(fault.at + fault.duration);
+        }
+    }
+    length
 }

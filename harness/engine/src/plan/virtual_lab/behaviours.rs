@@ -139,7 +139,10 @@ impl Behaviours {
         Behaviours::of_box(Revision::LATEST, true)
     }
 
-    /// The behaviours of a box, which runs programs without a plan.
+    /// Returns the feature flags of the sandbox in a given `revision`. A feature is on from the
+    /// revision that introduced it, so that runs recorded before that still replay exactly.
+    ///
+    /// With `is_lean`, the sandbox skips work that tests nothing, such as Go's idle polls.
     pub fn of_box(revision: Revision, is_lean: bool) -> Self {
         let since_second = revision >= Revision::Second;
         let since_third = revision >= Revision::Third;

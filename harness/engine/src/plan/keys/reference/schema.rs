@@ -31,10 +31,13 @@ fn table_schema(table: &str, definitions: &mut Map<String, Value>) -> Value {
         schema["description"] = description(row).into();
         properties.insert(row.key().to_owned(), schema);
     }
-    closed_table(properties)
+    object_with_only(properties)
 }
 
-/// The schema of the row's value, or of a part of it that has this shape.
+/// Translates the type of a configuration value into JSON Schema.
+///
+/// `row` is the key that holds the value. A nested table is added to `definitions`, and its schema
+/// is a `$ref` to that entry.
 fn value_schema(shape: ValueShape, row: &KeyRow, definitions: &mut Map<String, Value>) -> Value {
     match shape {
         ValueShape::Any => json!({}),
@@ -52,14 +55,14 @@ fn value_schema(shape: ValueShape, row: &KeyRow, definitions: &mut Map<String, V
                 .map(|shape| value_schema(*shape, row, definitions));
             json!({ "anyOf": schemas.collect::<Value>() })
         }
-        ValueShape::Table => define(row.name, definitions),
-        ValueShape::TableLike(table) => define(table, definitions),
+        ValueShape::Table => define_table(row.name, definitions),
+        ValueShape::TableLike(table) => define_table(table, definitions),
         ValueShape::Fields(fields) => {
             let mut properties = Map::new();
             for &(name, shape) in fields {
                 properties.insert(name.to_owned(), value_schema(shape, row, definitions));
             }
-            closed_table(properties)
+            object_with_only(properties)
         }
         ValueShape::Map(value) => {
             let value = value_schema(*value, row, definitions);
@@ -70,19 +73,19 @@ fn value_schema(shape: ValueShape, row: &KeyRow, definitions: &mut Map<String, V
             let properties = names()
                 .into_iter()
                 .map(|name| (name.to_owned(), value.clone()));
-            closed_table(properties.collect())
+            object_with_only(properties.collect())
         }
     }
 }
 
 /// Adds a table to the definitions, and returns a reference to it.
-fn define(table: &str, definitions: &mut Map<String, Value>) -> Value {
+fn define_table(table: &str, definitions: &mut Map<String, Value>) -> Value {
     let schema = table_schema(table, definitions);
     definitions.insert(table.to_owned(), schema);
     json!({ "$ref": format!("#/definitions/{table}") })
 }
 
-fn closed_table(properties: Map<String, Value>) -> Value {
+fn object_with_only(properties: Map<String, Value>) -> Value {
     let properties = Value::Object(properties);
     json!({ "type": "object", "properties": properties, "additionalProperties": false })
 }
