@@ -96,30 +96,41 @@ pub fn draft(
     let bytes = encoding::plain(start);
     let format = options
         .format
-        .or_else(|| detection::detect(&bytes, conventions));
+        .or_else(|| detection::detect(&bytes, conventions))?;
     let text = String::from_utf8_lossy(&bytes);
 
-    // EDN with one map for each operation has to become JSON, so the draft is for that JSON.
-    if matches!(format, Some(Format::Edn | Format::PorcupineKv)) && !text.contains(":type :invoke")
-    {
-        let options = ReadOptions {
-            format: Some(Format::Records),
-            ..*options
-        };
-        let json = edn::first_operation(&text)?;
-        let draft = draft(json.as_bytes(), &options, conventions)?;
-        return Some(DraftReading {
-            needs_json: true,
-            ..draft
-        });
+    match format {
+        Format::Edn | Format::PorcupineKv => draft_for_edn(&text, options, conventions),
+        Format::Records | Format::Table => {
+            let without_byte_order_mark = text.trim_start_matches('\u{feff}');
+            let mut window = Window::whole(without_byte_order_mark);
+            let mut raw = Raw::new(format, options, conventions).ok()?;
+            records::draft(format, &mut window, &mut raw)
+        }
+        _ => None,
+    }
+}
+
+/// Drafts a reading for EDN with one map for each operation. The user has to convert such a file
+/// to JSON, so the draft is for that JSON.
+fn draft_for_edn(
+    text: &str,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Option<DraftReading> {
+    let has_map_per_event = text.contains(":type :invoke");
+    if has_map_per_event {
+        return None;
     }
 
-    let Some(format @ (Format::Records | Format::Table)) = format else {
-        return None;
+    let json = edn::first_operation(text)?;
+    let json_options = ReadOptions {
+        format: Some(Format::Records),
+        ..*options
     };
-    let mut window = Window::whole(text.trim_start_matches('\u{feff}'));
-    let mut raw = Raw::new(format, options, conventions).ok()?;
-    records::draft(format, &mut window, &mut raw)
+    let mut json_draft = draft(json.as_bytes(), &json_options, conventions)?;
+    json_draft.needs_json = true;
+    Some(json_draft)
 }
 
 /// A file that has been read.
@@ -144,106 +155,121 @@ pub fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
     conventions.rereads() || options.failed_cas != FailedCas::Detect || options.keyed == Keyed::Yes
 }
 
-/// Decodes and parses a history file, and infers whatever its format leaves open.
+/// Parses a history file, detecting its encoding and, unless the user gave one, its format.
 pub(crate) fn parse_file(
     bytes: &[u8],
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<ParsedFile, ReadError> {
-    // A binary file must not be decoded as text.
+    // Look for binary formats first, because decoding them as text would corrupt them.
     if let Some(format) = sessions::detect_binary(bytes)
-        && options.format.is_none_or(|told| told == format)
+        && options.format.is_none_or(|requested| requested == format)
     {
         return parse_as(format, bytes, options, conventions);
     }
 
-    let bytes = encoding::plain(bytes);
-    let format = match options.format {
-        Some(format) => format,
-        None => {
-            detection::detect(&bytes, conventions).ok_or_else(|| detection::no_history(&bytes))?
-        }
-    };
+    let text = encoding::plain(bytes);
+    let format = options
+        .format
+        .or_else(|| detection::detect(&text, conventions))
+        .ok_or_else(|| detection::no_history(&text))?;
+
+    // Our own format needs no repairs: it is always UTF-8, and its parser handles a damaged end.
     if format == Format::JsonLines {
-        return parse_as(format, &bytes, options, conventions);
+        return parse_as(format, &text, options, conventions);
     }
 
-    // Zeros at the end are what a loss of power leaves.
-    let zeros = Zeros::at_the_end(&bytes);
-    let saved = zeros.as_ref().map_or(&*bytes, |zeros| zeros.before);
-    let mut parsed = match parse_as(format, saved, options, conventions) {
-        // The file may be in Windows-1252. If that fails too, the first error counts.
-        Err(error) if error.problem == ReadProblem::NotUtf8 => {
-            let decoded = encoding::decode_code_page(saved);
-            let Ok(mut parsed) = parse_as(format, &decoded, options, conventions) else {
-                return Err(error);
-            };
-            let line = error.place.line;
-            parsed.warn(Warning::CodePage { line });
-            parsed
-        }
-        read => read?,
+    // A power loss can leave zero bytes at the end of a file, so parse only what precedes them.
+    if let Some(zeros) = Zeros::at_the_end(&text) {
+        let mut parsed = parse_utf8_or_windows_1252(format, zeros.before, options, conventions)?;
+        parsed.warn(Warning::TornLastLine { line: zeros.line });
+        return Ok(parsed);
+    }
+
+    parse_utf8_or_windows_1252(format, &text, options, conventions)
+}
+
+/// Parses a text as UTF-8, or with a warning as Windows-1252. If both fail, the first error counts.
+fn parse_utf8_or_windows_1252(
+    format: Format,
+    bytes: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<ParsedFile, ReadError> {
+    let utf8_error = match parse_as(format, bytes, options, conventions) {
+        Err(error) if error.problem == ReadProblem::NotUtf8 => error,
+        result => return result,
     };
 
-    if let Some(zeros) = zeros {
-        parsed.warn(Warning::TornLastLine { line: zeros.line });
-    }
+    let decoded = encoding::decode_code_page(bytes);
+    let Ok(mut parsed) = parse_as(format, &decoded, options, conventions) else {
+        return Err(utf8_error);
+    };
+    let line = utf8_error.place.line;
+    parsed.warn(Warning::CodePage { line });
     Ok(parsed)
 }
 
-/// Parses the bytes of a file whose format and encoding are known.
-///
-/// The result is `Stated` if the events can be used exactly as they were parsed. Otherwise they go
-/// through [`Raw`], which applies the user's options and infers what the format leaves open.
+/// Runs the parser for `format`, and interprets the events if necessary: that applies the user's
+/// options, and infers what the file leaves unsaid.
 fn parse_as(
     format: Format,
     bytes: &[u8],
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<ParsedFile, ReadError> {
+    // EDN, foreign JSON and tables have a streaming reader, which does both steps.
     if is_read_in_parts(format) {
-        let text = &mut Window::whole(encoding::utf8(bytes)?);
-        let interpreted = read_window(format, text, options, conventions)?;
+        let mut text = Window::whole(encoding::utf8(bytes)?);
+        let interpreted = read_window(format, &mut text, options, conventions)?;
         return Ok(ParsedFile::Interpreted(interpreted.into()));
     }
 
-    let mut raw = Raw::new(format, options, conventions)?;
-    reject_renamed_fields(format, &raw)?;
+    let mut interpreter = Raw::new(format, options, conventions)?;
+    reject_renamed_fields(format, &interpreter)?;
 
-    // Jepsen's texts need inference, so their events go straight into `raw`.
-    let parsed_recording = match format {
-        Format::JepsenText => {
-            jepsen::read_text(encoding::utf8(bytes)?, &mut raw)?;
-            None
+    match format {
+        // Jepsen's texts always need inference, so their parsers feed the interpreter directly.
+        Format::JepsenText => jepsen::read_text(encoding::utf8(bytes)?, &mut interpreter)?,
+        Format::JepsenLog => jepsen::read_log(encoding::utf8(bytes)?, &mut interpreter)?,
+
+        // The other formats state everything, so their events can usually be returned as they are.
+        _ => {
+            let recording = parse_unambiguous(format, bytes, options, &mut interpreter)?;
+            if !needs_interpreting(&interpreter, options, conventions) {
+                return Ok(ParsedFile::Stated(recording.into()));
+            }
+            interpreter.take_unambiguous(recording)?;
         }
-        Format::JepsenLog => {
-            jepsen::read_log(encoding::utf8(bytes)?, &mut raw)?;
-            None
-        }
-        Format::JsonLines => Some(jsonl::read(bytes, options)?),
-        Format::PorcupineLog => Some(porcupine::read_log(bytes, options)?),
-        _ => Some(sessions::read(format, bytes)?),
-    };
-
-    let mut needs_interpreting = rereads(options, conventions) || conventions.clock_error > 0;
-
-    // A Porcupine log also needs interpreting if it holds several runs or several keys.
-    if format == Format::PorcupineLog {
-        raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
-        let mut events = parsed_recording
-            .iter()
-            .flat_map(|recording| &recording.events);
-        raw.has_keyed_reads = events.any(porcupine::asks_for_key);
-        needs_interpreting |= raw.has_keyed_reads || !raw.ledger.account.restarts.is_empty();
     }
+    Ok(ParsedFile::Interpreted(interpreter.finish()?.into()))
+}
 
-    if let Some(recording) = parsed_recording {
-        if !needs_interpreting {
-            return Ok(ParsedFile::Stated(recording.into()));
+/// Parses a format that states each part of an event. For a Porcupine log, also notes in `raw`
+/// whether it holds several runs or several keys.
+fn parse_unambiguous(
+    format: Format,
+    bytes: &[u8],
+    options: &ReadOptions,
+    raw: &mut Raw<'_>,
+) -> Result<Recording, ReadError> {
+    match format {
+        Format::JsonLines => jsonl::read(bytes, options),
+        Format::PorcupineLog => {
+            let recording = porcupine::read_log(bytes, options)?;
+            raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
+            raw.has_keyed_reads = recording.events.iter().any(porcupine::asks_for_key);
+            Ok(recording)
         }
-        raw.take_unambiguous(recording)?;
+        _ => sessions::read(format, bytes),
     }
-    Ok(ParsedFile::Interpreted(raw.finish()?.into()))
+}
+
+/// Whether the events from [`parse_unambiguous`] have to be changed before they can be used.
+fn needs_interpreting(raw: &Raw<'_>, options: &ReadOptions, conventions: &Conventions) -> bool {
+    let user_changes_events = rereads(options, conventions) || conventions.clock_error > 0;
+    let has_several_runs = !raw.ledger.account.restarts.is_empty();
+    user_changes_events || has_several_runs || raw.has_keyed_reads
 }
 
 /// Fails if the user has named fields although `format` has fixed ones.

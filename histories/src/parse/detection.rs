@@ -45,35 +45,57 @@ fn behind_comments(bytes: &[u8]) -> &[u8] {
 }
 
 /// Guesses the format of a file from its first bytes. `None` if it looks like no history.
-fn detect_from_start(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
-    let binary = sessions::detect_binary(bytes);
-    let bytes = content(bytes);
+fn detect_from_start(file: &[u8], conventions: &Conventions) -> Option<Format> {
+    if let Some(format) = sessions::detect_binary(file) {
+        return Some(format);
+    }
+    let bytes = content(file);
     let start = String::from_utf8_lossy(&bytes[..bytes.len().min(DETECTION_BYTES)]);
-    if let Some(format) = binary.or_else(|| sessions::detect(&start)) {
+    if let Some(format) = sessions::detect(&start) {
         return Some(format);
     }
 
-    // JSON and EDN share their brackets, so what stands inside them decides.
     let first_line = start.lines().next().unwrap_or("");
-    let inside_brackets = start.trim_start_matches(|next: char| {
-        next.is_whitespace() || matches!(next, '[' | '(' | '{' | ',')
-    });
     match bytes {
         [] => Some(Format::JsonLines),
-        [b'{', ..] if first_line.starts_with("{:process ") && is_porcupine_kv(first_line) => {
-            Some(Format::PorcupineKv)
-        }
-        [b'{', ..] if inside_brackets.starts_with([':', ';', '#']) => Some(Format::Edn),
-        [b'{', ..] if is_header(bytes) => Some(Format::JsonLines),
-        [b'{', ..] => Some(Format::Records),
-        [b'[', ..] if inside_brackets.starts_with('"') => Some(Format::Records),
-        [b'[', next, ..] if next.is_ascii_alphanumeric() && is_log(bytes) => {
-            Some(Format::JepsenLog)
-        }
-        [b'[' | b'(' | b';', ..] => Some(Format::Edn),
+        [b'{', ..] => Some(detect_after_brace(bytes, &start, first_line)),
+        [b'[', ..] => Some(detect_after_square_bracket(bytes, &start)),
+        // These begin a list, a comment and a tag in EDN.
+        [b'(' | b';', ..] => Some(Format::Edn),
         [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
         _ => detect_lines(bytes, &start, first_line, conventions),
     }
+}
+
+/// The format of a file that begins with `{`, as an EDN map and a JSON object do.
+fn detect_after_brace(bytes: &[u8], start: &str, first_line: &str) -> Format {
+    if first_line.starts_with("{:process ") && is_porcupine_kv(first_line) {
+        Format::PorcupineKv
+    } else if skip_opening_brackets(start).starts_with([':', ';', '#']) {
+        Format::Edn
+    } else if is_header(bytes) {
+        Format::JsonLines
+    } else {
+        Format::Records
+    }
+}
+
+/// The format of a file that begins with `[`, as a JSON array, a log line or an EDN vector may.
+fn detect_after_square_bracket(bytes: &[u8], start: &str) -> Format {
+    if skip_opening_brackets(start).starts_with('"') {
+        Format::Records
+    } else if bytes.get(1).is_some_and(u8::is_ascii_alphanumeric) && is_log(bytes) {
+        Format::JepsenLog
+    } else {
+        Format::Edn
+    }
+}
+
+/// Skips to the first token that can tell JSON from EDN, which share their brackets.
+fn skip_opening_brackets(text: &str) -> &str {
+    text.trim_start_matches(|next: char| {
+        next.is_whitespace() || matches!(next, '[' | '(' | '{' | ',')
+    })
 }
 
 /// The format of a file that is neither JSON nor EDN. `line` is the first line of its `start`.

@@ -27,11 +27,12 @@ pub(crate) fn is_log(text: &str) -> bool {
         .is_some_and(|line| dated(line) && line.contains("jepsen"))
 }
 
-/// Reads `history.txt`. O(n) in its length.
+/// Parses Jepsen's `history.txt`, which has one event on each line, and hands the events to `raw`.
+/// O(n) in its length.
 pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
     let mut events = JepsenEvents { raw, count: 0 };
-    let mut is_in_error = false;
+    let mut follows_error_message = false;
 
     for TextLine {
         number,
@@ -41,21 +42,15 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
     {
         if is_comment(line) {
             events.raw.ledger.count_comment(number);
-            continue;
-        }
-
-        match JepsenLine::split(line, 0) {
-            Some(words) => {
-                is_in_error = words.ends_in_free_text();
-                events.take(words, number, has_newline)?;
-            }
-            // Jepsen writes the text of an exception with its line breaks.
-            None if is_in_error && !begins_as_event(line) => {}
-            None if !has_newline => {
-                let warning = Warning::TornLastLine { line: number };
-                events.raw.warnings.push(warning);
-            }
-            None => return Err(unexpected(expected, number, line)),
+        } else if let Some(words) = JepsenLine::split(line, 0) {
+            follows_error_message = words.ends_in_free_text();
+            events.take(words, number, has_newline)?;
+        } else if follows_error_message && !begins_as_event(line) {
+            // Skip the rest of the message, since Jepsen writes exceptions with their line breaks.
+        } else if has_newline {
+            return Err(unexpected(expected, number, line));
+        } else {
+            events.warn_of_truncated_line(number);
         }
     }
 
@@ -185,30 +180,35 @@ struct JepsenEvents<'a, 'r> {
 }
 
 impl JepsenEvents<'_, '_> {
-    /// Parses the words of a line, and hands their event on.
+    /// Parses a line such as `0 :invoke :write 1`, and adds its event to the history.
     fn take(
         &mut self,
         words: JepsenLine<'_>,
         line: u32,
         has_newline: bool,
     ) -> Result<(), ReadError> {
-        let (event, columns) = match words.event() {
-            Ok(event) => event,
-            // Only the last line can lack its newline, and it may have been cut off.
+        match words.event() {
+            Ok((event, columns)) => {
+                if !has_newline {
+                    self.raw.warnings.push(Warning::NoFinalNewline { line });
+                }
+                self.add_event(event, line, columns)
+            }
+            // Only the last line can lack its newline. Tolerate it, since it may have been cut off.
             Err(_) if !has_newline => {
-                self.raw.warnings.push(Warning::TornLastLine { line });
-                return Ok(());
+                self.warn_of_truncated_line(line);
+                Ok(())
             }
             Err(SyntaxError { at, problem }) => {
                 let column = ordinal(at);
                 let place = Place { line, column };
-                return Err(ReadError { place, problem });
+                Err(ReadError { place, problem })
             }
-        };
-        if !has_newline {
-            self.raw.warnings.push(Warning::NoFinalNewline { line });
         }
+    }
 
+    /// Counts an event, and adds it to the history.
+    fn add_event(&mut self, event: Event, line: u32, columns: Columns) -> Result<(), ReadError> {
         self.count += 1;
         let placed = Placed {
             event,
@@ -217,6 +217,11 @@ impl JepsenEvents<'_, '_> {
             is_indexed: false,
         };
         self.raw.event(placed, None)
+    }
+
+    /// Warns that the file ends in the middle of `line`.
+    fn warn_of_truncated_line(&mut self, line: u32) {
+        self.raw.warnings.push(Warning::TornLastLine { line });
     }
 
     fn finish(self, text: &str, expected: &'static str) -> Result<(), ReadError> {

@@ -15,7 +15,8 @@ use crate::reading::gather::Gather;
 use crate::reading::options::ReadOptions;
 use crate::reading::outcomes;
 
-/// Reads a log. O(n) in its length.
+/// Parses a log of operations on a compare-and-set register, with lines such as
+/// `INFO  jepsen.util - 3 :invoke :write 2`. Other lines are skipped with a warning. O(n).
 pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {
     let text = std::str::from_utf8(bytes).map_err(|error| ReadError {
         place: Place::of(bytes, error.valid_up_to()),
@@ -26,42 +27,61 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
         model: Some(Model::CasRegister),
         ..Header::default()
     };
-    let mut gather = Gather::new(header, Order::Lines, options.sort_by_time);
-    let mut skipped = Occurrences::default();
-    let mut events = 0;
-    for (number, line) in (1..).zip(text.lines()) {
+    let mut builder = Gather::new(header, Order::Lines, options.sort_by_time);
+    let mut skipped_lines = Occurrences::default();
+    let mut has_events = false;
+
+    for (line_number, line) in (1..).zip(text.lines()) {
         if line.trim().is_empty() {
             continue;
         }
-
-        let parsed = event_line(line).map_err(|error| ReadError {
-            place: Place {
-                line: number,
-                column: ordinal(error.at),
-            },
-            problem: error.problem,
-        })?;
-        let Some((event, columns)) = parsed else {
-            skipped.note(number);
-            continue;
-        };
-
-        events += 1;
-        let time = Place {
-            line: number,
-            column: columns.event,
-        };
-        gather.push(event, false, number, columns, time)?;
+        match event_line(line) {
+            Ok(Some((event, columns))) => {
+                add_event(&mut builder, event, line_number, columns)?;
+                has_events = true;
+            }
+            Ok(None) => skipped_lines.note(line_number),
+            Err(error) => return Err(error_on_line(error, line_number)),
+        }
     }
 
-    if events == 0 {
+    if !has_events {
         return Err(no_event(text));
     }
+    warn_of_skipped_lines(&mut builder, skipped_lines);
+    builder.finish()
+}
+
+/// Adds a logged event to the recording. Such an event has neither an index nor a time.
+fn add_event(
+    builder: &mut Gather,
+    event: Event,
+    line: u32,
+    columns: Columns,
+) -> Result<(), ReadError> {
+    let is_indexed = false;
+    let start = Place {
+        line,
+        column: columns.event,
+    };
+    builder.push(event, is_indexed, line, columns, start)
+}
+
+/// Adds the line number to a syntax error.
+fn error_on_line(error: SyntaxError, line: u32) -> ReadError {
+    let column = ordinal(error.at);
+    ReadError {
+        place: Place { line, column },
+        problem: error.problem,
+    }
+}
+
+/// Adds a warning if any lines were skipped.
+fn warn_of_skipped_lines(builder: &mut Gather, skipped: Occurrences) {
     let Occurrences { line, times } = skipped;
     if times > 0 {
-        gather.warn(Warning::LinesSkipped { line, times });
+        builder.warn(Warning::LinesSkipped { line, times });
     }
-    gather.finish()
 }
 
 /// Whether a logged event may be one of Porcupine's test data. Jepsen logged other workloads in the
@@ -138,47 +158,59 @@ fn event_start(line: &str) -> Option<usize> {
     Some(line.len() - rest.len())
 }
 
-/// Makes an event from a line's forms: process, kind, function, value, and perhaps an error.
+/// Builds an event from the EDN values of a log line, such as `3 :ok :cas [0 1]`, which begin at
+/// the byte offset `start`. Also returns their column numbers, for error messages.
 fn from_forms(
     forms: Vec<Form<'_>>,
     kind: Kind,
     start: usize,
 ) -> Result<(Event, Columns), SyntaxError> {
-    let mut forms = forms.into_iter();
-    let process = required(forms.next(), "process")?;
-    required(forms.next(), "type")?;
-    let f = required(forms.next(), "f")?;
-    let value = required(forms.next(), "value")?;
+    let mut fields = forms.into_iter();
+    let process = required(fields.next(), "process")?;
+    // Skip the type, because the caller has already parsed it as `kind`.
+    required(fields.next(), "type")?;
+    let function = required(fields.next(), "f")?;
+    let value = required(fields.next(), "value")?;
+    let optional_error = fields.next();
+
     let columns = Columns {
         event: ordinal(start),
         process: ordinal(start + process.at),
-        f: ordinal(start + f.at),
+        f: ordinal(start + function.at),
         value: ordinal(start + value.at),
         ..Columns::default()
     };
 
-    let mut event = Event::new(edn::process(process)?, kind, edn::function(f)?);
-    // An operation that timed out has a keyword here.
-    if kind == Kind::Info
-        && let FormKind::Keyword(error) = &value.what
+    let mut event = Event::new(edn::process(process)?, kind, edn::function(function)?);
+    set_value_or_timeout(&mut event, value)?;
+    if let Some(error) = optional_error {
+        event.error = Some(edn::error_value(error)?);
+    }
+    set_compare_and_set_outcome(&mut event);
+    Ok((event, columns))
+}
+
+/// Sets an event's value. An operation that timed out has a keyword instead, which is its error.
+fn set_value_or_timeout(event: &mut Event, form: Form<'_>) -> Result<(), SyntaxError> {
+    if event.kind == Kind::Info
+        && let FormKind::Keyword(error) = &form.what
     {
         event.error = Some(Value::str(error));
     } else {
-        event.value = Some(value.value()?);
+        event.value = Some(form.value()?);
     }
-    if let Some(error) = forms.next() {
-        event.error = Some(edn::error_value(error)?);
-    }
+    Ok(())
+}
 
-    // In these logs, a compare-and-set that failed did not match.
+/// Records whether a compare-and-set swapped. In these logs, one that failed did not match.
+fn set_compare_and_set_outcome(event: &mut Event) {
     if event.f == Function::Cas && event.is_of_client() {
-        match kind {
+        match event.kind {
             Kind::Ok => event.swapped = Some(true),
-            Kind::Fail => outcomes::refuse(&mut event),
+            Kind::Fail => outcomes::refuse(event),
             Kind::Invoke | Kind::Info => {}
         }
     }
-    Ok((event, columns))
 }
 
 fn required<'a>(form: Option<Form<'a>>, key: &'static str) -> Result<Form<'a>, SyntaxError> {

@@ -155,24 +155,14 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 
     /// Infers the file's layout (which field is the key, the answer, a time and so on) from the
     /// records that were held back as a sample, and then reads those records.
-    ///
-    /// Each step may change the layout, so the layout is applied to the sample again after it.
     fn take_sample(&mut self) -> Result<(), ReadError> {
         let Some(mut rows) = self.sample.take() else {
             return Ok(());
         };
+        let are_events = self.detect_event_records(&rows);
 
-        // The first operation shows whether the records are events or whole operations.
+        // Apply the layout anew, since a later row may have shown how to split earlier ones' maps.
         let mut records = self.apply_layout(&rows);
-        let first_operation = records
-            .iter()
-            .find(|record| record.operation_name().is_some() && !self.is_phase_marker(record));
-        self.has_operations = first_operation.is_some();
-        let are_events = first_operation.is_some_and(event::is_event);
-
-        // Arrange the records again, since a later one may have shown how to split an earlier one's
-        // maps.
-        records = self.apply_layout(&rows);
         if are_events {
             self.drop_markers_without_call_id(&mut records);
             self.call_links = CallLinks::infer(&records, self.raw.needs_ids);
@@ -180,15 +170,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if self.call_links.is_some() {
             records = self.apply_layout(&rows);
         }
-
-        // The values of a foreign file may show other parts than the names of its fields suggest.
         if !self.outcomes.is_native_format {
-            self.learn_from_values(&records, are_events);
-            records = self.apply_layout(&rows);
-            if !are_events {
-                durations::infer_timestamp_part(&records, &mut self.layout, &mut self.raw.ledger);
-                records = self.apply_layout(&rows);
-            }
+            records = self.correct_layout(&rows, &records, are_events);
         }
 
         self.choose_answer_field(&records);
@@ -196,6 +179,33 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         self.learn_times_and_outcomes(&records, are_events)?;
 
         rows.iter_mut().try_for_each(|row| self.apply(row))
+    }
+
+    /// Whether the rows are single calls and completions rather than whole operations, as the first
+    /// operation shows. Also notes whether there is one.
+    fn detect_event_records(&mut self, rows: &[Record]) -> bool {
+        let records = self.apply_layout(rows);
+        let first_operation = records
+            .iter()
+            .find(|record| record.operation_name().is_some() && !self.is_phase_marker(record));
+        self.has_operations = first_operation.is_some();
+        first_operation.is_some_and(event::is_event)
+    }
+
+    /// Corrects the layout by the values in `records`, since the field names of a foreign file may
+    /// mislead. Returns `rows` under the new layout.
+    fn correct_layout(
+        &mut self,
+        rows: &[Record],
+        records: &[Record],
+        are_events: bool,
+    ) -> Vec<Record> {
+        self.learn_from_values(records, are_events);
+        if !are_events {
+            let operations = self.apply_layout(rows);
+            durations::infer_timestamp_part(&operations, &mut self.layout, &mut self.raw.ledger);
+        }
+        self.apply_layout(rows)
     }
 
     /// Drops the records that only mark a phase of the test. A completion with nothing but an id
@@ -307,12 +317,10 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     /// Uses a sampled record to learn how the file spells times and outcomes.
     fn preview(&mut self, record: &Record, are_events: bool) {
         let Some(f) = &record.f else { return };
-        self.raw.updates_answer_with_numbers |= !record.reads()
-            && matches!(
-                record.value(Part::Output),
-                Some(Value::Int(_) | Value::Number(_))
-            );
-        if !are_events || event::returns(record) {
+        let is_whole_operation = !are_events;
+
+        self.raw.updates_answer_with_numbers |= is_update_with_numeric_answer(record);
+        if is_whole_operation || event::returns(record) {
             self.outcomes.preview(record, f, &mut self.raw.ledger);
         }
 
@@ -322,20 +330,24 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if self.clock.is_real_time(start) {
             self.clock.observe(start, record.place(Part::Start));
         }
-        if !are_events && let Some(end) = end {
+        if is_whole_operation && let Some(end) = end {
             self.clock.observe(end, record.place(Part::End));
         }
 
-        // An unread field with a time may hold the ends of operations.
+        // Remember a field to suggest to the user, in case no end times are found.
         if self.possible_end_field.is_none() {
-            let cell = record
-                .cells
-                .iter()
-                .filter(|cell| cell.named.is_none())
-                .rfind(|cell| matches!(Moment::parse(&cell.value, None), Ok(Some(_))));
-            self.possible_end_field =
-                cell.map(|cell| Arc::clone(&self.layout.fields[cell.field as usize].name));
+            self.possible_end_field = self.last_unread_time_field(record);
         }
+    }
+
+    /// The name of a record's last field that has no known meaning, and whose value may be a time.
+    fn last_unread_time_field(&self, record: &Record) -> Option<Arc<str>> {
+        let cell = record
+            .cells
+            .iter()
+            .filter(|cell| cell.named.is_none())
+            .rfind(|cell| matches!(Moment::parse(&cell.value, None), Ok(Some(_))))?;
+        Some(Arc::clone(&self.layout.fields[cell.field as usize].name))
     }
 
     /// Reads a record. Those before the first event or operation may hold settings of the run.
@@ -367,12 +379,35 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         self.read(record)
     }
 
-    /// Counts a record that is no operation as left out. Fails if one of its fields may hold
-    /// operations, unless the user has said to skip the record or to ignore the field.
+    /// Counts a record that is no operation as left out. Fails if operations may be nested in it,
+    /// because dropping those could change the verdict.
     fn leave_out(&mut self, record: &Record) -> Result<(), ReadError> {
+        if let Some(name) = self.field_that_may_hold_operations(record) {
+            let why = format!(
+                "this record is no operation, but {name:?} may hold some; convert the file as \
+                 `testimony manual recording` shows. If it holds none, a reading says so with \
+                 `ignore = [{name:?}]`"
+            );
+            return Err(ReadError {
+                place: record.start(),
+                problem: ReadProblem::CannotObey(why.into()),
+            });
+        }
+
+        let ledger = &mut self.raw.ledger;
+        ledger.account.records += 1;
+        ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
+        Ok(())
+    }
+
+    /// The name of a record's first field that may hold operations, unless the user has said to
+    /// skip the record or to ignore the field.
+    fn field_that_may_hold_operations(&self, record: &Record) -> Option<&Arc<str>> {
         let user_reading = &self.raw.ledger.user_reading;
         let f = record.f.as_ref().map(Function::name);
-        let is_skipped = f.is_some_and(|f| user_reading.skips(f));
+        if f.is_some_and(|f| user_reading.skips(f)) {
+            return None;
+        }
 
         // Lists and maps are harmless in a header, which holds settings, and in a fault, which
         // lists nodes.
@@ -382,38 +417,12 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
-            let is_nested_data = match &cell.value {
-                Value::List(items) => !items.is_empty(),
-                Value::Map(members) => !members.is_empty(),
-                // A word such as `read` suggests an operation only in a record with many fields. In
-                // a short one it may name a test phase.
-                Value::Str(text) => {
-                    text.contains('{') || (record.cells.len() > 3 && names_operation(text))
-                }
-                _ => false,
-            };
-
-            // Leaving out operations could change the verdict, so the user has to ask for it.
-            let is_suspect =
-                (is_nested_data && !expects_nested_data) || holds_operation(&cell.value);
-            if is_suspect && !is_skipped && !user_reading.ignores(name) {
-                let why = format!(
-                    "this record is no operation, but {name:?} may hold some; convert the file as \
-                     `testimony manual recording` shows. If it holds none, a reading says so with \
-                     `ignore = [{name:?}]`"
-                );
-                let problem = ReadProblem::CannotObey(why.into());
-                return Err(ReadError {
-                    place: record.start(),
-                    problem,
-                });
+            let is_unexpected = !expects_nested_data && may_be_nested_data(&cell.value, record);
+            if (is_unexpected || holds_operation(&cell.value)) && !user_reading.ignores(name) {
+                return Some(name);
             }
         }
-
-        let ledger = &mut self.raw.ledger;
-        ledger.account.records += 1;
-        ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
-        Ok(())
+        None
     }
 
     /// Reads an event or an operation that has its parts.
@@ -431,35 +440,10 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     /// Copies file-wide settings, such as the model or the initial value, from a record that is no
     /// operation into the header. Its other fields are noted as unread.
     fn take_settings(&mut self, record: &Record) {
-        let header = &mut self.raw.header;
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
-            if self.raw.ledger.user_reading.ignores(name) {
-                continue;
-            }
-
-            match (&*words(name).concat(), &cell.value) {
-                ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
-                    header.model = Some(model);
-                }
-                ("promise", Value::Str(word)) if let Ok(promise) = word.parse() => {
-                    header.set_promise(promise);
-                }
-                ("level", Value::Str(word)) if let Ok(level) = word.parse() => {
-                    header.set_level(level);
-                }
-                ("initial" | "initialvalue", value) if is_one_value(value) => {
-                    header.initial = Some(value.clone());
-
-                    doubt_initial_value(name, record.line, &mut self.raw.ledger);
-                }
-                _ => {
-                    if self.raw.unread_header_fields.len() < MEMBERS_MAX
-                        && !self.raw.unread_header_fields.contains(name)
-                    {
-                        self.raw.unread_header_fields.push(Arc::clone(name));
-                    }
-                }
+            if !self.raw.ledger.user_reading.ignores(name) {
+                apply_setting(self.raw, name, &cell.value, record.line);
             }
         }
     }
@@ -540,6 +524,56 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             }
         }
     }
+}
+
+/// Copies one setting, such as `"model": "queue"`, into the header, or notes it as unread.
+fn apply_setting(raw: &mut Raw<'_>, name: &Arc<str>, value: &Value, line: u32) {
+    let normalized_name = words(name).concat();
+    match (&*normalized_name, value) {
+        ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
+            raw.header.model = Some(model);
+        }
+        ("promise", Value::Str(word)) if let Ok(promise) = word.parse() => {
+            raw.header.set_promise(promise);
+        }
+        ("level", Value::Str(word)) if let Ok(level) = word.parse() => {
+            raw.header.set_level(level);
+        }
+        ("initial" | "initialvalue", _) if is_one_value(value) => {
+            raw.header.initial = Some(value.clone());
+            doubt_initial_value(name, line, &mut raw.ledger);
+        }
+        _ => {
+            let unread = &mut raw.unread_header_fields;
+            if unread.len() < MEMBERS_MAX && !unread.contains(name) {
+                unread.push(Arc::clone(name));
+            }
+        }
+    }
+}
+
+/// Whether a value of `record` is a collection with elements, or a text that suggests a map or an
+/// operation.
+fn may_be_nested_data(value: &Value, record: &Record) -> bool {
+    /// In a record this short, a word such as `read` may just name a test phase.
+    const PHASE_MARKER_FIELDS_MAX: usize = 3;
+
+    let has_many_fields = record.cells.len() > PHASE_MARKER_FIELDS_MAX;
+    match value {
+        Value::List(items) => !items.is_empty(),
+        Value::Map(members) => !members.is_empty(),
+        Value::Str(text) => text.contains('{') || (has_many_fields && names_operation(text)),
+        _ => false,
+    }
+}
+
+/// Whether a record is no read, and has a number as its answer.
+fn is_update_with_numeric_answer(record: &Record) -> bool {
+    !record.reads()
+        && matches!(
+            record.value(Part::Output),
+            Some(Value::Int(_) | Value::Number(_))
+        )
 }
 
 /// Classifies a record; `None` if it has no part of an operation.

@@ -59,41 +59,44 @@ impl ClauseInference<'_> {
         samples.iter().all(inserts)
     }
 
-    /// Checks whether the numbers in the `result` of a log's appends are offsets, as the model
-    /// assumes. If that is unclear, raises a doubt. If they are something else, such as lengths,
-    /// has them dropped so that the model does not judge them.
+    /// Decides whether the numbers that a log's appends returned are offsets (0, 1, 2 and so on).
+    /// Anything else, such as lengths, would cause a false violation if it were checked as offsets.
     pub(super) fn infer_offsets(&mut self) -> Result<(), ReadError> {
         let user_has_decided = self.ledger.user_reading.clause(Clause::Answer).is_some();
         if self.clauses.model != Some(Model::Log) || user_has_decided {
             return Ok(());
         }
 
-        let name = Arc::clone(&self.clauses.answer_field);
-        let usage = Usage::new(&name, Role::Answers);
-        let samples = self.join_with_operations(&name, &usage, &self.updates.offsets)?;
-        let completed_appends =
-            Vec::from_iter(samples.iter().filter(|update| update.end.is_some()));
-        let Some(first) = completed_appends.first() else {
+        let field = Arc::clone(&self.clauses.answer_field);
+        let usage = Usage::new(&field, Role::Answers);
+        let appends = self.join_with_operations(&field, &usage, &self.updates.offsets)?;
+        let completed = Vec::from_iter(appends.iter().filter(|append| append.end.is_some()));
+        let Some(first) = completed.first() else {
             return Ok(());
         };
 
-        match self.classify_appends(&completed_appends) {
+        match self.classify_appends(&completed) {
             AppendAnswers::Offsets => {}
-            AppendAnswers::Unclear => {
-                let question =
-                    format!("{name:?} may be an offset, a code or another kind of position");
-                let ignore_answers = Entry::Updates(Clause::Answer, Vec::new());
-                let judge_answers = Entry::Updates(Clause::Answer, vec![name]);
-                let doubt = Doubt::new(Concern::Violation, first.line, question, ignore_answers);
-                self.ledger.doubt(doubt.confirmed_by(judge_answers));
-            }
-            AppendAnswers::NotOffsets => {
-                self.clauses.drops_offsets = true;
-                self.doubt_insertions(&name, Role::Answers, &completed_appends);
-                self.ledger.account.unread.push(name);
-            }
+            AppendAnswers::Unclear => self.ask_whether_offsets(field, first.line),
+            AppendAnswers::NotOffsets => self.leave_append_answers_unchecked(field, &completed),
         }
         Ok(())
+    }
+
+    /// Puts any violation in doubt until the user confirms that `field` holds offsets.
+    fn ask_whether_offsets(&mut self, field: Arc<str>, line: u32) {
+        let question = format!("{field:?} may be an offset, a code or another kind of position");
+        let ignore_answers = Entry::Updates(Clause::Answer, Vec::new());
+        let judge_answers = Entry::Updates(Clause::Answer, vec![field]);
+        let doubt = Doubt::new(Concern::Violation, line, question, ignore_answers);
+        self.ledger.doubt(doubt.confirmed_by(judge_answers));
+    }
+
+    /// Hides the answers in `field` from the model, and reports the field as unread.
+    fn leave_append_answers_unchecked(&mut self, field: Arc<str>, appends: &[&Sampled]) {
+        self.clauses.drops_offsets = true;
+        self.doubt_insertions(&field, Role::Answers, appends);
+        self.ledger.account.unread.push(field);
     }
 
     fn classify_appends(&self, updates: &[&Sampled]) -> AppendAnswers {
@@ -148,35 +151,37 @@ impl ClauseInference<'_> {
     /// Puts a pass in doubt if the unread field `name` may hold the answers of insertions: whether
     /// an element was new to a set, or its position in a log. `updates` must not be empty.
     fn doubt_insertions(&mut self, name: &Arc<str>, role: Role, updates: &[&Sampled]) {
-        let first = updates[0];
-        let is_set = first.call.f == Function::Add;
-
         if !may_be_insertion_answers(name, role, updates) {
             return;
         }
 
-        // Values that the model could judge put a pass in doubt. Other positions must at least
-        // rise.
-        let fits_model = if is_set {
+        let first = updates[0];
+        let is_set = first.call.f == Function::Add;
+        let model_could_check = if is_set {
             updates.iter().all(|update| truth(&update.value).is_some())
         } else {
             are_element_offsets(updates) || first.call.f == Function::Send
         };
-        if fits_model {
+        if model_could_check {
             self.doubt_unread(name, first);
-        } else if !is_set && let Some(update) = first_out_of_order(updates, self.clock_error) {
-            let question = format!(
-                "{name:?} may be the position of an element, and {} is not behind the earlier ones",
-                update.value
-            );
-            let ignore_answers = Entry::Updates(Clause::Answer, Vec::new());
-            self.ledger.doubt(Doubt::new(
-                Concern::Untested,
-                update.line,
-                question,
-                ignore_answers,
-            ));
+        } else if !is_set {
+            self.doubt_unless_positions_rise(name, updates);
         }
+    }
+
+    /// Raises a doubt if the numbers in the field `name` repeat or fall. Positions in a log must
+    /// rise, even those that the model cannot check.
+    fn doubt_unless_positions_rise(&mut self, name: &str, updates: &[&Sampled]) {
+        let Some(update) = first_out_of_order(updates, self.clock_error) else {
+            return;
+        };
+        let question = format!(
+            "{name:?} may be the position of an element, and {} is not behind the earlier ones",
+            update.value
+        );
+        let ignore_answers = Entry::Updates(Clause::Answer, Vec::new());
+        let doubt = Doubt::new(Concern::Untested, update.line, question, ignore_answers);
+        self.ledger.doubt(doubt);
     }
 
     fn doubt_unread(&mut self, name: &Arc<str>, first: &Sampled) {

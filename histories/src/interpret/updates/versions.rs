@@ -13,6 +13,7 @@ use super::conditions::names_version;
 use super::evidence::replaces_value;
 use super::inference::ClauseInference;
 use crate::interpret::extras::Extras;
+use crate::interpret::packed::Placed;
 use crate::interpret::rules::clauses::field;
 use crate::interpret::rules::roles::is_blank;
 
@@ -27,55 +28,24 @@ struct Versioned {
 }
 
 impl ClauseInference<'_> {
-    /// Forbids a pass if an update succeeded with a stale version in the field `condition`. It
-    /// needs another field that shows the current versions. O(n log n).
+    /// Keeps the history from passing if a conditional update succeeded although the version in its
+    /// field `condition`, such as `if_rev`, was out of date. O(n log n).
     pub(super) fn doubt_versions(
         &mut self,
         condition: &Arc<str>,
         extras: &Extras,
     ) -> Result<(), ReadError> {
-        // A store may count both the versions of a key and its own revisions, so match the names:
-        // `if_rev` goes with `mod_revision`.
-        let version_field = extras.usages().find(|(name, usage)| {
-            usage.is_version
-                && (!names_version(condition)
-                    || initial_of_last_word(name) == initial_of_last_word(condition))
-        });
-        let Some((version, _)) = version_field else {
+        // A version can be seen to be stale only if another field reports the current one.
+        let Some((version_field, _)) = extras
+            .usages()
+            .find(|(name, usage)| usage.is_version && may_refer_to(condition, name))
+        else {
             return Ok(());
         };
 
-        let mut operations_by_key: FxHashMap<Option<Value>, Vec<Versioned>> = FxHashMap::default();
-        self.rules.for_each_pair(self.packed, &mut |_, pair| {
-            let (Some(call), Some(end)) = (&pair.call, &pair.end) else {
-                return;
-            };
-            if end.event.kind != Kind::Ok {
-                return;
-            }
-
-            // Without times, lines give the order. Two clocks may be twice their error apart.
-            let returned = end.event.time.unwrap_or(end.line.into());
-            let operation = Versioned {
-                called: call.event.time.unwrap_or(call.line.into()),
-                returned: returned.saturating_add(self.clock_error.saturating_mul(2)),
-                line: call.line,
-                has_updated: replaces_value(&call.event.f)
-                    && self.has_succeeded(&call.event, Some(&end.event)),
-                expected: version_in(condition, &call.event, &end.event),
-                shown: version_in(version, &call.event, &end.event),
-            };
-            operations_by_key
-                .entry(call.event.key.clone())
-                .or_default()
-                .push(operation);
-        })?;
-
-        if let Some(line) = operations_by_key
-            .into_values()
-            .filter_map(first_stale)
-            .min()
-        {
+        let by_key = self.versioned_operations_by_key(condition, version_field)?;
+        let first_stale_line = by_key.into_values().filter_map(first_stale).min();
+        if let Some(line) = first_stale_line {
             let question = format!(
                 "this update succeeded although another had replaced its {condition:?}, and no \
                  model has such a condition"
@@ -84,6 +54,49 @@ impl ClauseInference<'_> {
         }
         Ok(())
     }
+
+    /// Groups the `ok` operations by key, each with the version that it required (from
+    /// `condition_field`) and the version that the store reported (from `version_field`).
+    fn versioned_operations_by_key(
+        &self,
+        condition_field: &str,
+        version_field: &str,
+    ) -> Result<FxHashMap<Option<Value>, Vec<Versioned>>, ReadError> {
+        // Two clocks may be twice their error apart, so extend each operation by that much.
+        let max_clock_skew = self.clock_error.saturating_mul(2);
+
+        let mut by_key: FxHashMap<Option<Value>, Vec<Versioned>> = FxHashMap::default();
+        self.rules.for_each_pair(self.packed, &mut |_, operation| {
+            if let Some(call) = &operation.call
+                && let Some(end) = &operation.end
+                && end.event.kind == Kind::Ok
+            {
+                let key = call.event.key.clone();
+                by_key.entry(key).or_default().push(Versioned {
+                    called: time_or_line(call),
+                    returned: time_or_line(end).saturating_add(max_clock_skew),
+                    line: call.line,
+                    has_updated: replaces_value(&call.event.f)
+                        && self.has_succeeded(&call.event, Some(&end.event)),
+                    expected: version_in(condition_field, &call.event, &end.event),
+                    shown: version_in(version_field, &call.event, &end.event),
+                });
+            }
+        })?;
+        Ok(by_key)
+    }
+}
+
+/// An event's time, or its line number, which gives the order in a file without times.
+fn time_or_line(placed: &Placed) -> u64 {
+    placed.event.time.unwrap_or(placed.line.into())
+}
+
+/// Whether two field names may mean the same counter, as `if_rev` and `mod_revision` do. A store
+/// may count both the versions of a key and its own revisions.
+fn may_refer_to(condition_field: &str, version_field: &str) -> bool {
+    !names_version(condition_field)
+        || initial_of_last_word(version_field) == initial_of_last_word(condition_field)
 }
 
 /// The first letter of a name's last word, which `rev` and `mod_revision` share.

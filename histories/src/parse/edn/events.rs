@@ -97,24 +97,15 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    /// The keys under the user's reading. Fails if that names a part which EDN events do not have.
+    /// Collects the user's own names for standard keys, such as `:client` for `:process`. Fails
+    /// with the part that the user named if EDN events have no key for it.
     pub(crate) fn new(ledger: &Ledger) -> Result<Self, Part> {
-        let reading = &ledger.user_reading;
+        let user_mapping = &ledger.user_reading;
         let mut renamed_keys = Vec::new();
-        for entry in reading.entries() {
-            let Entry::Fields(part, names, _) = entry else {
-                continue;
-            };
-            // Fields for the key or the transaction are read later by `interpret`, as in every
-            // format.
-            if !matches!(part, Part::Key | Part::Transaction) {
-                let part = if *part == Part::Status {
-                    Part::Type
-                } else {
-                    *part
-                };
-                let (standard_name, _) =
-                    KEYS.iter().find(|(_, known)| *known == part).ok_or(part)?;
+        for entry in user_mapping.entries() {
+            if let Entry::Fields(part, names, _) = entry
+                && let Some(standard_name) = standard_key_for(*part)?
+            {
                 renamed_keys.extend(names.iter().map(|name| RenamedKey {
                     name: Arc::clone(name),
                     standard_name,
@@ -124,9 +115,19 @@ impl Keys {
         }
         Ok(Keys {
             renamed_keys,
-            outcomes: reading.clone(),
+            outcomes: user_mapping.clone(),
             strings: Strings::default(),
         })
+    }
+
+    /// If the user has put `name` in the place of a standard key, notes its use and returns that.
+    fn resolve_renamed(&mut self, name: &str) -> Option<&'static str> {
+        let renamed = self
+            .renamed_keys
+            .iter_mut()
+            .find(|renamed| *renamed.name == *name)?;
+        renamed.is_met = true;
+        Some(renamed.standard_name)
     }
 
     /// The same keys with strings of their own, for another thread.
@@ -149,6 +150,20 @@ impl Keys {
             .iter()
             .find(|key| !key.is_met)
             .map(|key| &*key.name)
+    }
+}
+
+/// The standard EDN key that holds `part`, or an error if there is none. Returns `None` for the
+/// parts that `interpret` reads later, as it does in every format.
+fn standard_key_for(part: Part) -> Result<Option<&'static str>, Part> {
+    let wanted = match part {
+        Part::Key | Part::Transaction => return Ok(None),
+        Part::Status => Part::Type,
+        other => other,
+    };
+    match KEYS.iter().find(|(_, known)| *known == wanted) {
+        Some((name, _)) => Ok(Some(*name)),
+        None => Err(wanted),
     }
 }
 
@@ -179,52 +194,43 @@ pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft
 }
 
 impl<'a> EdnParts<'a> {
-    /// Takes one entry of an event's map, as a part of the event or as an extra field.
+    /// Stores one entry of an event's map, such as `:process 3`. Unknown keys become extra fields.
     fn entry(&mut self, key: Form<'a>, value: Form<'a>, keys: &mut Keys) -> Parsed<()> {
-        let Some(word) = key.word() else {
+        let Some(written_name) = key.word() else {
+            let expected = "a keyword";
             let found = excerpt(&key.value()?.to_string());
             return Err(SyntaxError {
                 at: self.offsets.event,
-                problem: ReadProblem::Expected {
-                    expected: "a keyword",
-                    found,
-                },
+                problem: ReadProblem::Expected { expected, found },
             });
         };
 
-        // The user's reading may put this key in the place of a standard one.
-        let standard_name = match keys
-            .renamed_keys
-            .iter_mut()
-            .find(|renamed| *renamed.name == *word)
-        {
-            Some(renamed) => {
-                renamed.is_met = true;
-                renamed.standard_name
-            }
-            None => word,
-        };
-
-        let is_new = match KEYS.iter().position(|(name, _)| *name == standard_name) {
-            Some(position) => {
-                let key_bit = 1 << position;
-                let is_new = self.seen & key_bit == 0;
-                self.seen |= key_bit;
-                self.set_part(standard_name, value, keys)?;
-                is_new
-            }
-            None => self.extra.push(keys.strings.shared(word), value.value()?),
+        let name = keys.resolve_renamed(written_name).unwrap_or(written_name);
+        let is_new = if let Some(index) = KEYS.iter().position(|(known, _)| *known == name) {
+            self.set_part(name, value, keys)?;
+            self.mark_seen(index)
+        } else {
+            self.extra.push(keys.strings.shared(name), value.value()?)
         };
         if !is_new {
             return Err(SyntaxError {
                 at: key.at,
-                problem: ReadProblem::DuplicateKey(excerpt(word)),
+                problem: ReadProblem::DuplicateKey(excerpt(written_name)),
             });
         }
         Ok(())
     }
 
-    /// Sets the part that one of the [`KEYS`] names.
+    /// Notes that the map has the key at `index` in [`KEYS`]. Returns whether the key is new.
+    fn mark_seen(&mut self, index: usize) -> bool {
+        let key_bit = 1 << index;
+        let is_new = self.seen & key_bit == 0;
+        self.seen |= key_bit;
+        is_new
+    }
+
+    /// Parses the EDN value `form`, and stores it in the event's field for `key`, one of [`KEYS`].
+    /// Also records the offsets of the values that a later error message may point at.
     fn set_part(&mut self, key: &str, form: Form<'a>, keys: &Keys) -> Parsed<()> {
         let at = form.at;
         match key {
@@ -254,65 +260,87 @@ impl<'a> EdnParts<'a> {
                 self.offsets.result = at;
             }
             "node" => self.node = name(form)?,
+            // The only key left is "error".
             _ => self.error = Some(form),
         }
         Ok(())
     }
 
-    /// Builds the event from the parts that were found in its map. Fails if it lacks its function,
-    /// its process or its type.
+    /// Builds an event from the entries collected from its EDN map. Fails if a required one is
+    /// missing.
     fn finish(self) -> Parsed<Draft> {
-        // Tags and sets show whether the value is a `[key value]` pair. Converting the form to a
-        // value loses both, so look for them first.
-        let pairs = match &self.value {
-            Some(value) if is_tagged_tuple(value) => KeyedValueHint::Tagged,
-            Some(value) if is_set(value) => KeyedValueHint::None,
-            _ => KeyedValueHint::Possible,
-        };
-        if let Some(at) = self.value.as_ref().and_then(find_read_of_set) {
-            let problem = ReadProblem::SetInTransaction;
-            return Err(SyntaxError { at, problem });
-        }
+        // Inspect the EDN syntax first, because converting it to plain values loses tags and sets.
+        reject_set_in_transaction(self.value.as_ref())?;
+        let pair_hint = key_value_pair_hint(self.value.as_ref());
         let has_no_match_error = self.error.as_ref().is_some_and(says_no_match);
         let value = self.value.map(Form::value).transpose()?;
 
-        // Elle's own examples leave out the function and the process.
-        let at = self.offsets.event;
-        let f = match self.f {
-            Some(f) => f,
-            None if value.as_ref().is_some_and(is_transaction) => Function::Txn,
-            None => return Err(missing_key(at, "f")),
-        };
-        let process = match self.process {
-            Some(process) => process,
-            None if value.as_ref().is_some_and(is_transaction) => unnamed_process(),
-            None => return Err(missing_key(at, "process")),
-        };
-        let kind = self.kind.ok_or_else(|| missing_key(at, "type"))?;
+        let map_start = self.offsets.event;
+        let extra_fields = self.extra.list;
+        let event = Event {
+            // These are required, though a transaction has defaults for the first two.
+            f: require_function(self.f, value.as_ref(), map_start)?,
+            process: require_process(self.process, value.as_ref(), map_start)?,
+            kind: self.kind.ok_or_else(|| missing_key(map_start, "type"))?,
 
-        let extra = self.extra.list;
+            // The rest are optional.
+            index: self.index.unwrap_or_default(),
+            time: self.time,
+            key: self.key,
+            value,
+            swapped: self.swapped.flatten(),
+            actual: self.actual,
+            result: self.result,
+            node: self.node,
+            error: self.error.map(error_value).transpose()?,
+            extra: (!extra_fields.is_empty()).then(|| extra_fields.into()),
+        };
+
+        // Later stages also need to know how the event was written, so pass that along.
         Ok(Draft {
+            event,
             indexed: self.index.is_some(),
-            pairs,
+            pairs: pair_hint,
             has_swapped_key: self.swapped.is_some(),
             has_no_match_error,
             offsets: self.offsets,
-            event: Event {
-                index: self.index.unwrap_or_default(),
-                time: self.time,
-                process,
-                kind,
-                f,
-                key: self.key,
-                value,
-                swapped: self.swapped.flatten(),
-                actual: self.actual,
-                result: self.result,
-                node: self.node,
-                error: self.error.map(error_value).transpose()?,
-                extra: (!extra.is_empty()).then(|| extra.into()),
-            },
         })
+    }
+}
+
+/// Fails if an event's value is a transaction that reads a set.
+fn reject_set_in_transaction(value: Option<&Form<'_>>) -> Parsed<()> {
+    if let Some(at) = value.and_then(find_read_of_set) {
+        let problem = ReadProblem::SetInTransaction;
+        return Err(SyntaxError { at, problem });
+    }
+    Ok(())
+}
+
+/// What the syntax of an event's value shows about whether it is a `[key value]` pair.
+fn key_value_pair_hint(value: Option<&Form<'_>>) -> KeyedValueHint {
+    match value {
+        Some(form) if is_tagged_tuple(form) => KeyedValueHint::Tagged,
+        Some(form) if is_set(form) => KeyedValueHint::None,
+        _ => KeyedValueHint::Possible,
+    }
+}
+
+/// An event's function. Only a transaction may leave it out, as Elle's own examples do.
+fn require_function(f: Option<Function>, value: Option<&Value>, at: usize) -> Parsed<Function> {
+    match f {
+        Some(f) => Ok(f),
+        None if value.is_some_and(is_transaction) => Ok(Function::Txn),
+        None => Err(missing_key(at, "f")),
+    }
+}
+
+/// An event's process. Only a transaction may leave it out, as Elle's own examples do.
+fn require_process(process: Option<Process>, value: Option<&Value>, at: usize) -> Parsed<Process> {
+    match process {
+        Some(process) => Ok(process),
+        None if value.is_some_and(is_transaction) => Ok(unnamed_process()),
+        None => Err(missing_key(at, "process")),
     }
 }
 

@@ -17,47 +17,16 @@ const LENGTH_MAX: usize = 1 << 16;
 /// This is the fast path. It returns `None`, with the event half filled, for any key or value that
 /// needs the general parser.
 pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> Option<usize> {
+    const REQUIRED_KEYS: u8 = PROCESS | TYPE | F;
+
     let text = &text[..text.floor_char_boundary(LENGTH_MAX)];
     let mut cursor = EdnCursor(text.as_bytes());
     let mut seen_keys = 0_u8;
-    let Placed { event, columns, .. } = placed;
-    let first_column = columns.event;
 
     cursor.take(b'{')?;
     while cursor.take(b'}').is_none() {
-        let key_bit = if cursor.key(b":type ") {
-            event.kind = cursor.kind()?;
-            TYPE
-        } else if cursor.key(b":f ") {
-            columns.f = cursor.column(text, first_column);
-            event.f = Function::from_name(&cursor.keyword(text)?[1..]);
-            F
-        } else if cursor.key(b":value ") {
-            columns.value = cursor.column(text, first_column);
-            event.value = Some(cursor.value(text, strings)?);
-            VALUE
-        } else if cursor.key(b":process ") {
-            columns.process = cursor.column(text, first_column);
-            event.process = Process::Client(cursor.natural()?);
-            PROCESS
-        } else if cursor.key(b":time ") {
-            event.time = Some(cursor.natural()?);
-            TIME
-        } else if cursor.key(b":index ") {
-            event.index = cursor.natural()?;
-            INDEX
-        } else if cursor.key(b":key ") {
-            columns.key = cursor.column(text, first_column);
-            event.key = Some(cursor.atom(text, strings)?);
-            KEY
-        } else if cursor.key(b":node ") {
-            event.node = Some(strings.shared(cursor.string(text)?));
-            NODE
-        } else {
-            return None;
-        };
-
-        // A repeated key is an error, which the general parser reports.
+        let key_bit = parse_entry(&mut cursor, text, strings, placed)?;
+        // Give up on a repeated key, so that the general parser reports the error.
         if seen_keys & key_bit != 0 {
             return None;
         }
@@ -65,10 +34,58 @@ pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> O
     }
 
     placed.is_indexed = seen_keys & INDEX != 0;
-    if seen_keys & (PROCESS | TYPE | F) != PROCESS | TYPE | F {
+    if seen_keys & REQUIRED_KEYS != REQUIRED_KEYS {
         return None;
     }
     Some(text.len() - cursor.0.len())
+}
+
+/// Parses one map entry, such as `:process 3`, into the matching field of `output`. Also records
+/// the columns of the values that a later error message may point at.
+///
+/// Returns the bit flag for the key, or `None` if the entry is too unusual for this fast parser.
+#[inline(always)]
+fn parse_entry<'a>(
+    cursor: &mut EdnCursor<'a>,
+    text: &'a str,
+    strings: &mut Strings,
+    output: &mut Placed,
+) -> Option<u8> {
+    let Placed { event, columns, .. } = output;
+    let first_column = columns.event;
+
+    if cursor.skip_key(b":type ") {
+        event.kind = cursor.kind()?;
+        Some(TYPE)
+    } else if cursor.skip_key(b":f ") {
+        columns.f = cursor.column(text, first_column);
+        let name_without_colon = &cursor.keyword(text)?[1..];
+        event.f = Function::from_name(name_without_colon);
+        Some(F)
+    } else if cursor.skip_key(b":value ") {
+        columns.value = cursor.column(text, first_column);
+        event.value = Some(cursor.value(text, strings)?);
+        Some(VALUE)
+    } else if cursor.skip_key(b":process ") {
+        columns.process = cursor.column(text, first_column);
+        event.process = Process::Client(cursor.natural()?);
+        Some(PROCESS)
+    } else if cursor.skip_key(b":time ") {
+        event.time = Some(cursor.natural()?);
+        Some(TIME)
+    } else if cursor.skip_key(b":index ") {
+        event.index = cursor.natural()?;
+        Some(INDEX)
+    } else if cursor.skip_key(b":key ") {
+        columns.key = cursor.column(text, first_column);
+        event.key = Some(cursor.atom(text, strings)?);
+        Some(KEY)
+    } else if cursor.skip_key(b":node ") {
+        event.node = Some(strings.shared(cursor.string(text)?));
+        Some(NODE)
+    } else {
+        None
+    }
 }
 
 // One bit for each key of an event, to find repeated and missing keys.
@@ -110,7 +127,7 @@ impl<'a> EdnCursor<'a> {
 
     /// Skips `key` if it comes next. A second space after it makes the parsing of the value fail.
     #[inline(always)]
-    fn key(&mut self, key: &[u8]) -> bool {
+    fn skip_key(&mut self, key: &[u8]) -> bool {
         self.0.strip_prefix(key).map(|rest| self.0 = rest).is_some()
     }
 
@@ -179,7 +196,7 @@ impl<'a> EdnCursor<'a> {
         strings: &mut Strings,
         second: impl FnOnce(&mut Self, &mut Strings) -> Option<Value>,
     ) -> Option<Value> {
-        if !self.key(b"[") {
+        if !self.skip_key(b"[") {
             return self.atom(text, strings);
         }
         let first = self.atom(text, strings)?;

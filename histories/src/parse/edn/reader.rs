@@ -6,7 +6,7 @@ use testimony_core::{
     Columns, Event, Function, Header, Kind, Order, Place, Process, ReadError, ReadProblem, Value,
 };
 
-use super::events::{self, Keys};
+use super::events::{self, Draft, Keys, Offsets};
 use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError};
 use super::{EQUAL_TIMES, HEADER, plain};
 use crate::decode::relay;
@@ -37,40 +37,11 @@ pub(crate) fn read(
         }
     }
 
-    let keys = Keys::new(&raw.ledger).map_err(|part| {
-        let why = format!("events of EDN have no field for the part {:?}", part.name());
-        ReadError::of_file(ReadProblem::CannotObey(why.into()))
-    })?;
-    let is_native_format = raw.shape == RecordShape::Unambiguous;
-    let scanners = relay::scanners(raw.threads(), || EdnScanner {
-        keys: keys.fresh(),
-        is_native_format,
-        events: Vec::new(),
-        pairs: KeyedValueHint::Possible,
-    });
-    let mut maps = Maps {
-        text,
-        at: 0,
-        keys,
-        scanners,
-    };
-
-    // The maps may stand bare, or in a vector or a list that may have a tag.
-    while let Some(byte) = maps.next()? {
-        match byte {
-            b'#' => {
-                let was_container_tag = maps.parse(|syntax, _| skip_container_tag(syntax))?;
-                if !was_container_tag {
-                    maps.event(raw)?;
-                }
-            }
-            b'[' => maps.container(b']', "a vector", raw)?,
-            b'(' => maps.container(b')', "a list", raw)?,
-            _ => maps.event(raw)?,
-        }
-    }
-
+    let mut maps = Maps::new(text, raw)?;
+    maps.read_all(raw)?;
     raw.normalize_times()?;
+
+    // A key that the user named and no event has is probably misspelled, so report it.
     match maps.keys.missing() {
         Some(name) => Err(ReadError::of_file(ReadProblem::MissingColumn(name.into()))),
         None => Ok(()),
@@ -122,7 +93,46 @@ struct Maps<'a, 'w> {
     scanners: Vec<EdnScanner>,
 }
 
-impl Maps<'_, '_> {
+impl<'a, 'w> Maps<'a, 'w> {
+    /// Starts at the beginning of `text`. Fails if the user has named a part that EDN events lack.
+    fn new(text: &'a mut Window<'w>, raw: &Raw<'_>) -> Result<Self, ReadError> {
+        let keys = Keys::new(&raw.ledger).map_err(|part| {
+            let why = format!("events of EDN have no field for the part {:?}", part.name());
+            ReadError::of_file(ReadProblem::CannotObey(why.into()))
+        })?;
+        let is_native_format = raw.shape == RecordShape::Unambiguous;
+        let scanners = relay::scanners(raw.threads(), || EdnScanner {
+            keys: keys.fresh(),
+            is_native_format,
+            events: Vec::new(),
+            pairs: KeyedValueHint::Possible,
+        });
+        Ok(Maps {
+            text,
+            at: 0,
+            keys,
+            scanners,
+        })
+    }
+
+    /// Reads all the maps, which may stand bare, or in a vector or a list that may have a tag.
+    fn read_all(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+        while let Some(byte) = self.next()? {
+            match byte {
+                b'#' => {
+                    let was_container_tag = self.parse(|syntax, _| skip_container_tag(syntax))?;
+                    if !was_container_tag {
+                        self.event(raw)?;
+                    }
+                }
+                b'[' => self.container(b']', "a vector", raw)?,
+                b'(' => self.container(b')', "a list", raw)?,
+                _ => self.event(raw)?,
+            }
+        }
+        Ok(())
+    }
+
     fn parse<T>(
         &mut self,
         parse: impl FnOnce(&mut EdnSyntax<'_>, &mut Keys) -> Parsed<T>,
@@ -259,19 +269,39 @@ fn next_map(text: &str, at: usize) -> Option<usize> {
     }
 }
 
-/// Reads the EDN map at `at` as an event. It goes into `slot`, since an event is too large to be
-/// moved often. Returns where the map ends, and its evidence on whether the file's values are
+/// Parses the EDN map at `start` as an event. It goes into `slot`, since an event is too large to
+/// be moved often. Returns where the map ends, and its evidence on whether the file's values are
 /// `[key value]` pairs. `is_native_format` says that Testimony wrote the file.
 fn parse_event_map(
     text: &mut Window<'_>,
-    at: usize,
+    start: usize,
     keys: &mut Keys,
     is_native_format: bool,
     slot: &mut Option<Placed>,
 ) -> Parsed<(usize, KeyedValueHint)> {
-    let place = text.place(at);
-    // Either parser below overwrites this placeholder event.
-    let placed = slot.insert(Placed {
+    let place = text.place(start);
+    let output = slot.insert(placeholder_event(place));
+
+    // Try the fast parser first, because most events fit it. It knows only the standard keys.
+    if keys.are_standard()
+        && let Some(length) = plain::event(&text.text()[start..], &mut keys.strings, output)
+    {
+        if is_native_format {
+            // The fast parser accepts neither `:swapped` nor `:error`.
+            let has_swapped_key = false;
+            let has_no_match_error = false;
+            set_cas_outcome(&mut output.event, has_swapped_key, has_no_match_error);
+        }
+        return Ok((start + length, KeyedValueHint::Possible));
+    }
+
+    parse_general_event_map(text, start, place, keys, is_native_format, output)
+}
+
+/// An event at `place`, for a parser to overwrite.
+#[inline]
+fn placeholder_event(place: Place) -> Placed {
+    Placed {
         event: Event::new(Process::Client(0), Kind::Info, Function::Read),
         line: place.line,
         columns: Columns {
@@ -279,54 +309,62 @@ fn parse_event_map(
             ..Columns::default()
         },
         is_indexed: false,
-    });
-
-    // Most events fit the fast path, which knows only the usual meanings of keys.
-    if keys.are_standard()
-        && let Some(length) = plain::event(&text.text()[at..], &mut keys.strings, placed)
-    {
-        if is_native_format {
-            // The fast path accepts neither `:swapped` nor `:error`.
-            let has_swapped_key = false;
-            let has_no_match_error = false;
-            set_cas_outcome(&mut placed.event, has_swapped_key, has_no_match_error);
-        }
-        return Ok((at + length, KeyedValueHint::Possible));
     }
+}
 
+/// The slow path of [`parse_event_map`], which accepts all of EDN's syntax.
+fn parse_general_event_map(
+    text: &Window<'_>,
+    start: usize,
+    place: Place,
+    keys: &mut Keys,
+    is_native_format: bool,
+    output: &mut Placed,
+) -> Parsed<(usize, KeyedValueHint)> {
     let mut syntax = EdnSyntax::new(text.text());
-    syntax.at = at;
+    syntax.at = start;
     let draft = events::event(&mut syntax, keys)?;
+    let end = syntax.at;
+    let pair_hint = pair_hint_for_file(&draft);
 
-    // The offset 0 marks a part that is absent.
-    let offsets = draft.offsets;
-    let column_at = text.columns(place, at, syntax.at);
+    output.columns = offsets_to_columns(draft.offsets, place, text.columns(place, start, end));
+    output.event = draft.event;
+    output.is_indexed = draft.indexed;
+    if is_native_format {
+        set_cas_outcome(
+            &mut output.event,
+            draft.has_swapped_key,
+            draft.has_no_match_error,
+        );
+    }
+    Ok((end, pair_hint))
+}
+
+/// What an event shows about whether the file's values are `[key value]` pairs. The value of a
+/// completion counts only if it is tagged as one.
+fn pair_hint_for_file(draft: &Draft) -> KeyedValueHint {
+    if draft.pairs == KeyedValueHint::Tagged || draft.event.is_call() {
+        draft.pairs
+    } else {
+        KeyedValueHint::Possible
+    }
+}
+
+/// Converts the byte offsets of an event's parts to columns. In both, 0 marks an absent part.
+fn offsets_to_columns(
+    offsets: Offsets,
+    event_start: Place,
+    column_at: impl Fn(usize) -> u32,
+) -> Columns {
     let column = |offset| if offset == 0 { 0 } else { column_at(offset) };
-    placed.columns = Columns {
-        event: place.column,
+    Columns {
+        event: event_start.column,
         process: column(offsets.process),
         f: column(offsets.f),
         key: column(offsets.key),
         value: column(offsets.value),
         result: column(offsets.result),
-    };
-    placed.event = draft.event;
-    placed.is_indexed = draft.indexed;
-    if is_native_format {
-        set_cas_outcome(
-            &mut placed.event,
-            draft.has_swapped_key,
-            draft.has_no_match_error,
-        );
     }
-
-    // The value of a completion shows something about pairs only if it is tagged as one.
-    let pairs = if draft.pairs == KeyedValueHint::Tagged || placed.event.is_call() {
-        draft.pairs
-    } else {
-        KeyedValueHint::Possible
-    };
-    Ok((syntax.at, pairs))
 }
 
 /// Sets `swapped` on the completion of a compare-and-set in our own EDN.

@@ -324,15 +324,10 @@ impl<'a> EdnSyntax<'a> {
         let start = self.at;
         let token = self.take_token();
 
-        // A plain integer needs none of the rules for other numbers.
-        if let [b'1'..=b'9', ..] | [b'0'] = token.as_bytes()
-            && let Ok(number) = token.parse()
-        {
-            return Ok(FormKind::Number(Value::Int(number)));
+        if let Some(integer) = parse_plain_integer(token) {
+            return Ok(FormKind::Number(integer));
         }
-
-        let digits = token.strip_prefix(['+', '-']).unwrap_or(token);
-        if digits.starts_with(|first: char| first.is_ascii_digit()) {
+        if starts_like_number(token) {
             return atoms::number(token).ok_or_else(|| SyntaxError {
                 at: start,
                 problem: ReadProblem::Expected {
@@ -341,20 +336,12 @@ impl<'a> EdnSyntax<'a> {
                 },
             });
         }
-
-        Ok(match token {
-            "" | ":" => {
-                self.at = start;
-                return Err(self.expected("a form"));
-            }
-            "nil" => FormKind::Nil,
-            "true" => FormKind::Bool(true),
-            "false" => FormKind::Bool(false),
-            _ => match token.strip_prefix(':') {
-                Some(name) => FormKind::Keyword(Cow::Borrowed(name)),
-                None => FormKind::Symbol(Arc::from(token)),
-            },
-        })
+        if matches!(token, "" | ":") {
+            // Rewind, so that the error points at the token.
+            self.at = start;
+            return Err(self.expected("a form"));
+        }
+        Ok(parse_word(token))
     }
 
     fn take_token(&mut self) -> &'a str {
@@ -464,6 +451,34 @@ impl<'a> EdnSyntax<'a> {
                 found: "half of one".into(),
             },
         })
+    }
+}
+
+/// Parses an integer without a sign or leading zeros, which needs none of the rules for other
+/// numbers.
+fn parse_plain_integer(token: &str) -> Option<Value> {
+    match token.as_bytes() {
+        [b'1'..=b'9', ..] | [b'0'] => token.parse().ok().map(Value::Int),
+        _ => None,
+    }
+}
+
+/// Whether a token begins with a digit, perhaps after a sign.
+fn starts_like_number(token: &str) -> bool {
+    let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
+    unsigned.starts_with(|first: char| first.is_ascii_digit())
+}
+
+/// Parses `nil`, a truth value, a keyword or a symbol.
+fn parse_word(token: &str) -> FormKind<'_> {
+    match token {
+        "nil" => FormKind::Nil,
+        "true" => FormKind::Bool(true),
+        "false" => FormKind::Bool(false),
+        _ => match token.strip_prefix(':') {
+            Some(name) => FormKind::Keyword(Cow::Borrowed(name)),
+            None => FormKind::Symbol(Arc::from(token)),
+        },
     }
 }
 

@@ -33,71 +33,85 @@ pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Resu
 /// How many bytes are written at a time.
 const CHUNK: usize = 1 << 16;
 
-/// Appends an event as one line of EDN.
+/// Appends an event as one line of EDN, for example
+/// `{:index 0, :process 1, :type :invoke, :f :write, :value 7}`. Absent fields are left out.
 fn write_event(out: &mut Vec<u8>, event: &Event) {
-    // A comparison that did not match is written as Jepsen's clients would: as a `:fail`.
-    let refused = event.f == Function::Cas
-        && event.kind == Kind::Ok
-        && event.swapped == Some(false)
-        && event.is_of_client();
-    let kind = if refused { Kind::Fail } else { event.kind };
+    // Write a compare-and-set that did not match as Jepsen's clients would: as a `:fail` with the
+    // error `:no-match`, instead of an `:ok` with `:swapped false`.
+    let is_mismatch = is_cas_mismatch(event);
+    let kind = if is_mismatch { Kind::Fail } else { event.kind };
 
-    out.extend_from_slice(b"{:index ");
-    number(out, event.index);
-    if let Some(time) = event.time {
-        out.extend_from_slice(b", :time ");
-        number(out, time);
+    out.push(b'{');
+    write_leading_fields(out, event, kind);
+    write_field(out, "key", event.key.as_ref());
+    write_value_field(out, event);
+    if !is_mismatch {
+        write_swapped_field(out, event);
     }
-    out.extend_from_slice(b", :process ");
-    match &event.process {
-        Process::Client(client) => number(out, *client),
-        Process::Named(name) => word(out, name),
-    }
-    out.extend_from_slice(b", :type ");
-    word(out, kind.name());
-    out.extend_from_slice(b", :f ");
-    word(out, event.f.name());
-
-    field(out, "key", event.key.as_ref());
-    let micros = if event.f == Function::Txn {
-        event.value.as_ref().and_then(Micro::decode)
-    } else {
-        None
-    };
-    match micros {
-        Some(micros) => transaction_field(out, &micros),
-        None => field(out, "value", event.value.as_ref()),
-    }
-
-    if !refused {
-        swapped(out, event);
-    }
-    field(out, "actual", event.actual.as_ref());
-    field(out, "result", event.result.as_ref());
+    write_field(out, "actual", event.actual.as_ref());
+    write_field(out, "result", event.result.as_ref());
     if let Some(node) = &event.node {
-        field(out, "node", Some(&Value::Str(node.clone())));
+        write_field(out, "node", Some(&Value::Str(node.clone())));
     }
-    if refused {
+    if is_mismatch {
         write_no_match_error(out, event.error.as_ref());
     } else {
-        field(out, "error", event.error.as_ref());
+        write_field(out, "error", event.error.as_ref());
     }
 
     for (key, value) in event.extra.as_deref().unwrap_or_default() {
-        field(out, key, Some(value));
+        write_field(out, key, Some(value));
     }
     out.extend_from_slice(b"}\n");
 }
 
+/// Whether an event completes a client's compare-and-set that found another value.
+fn is_cas_mismatch(event: &Event) -> bool {
+    event.f == Function::Cas
+        && event.kind == Kind::Ok
+        && event.swapped == Some(false)
+        && event.is_of_client()
+}
+
+/// Writes `:index`, `:time`, `:process`, `:type` and `:f`, with `kind` as the type.
+fn write_leading_fields(out: &mut Vec<u8>, event: &Event, kind: Kind) {
+    out.extend_from_slice(b":index ");
+    write_number(out, event.index);
+    if let Some(time) = event.time {
+        out.extend_from_slice(b", :time ");
+        write_number(out, time);
+    }
+    out.extend_from_slice(b", :process ");
+    match &event.process {
+        Process::Client(client) => write_number(out, *client),
+        Process::Named(name) => write_word(out, name),
+    }
+    out.extend_from_slice(b", :type ");
+    write_word(out, kind.name());
+    out.extend_from_slice(b", :f ");
+    write_word(out, event.f.name());
+}
+
+/// Writes an event's `:value`, if it has one.
+fn write_value_field(out: &mut Vec<u8>, event: &Event) {
+    if event.f == Function::Txn
+        && let Some(micros) = event.value.as_ref().and_then(Micro::decode)
+    {
+        write_transaction_field(out, &micros);
+    } else {
+        write_field(out, "value", event.value.as_ref());
+    }
+}
+
 /// Writes a transaction's `:value`, with keywords as verbs because Elle requires them.
-fn transaction_field(out: &mut Vec<u8>, micros: &[Micro]) {
+fn write_transaction_field(out: &mut Vec<u8>, micros: &[Micro]) {
     out.extend_from_slice(b", :value [");
     for (at, micro) in micros.iter().enumerate() {
         out.extend_from_slice(if at == 0 { b"[:" } else { b" [:" });
         out.extend_from_slice(micro.verb.name().as_bytes());
         for part in [&micro.key, &micro.value] {
             out.push(b' ');
-            value(out, part);
+            write_value(out, part);
         }
         out.push(b']');
     }
@@ -105,46 +119,46 @@ fn transaction_field(out: &mut Vec<u8>, micros: &[Micro]) {
 }
 
 /// Writes `:swapped` unless the reader would assume it: an `:ok` cas counts as swapped by default.
-fn swapped(out: &mut Vec<u8>, event: &Event) {
+fn write_swapped_field(out: &mut Vec<u8>, event: &Event) {
     let completed = event.f == Function::Cas && event.kind == Kind::Ok && event.is_of_client();
     match event.swapped {
         Some(true) if completed => {}
         None if !completed => {}
-        None => field(out, "swapped", Some(&Value::Null)),
-        Some(swapped) => field(out, "swapped", Some(&Value::Bool(swapped))),
+        None => write_field(out, "swapped", Some(&Value::Null)),
+        Some(swapped) => write_field(out, "swapped", Some(&Value::Bool(swapped))),
     }
 }
 
 fn write_no_match_error(out: &mut Vec<u8>, error: Option<&Value>) {
     out.extend_from_slice(b", :error ");
     match error {
-        None => word(out, NO_MATCH),
+        None => write_word(out, NO_MATCH),
         Some(error) => {
             out.push(b'[');
-            word(out, NO_MATCH);
+            write_word(out, NO_MATCH);
             out.push(b' ');
-            value(out, error);
+            write_value(out, error);
             out.push(b']');
         }
     }
 }
 
-fn field(out: &mut Vec<u8>, key: &str, given: Option<&Value>) {
+fn write_field(out: &mut Vec<u8>, key: &str, given: Option<&Value>) {
     if let Some(given) = given {
         out.extend_from_slice(b", ");
-        word(out, key);
+        write_word(out, key);
         out.push(b' ');
-        value(out, given);
+        write_value(out, given);
     }
 }
 
 /// A keyword if it can be one, else a string.
-fn word(out: &mut Vec<u8>, text: &str) {
+fn write_word(out: &mut Vec<u8>, text: &str) {
     if is_keyword(text) {
         out.push(b':');
         out.extend_from_slice(text.as_bytes());
     } else {
-        string(out, text);
+        write_string(out, text);
     }
 }
 
@@ -155,11 +169,11 @@ fn is_keyword(text: &str) -> bool {
 }
 
 /// Appends a value in EDN.
-fn value(out: &mut Vec<u8>, given: &Value) {
+fn write_value(out: &mut Vec<u8>, given: &Value) {
     match given {
         Value::Null => out.extend_from_slice(b"nil"),
         Value::Bool(truth) => out.extend_from_slice(if *truth { b"true" } else { b"false" }),
-        Value::Int(int) => number(out, int),
+        Value::Int(int) => write_number(out, int),
         Value::Number(digits) => {
             out.extend_from_slice(digits.as_bytes());
             // The suffix marks an integer of any size.
@@ -167,7 +181,7 @@ fn value(out: &mut Vec<u8>, given: &Value) {
                 out.push(b'N');
             }
         }
-        Value::Str(text) => string(out, text),
+        Value::Str(text) => write_string(out, text),
 
         Value::List(items) => {
             out.push(b'[');
@@ -175,7 +189,7 @@ fn value(out: &mut Vec<u8>, given: &Value) {
                 if i > 0 {
                     out.push(b' ');
                 }
-                value(out, element);
+                write_value(out, element);
             }
             out.push(b']');
         }
@@ -185,9 +199,9 @@ fn value(out: &mut Vec<u8>, given: &Value) {
                 if i > 0 {
                     out.extend_from_slice(b", ");
                 }
-                string(out, key);
+                write_string(out, key);
                 out.push(b' ');
-                value(out, element);
+                write_value(out, element);
             }
             out.push(b'}');
         }
@@ -195,10 +209,10 @@ fn value(out: &mut Vec<u8>, given: &Value) {
 }
 
 /// EDN's strings have the escapes of JSON's.
-fn string(out: &mut Vec<u8>, text: &str) {
-    json::string(out, text);
+fn write_string(out: &mut Vec<u8>, text: &str) {
+    json::write_string(out, text);
 }
 
-fn number(out: &mut Vec<u8>, given: impl std::fmt::Display) {
-    json::number(out, given);
+fn write_number(out: &mut Vec<u8>, given: impl std::fmt::Display) {
+    json::write_number(out, given);
 }

@@ -113,7 +113,8 @@ fn shifted_event(line: &[u8], strings: &mut Strings, shift: u64) -> Parsed<Event
     parts.finish(start)
 }
 
-/// Reads the header. O(n) in the length of the line.
+/// Parses the first line of a history file, such as `{"testimony":1,"model":"queue"}`, where
+/// `testimony` gives the version of the format. O(n) in the length of the line.
 pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
     let mut syntax = JsonSyntax::new(utf8(line)?, strings);
     let start = syntax.at_next();
@@ -121,39 +122,62 @@ pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
         return Err(syntax.error(ReadProblem::NoHeader));
     }
 
-    let mut header = Header::default();
-    let mut entries = Entries::default();
-    let mut version = None;
-    syntax.object(|syntax, at, key| {
+    let mut parts = JsonHeaderParts::default();
+    syntax.object(|syntax, key_at, key| parts.parse_field(syntax, key_at, key))?;
+    syntax.end()?;
+    parts.finish(start)
+}
+
+/// The parts of a header as they are found.
+#[derive(Default)]
+struct JsonHeaderParts {
+    header: Header,
+    seen: Entries,
+    version: Option<Value>,
+    /// Where the version starts in the line.
+    version_at: usize,
+}
+
+impl JsonHeaderParts {
+    /// Parses and stores the value of `key`. Fails if the key is repeated.
+    fn parse_field(
+        &mut self,
+        syntax: &mut JsonSyntax<'_, '_>,
+        key_at: usize,
+        key: &str,
+    ) -> Parsed<()> {
         let value_at = syntax.at;
         let key = syntax.shared(key);
         let value = syntax.value()?;
-        if !entries.push(Arc::clone(&key), value.clone()) {
-            return Err(duplicate(at, &key));
+        if !self.seen.push(Arc::clone(&key), value.clone()) {
+            return Err(duplicate(key_at, &key));
         }
 
         if &*key == "testimony" {
-            version = Some((value_at, value));
+            self.version = Some(value);
+            self.version_at = value_at;
             return Ok(());
         }
-        set_header_key(&mut header, key, value).map_err(|problem| LineError {
+        set_header_key(&mut self.header, key, value).map_err(|problem| LineError {
             at: value_at,
             problem,
         })
-    })?;
-    syntax.end()?;
+    }
 
-    // Only the version tells a header from any other object.
-    match version {
-        Some((_, version)) if version.to_u64() == Some(1) => Ok(header),
-        Some((at, other)) => Err(LineError {
-            at,
-            problem: ReadProblem::Version(excerpt(&other.to_string())),
-        }),
-        None => Err(LineError {
-            at: start,
-            problem: ReadProblem::NoHeader,
-        }),
+    /// Returns the header if we support its version. Only a version tells it from other objects.
+    fn finish(self, start: usize) -> Parsed<Header> {
+        const SUPPORTED_VERSION: u64 = 1;
+        match self.version {
+            Some(version) if version.to_u64() == Some(SUPPORTED_VERSION) => Ok(self.header),
+            Some(other) => Err(LineError {
+                at: self.version_at,
+                problem: ReadProblem::Version(excerpt(&other.to_string())),
+            }),
+            None => Err(LineError {
+                at: start,
+                problem: ReadProblem::NoHeader,
+            }),
+        }
     }
 }
 
@@ -225,64 +249,59 @@ impl JsonParts {
             return Err(duplicate(at, key));
         }
         self.seen |= bit;
-        let value_at = syntax.at;
-        let told = self.known(syntax, field, ordinal(value_at))?;
-        told.map_err(|problem| LineError {
-            at: value_at,
-            problem,
-        })
+        self.parse_known_field(syntax, field)
     }
 
-    /// Reads the value of a key that our format defines. The outer error is one of JSON syntax, and
-    /// the inner one says that the value does not fit the key.
-    fn known(
-        &mut self,
-        syntax: &mut JsonSyntax<'_, '_>,
-        field: KnownKey,
-        column: u32,
-    ) -> Parsed<Result<(), ReadProblem>> {
-        match field {
+    /// Parses the next JSON value, and stores it in the event's field for `key`. Also records the
+    /// columns of the values that a later error message may point at.
+    fn parse_known_field(&mut self, parser: &mut JsonSyntax<'_, '_>, key: KnownKey) -> Parsed<()> {
+        let start = parser.at;
+        let column = ordinal(start);
+        let error_here = |problem| LineError { at: start, problem };
+
+        match key {
+            // These fields accept any JSON value. Those that tend to recur share their strings.
             KnownKey::Key => {
-                self.key = Some(syntax.recurring()?);
+                self.key = Some(parser.recurring()?);
                 self.columns.key = column;
             }
             KnownKey::Value => {
-                self.value = Some(syntax.value()?);
+                self.value = Some(parser.value()?);
                 self.columns.value = column;
             }
             KnownKey::Result => {
-                self.result = Some(syntax.value()?);
+                self.result = Some(parser.value()?);
                 self.columns.result = column;
             }
-            KnownKey::Actual => self.actual = Some(syntax.value()?),
-            KnownKey::Error => self.error = Some(syntax.recurring()?),
+            KnownKey::Actual => self.actual = Some(parser.value()?),
+            KnownKey::Error => self.error = Some(parser.recurring()?),
 
-            // These two words are parsed from their text, without making a value of it.
-            KnownKey::Type if syntax.upcoming() == Some(b'"') => {
-                let word = syntax.string("a type")?;
-                self.kind = Kind::from_name(&word);
-                if self.kind.is_none() {
-                    return Ok(Err(ReadProblem::WrongType {
-                        key: "type",
-                        expected: KINDS,
-                        found: excerpt(&word),
-                    }));
-                }
+            // Convert these names straight to enums, to save building a JSON value.
+            KnownKey::Type if parser.upcoming() == Some(b'"') => {
+                let name = parser.string("a type")?;
+                self.kind = Some(parse_kind(&name).map_err(error_here)?);
             }
-            KnownKey::F if syntax.upcoming() == Some(b'"') => {
-                self.f = Some(Function::from_name(&syntax.string("a function")?));
+            KnownKey::F if parser.upcoming() == Some(b'"') => {
+                let name = parser.string("a function")?;
+                self.f = Some(Function::from_name(&name));
                 self.columns.f = column;
             }
 
             _ => {
-                let value = syntax.recurring()?;
-                return Ok(self.plain(field, value, column));
+                let value = parser.recurring()?;
+                self.check_type_and_store(key, value, column)
+                    .map_err(error_here)?;
             }
         }
-        Ok(Ok(()))
+        Ok(())
     }
 
-    fn plain(&mut self, field: KnownKey, value: Value, column: u32) -> Result<(), ReadProblem> {
+    fn check_type_and_store(
+        &mut self,
+        field: KnownKey,
+        value: Value,
+        column: u32,
+    ) -> Result<(), ReadProblem> {
         match field {
             KnownKey::Index => self.index = natural("index", &value)?,
             KnownKey::Time => {
@@ -339,6 +358,16 @@ impl JsonParts {
             },
         })
     }
+}
+
+/// Parses an event's type, such as `invoke`.
+#[inline]
+fn parse_kind(name: &str) -> Result<Kind, ReadProblem> {
+    Kind::from_name(name).ok_or_else(|| ReadProblem::WrongType {
+        key: "type",
+        expected: KINDS,
+        found: excerpt(name),
+    })
 }
 
 impl KnownKey {

@@ -10,47 +10,55 @@ use crate::decode::encoding::BYTE_ORDER_MARK;
 use crate::reading::gather::Gather;
 use crate::reading::options::ReadOptions;
 
-/// Reads a history. O(n) in its length.
+/// Parses a history in JSON lines: a header, and then one event on each line. O(n) in its length.
 pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {
     let mut lines = Lines::new(bytes);
-    let mut strings = Strings::default();
-    let header = header(&mut lines, &mut strings)?;
-    let mut gather = Gather::new(header, Order::Time, options.sort_by_time);
-    gather.reserve(memchr::memchr_iter(b'\n', bytes).count());
+    let mut interner = Strings::default();
+    let header = header(&mut lines, &mut interner)?;
 
-    // Negative times are shifted to zero. In a sorted file, the first event sets the shift.
-    let mut shift = if options.sort_by_time {
-        Some(shift_to_zero(bytes, &mut strings))
-    } else {
-        None
-    };
+    let mut builder = Gather::new(header, Order::Time, options.sort_by_time);
+    let line_count = memchr::memchr_iter(b'\n', bytes).count();
+    builder.reserve(line_count);
 
-    for (number, line) in lines.by_ref() {
-        match line::next_event(line, &mut strings, &mut shift) {
-            Ok(EventLine {
-                event,
-                columns,
-                indexed,
-                time,
-            }) => {
-                let time = Place {
-                    line: number,
-                    column: time,
-                };
-                gather.push(event, indexed, number, columns, time)?;
+    // Times are stored unsigned, so a clock that starts below zero needs an offset. An unsorted
+    // file must be scanned for it. In a sorted file, `next_event` sets it from the first time.
+    let mut time_offset = None;
+    if options.sort_by_time {
+        time_offset = Some(shift_to_zero(bytes, &mut interner));
+    }
+
+    for (line_number, text) in lines.by_ref() {
+        match line::next_event(text, &mut interner, &mut time_offset) {
+            Ok(event) => add_event(&mut builder, event, line_number)?,
+            // A crash may leave the last line half written, so keep the events before it.
+            Err(error) if is_last(bytes, text) && is_torn(text, &error) => {
+                builder.warn(Warning::TornLastLine { line: line_number });
+                return builder.finish();
             }
-            Err(error) if is_last(bytes, line) && is_torn(line, &error) => {
-                gather.warn(Warning::TornLastLine { line: number });
-                return gather.finish();
-            }
-            Err(error) => return Err(placed(number, error)),
+            Err(error) => return Err(placed(line_number, error)),
         }
     }
 
     if let Some(line) = lines.unfinished {
-        gather.warn(Warning::NoFinalNewline { line });
+        builder.warn(Warning::NoFinalNewline { line });
     }
-    gather.finish()
+    builder.finish()
+}
+
+/// Adds the event that was parsed from `line` to the recording.
+#[inline]
+fn add_event(builder: &mut Gather, parsed: EventLine, line: u32) -> Result<(), ReadError> {
+    let time_place = Place {
+        line,
+        column: parsed.time,
+    };
+    builder.push(
+        parsed.event,
+        parsed.indexed,
+        line,
+        parsed.columns,
+        time_place,
+    )
 }
 
 /// How far the earliest time of an unsorted file is below zero; 0 if no time is negative.

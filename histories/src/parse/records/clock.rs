@@ -322,134 +322,161 @@ impl Clock {
     /// Returns the nanoseconds to subtract from every time: the earliest time if the times are
     /// dates or go below zero, and otherwise 0. Fails unless one unit fits all times.
     pub(super) fn origin(&self) -> Result<u64, ReadError> {
-        let (start, is_date) = match self.bare_range {
-            None => {
-                let start = self
-                    .earliest_with_unit
-                    .map_or(0, |earliest| earliest.number);
-                (start, Unit::of_date(start).is_some())
-            }
-            Some([least, most]) => {
-                self.check_single_unit(least, most)?;
-                let start = least
-                    .number
-                    .saturating_mul(self.guessed_unit().nanoseconds())
-                    / BILLION;
-                (start, Unit::of_date(least.number / BILLION).is_some())
-            }
-        };
-
-        // Times beyond 64 bits would all be clamped to one instant.
-        if let Some(TimeBound { number, place }) = self.earliest_with_unit
-            && !(i64::MIN.into()..u64::MAX.into()).contains(&number)
-        {
-            let expected = "times within 292 years of zero (is their unit right?)";
-            let found = format!("{number} ns").into();
-            return Err(ReadError {
-                place,
-                problem: ReadProblem::Expected { expected, found },
-            });
+        let mut earliest = 0;
+        let mut is_date = false;
+        if let Some([least, most]) = self.bare_range {
+            self.check_single_unit(least, most)?;
+            earliest = self.guessed_nanoseconds(least.number);
+            is_date = unit_if_date(least.number).is_some();
+        } else if let Some(time) = self.earliest_with_unit {
+            check_fits_64_bits(time)?;
+            earliest = time.number;
+            is_date = Unit::of_date(earliest).is_some();
         }
 
-        let zero = if is_date { start } else { start.min(0) };
-        Ok(self.wrapped(zero))
+        let origin = if is_date { earliest } else { earliest.min(0) };
+        Ok(self.wrapped(origin))
     }
 
-    /// Fails unless one unit fits all bare numbers from `least` to `most`, which count billionths.
-    /// The size of a number shows whether it is a date, and in which unit.
+    /// Converts a number without a unit to nanoseconds, by the unit that was guessed.
+    fn guessed_nanoseconds(&self, number: Billionths) -> i128 {
+        number.saturating_mul(self.guessed_unit().nanoseconds()) / BILLION
+    }
+
+    /// Fails unless one unit fits all the times without a unit, which range from `least` to `most`.
     fn check_single_unit(&self, least: TimeBound, most: TimeBound) -> Result<(), ReadError> {
-        let first_date_unit = Unit::of_date(least.number / BILLION);
-        let last_date_unit = Unit::of_date(most.number / BILLION);
-        // Nanoseconds since a start pass through the range of dates in seconds.
-        let are_since_start = first_date_unit.is_none() && self.format_unit.is_some();
-        if (first_date_unit != last_date_unit && !are_since_start)
-            || self.earliest_with_unit.is_some()
-        {
+        let place = most.place;
+        if self.mixes_units(least.number, most.number) {
             let line = self.earliest_with_unit.unwrap_or(least).place.line;
-            return Err(ReadError {
-                place: most.place,
-                problem: ReadProblem::TimesOfTwoUnits { line },
-            });
+            let problem = ReadProblem::TimesOfTwoUnits { line };
+            return Err(ReadError { place, problem });
         }
 
-        // The unit was guessed from the first records, and must fit the whole file.
-        let latest = most
-            .number
-            .saturating_mul(self.guessed_unit().nanoseconds())
-            / BILLION;
-        let is_span_too_short = are_since_start && !self.has_plausible_span();
-        let loses_digits = self.has_fractions && (is_span_too_short || latest > u64::MAX.into());
-        if loses_digits || self.unit.is_some_and(|unit| unit != self.guessed_unit()) {
-            return Err(ReadError {
-                place: most.place,
-                problem: ReadProblem::TimesWithoutUnit,
-            });
+        // The unit was guessed from the first records, so check that it fits the whole file.
+        let guess_has_changed = self.unit.is_some_and(|unit| unit != self.guessed_unit());
+        if guess_has_changed || self.loses_digits(least.number, most.number) {
+            let problem = ReadProblem::TimesWithoutUnit;
+            return Err(ReadError { place, problem });
         }
         Ok(())
     }
 
-    /// Raises doubts if the unit of the times was guessed, and returns the warning about it. Only
-    /// promises with a duration, and a clock error, depend on the unit.
+    /// Whether the numbers from `least` to `most` differ in their unit, or other times state one.
+    fn mixes_units(&self, least: Billionths, most: Billionths) -> bool {
+        if self.earliest_with_unit.is_some() {
+            return true;
+        }
+        // Exempt nanoseconds since a start, since they pass through the range of dates in seconds.
+        !self.counts_from_start(least) && unit_if_date(least) != unit_if_date(most)
+    }
+
+    /// Whether times that begin at `least` are no dates, and so have the format's own unit.
+    fn counts_from_start(&self, least: Billionths) -> bool {
+        unit_if_date(least).is_none() && self.format_unit.is_some()
+    }
+
+    /// Whether times with fractions are too close together or too large for the guessed unit.
+    fn loses_digits(&self, least: Billionths, most: Billionths) -> bool {
+        let is_span_too_short = self.counts_from_start(least) && !self.has_plausible_span();
+        let overflows = self.guessed_nanoseconds(most) > i128::from(u64::MAX);
+        self.has_fractions && (is_span_too_short || overflows)
+    }
+
+    /// Tells the user if the unit of the file's timestamps had to be guessed: records a question in
+    /// `ledger` for each other plausible unit, and returns the warning to print, if any.
     pub(super) fn doubt(
         &self,
         first_place: Place,
         clock_error: u64,
         ledger: &mut Ledger,
     ) -> Result<Option<Warning>, ReadError> {
-        // Only bare numbers need a guess.
-        let Some([least, most]) = self.bare_range else {
+        let Some(span) = self.span_if_unit_is_guessed() else {
             return Ok(None);
         };
 
-        // The size of a date shows its unit, and a plausible span confirms the format's own.
-        let fits_format_unit = self.format_unit.is_some() && self.has_plausible_span();
-        if Unit::of_date(least.number / BILLION).is_some() || fits_format_unit {
-            return Ok(None);
-        }
-        if clock_error > 0 && self.format_unit.is_none() {
+        // The allowed clock error is a real duration, so it cannot be applied on a blind guess.
+        let is_blind_guess = self.format_unit.is_none();
+        if is_blind_guess && clock_error > 0 {
             return Err(ReadError {
                 place: first_place,
                 problem: ReadProblem::TimesWithoutUnit,
             });
         }
 
-        // Another unit is plausible if the test then lasts less than a month.
-        let unit = self.guessed_unit();
         let line = first_place.line;
-        let span = most.number.saturating_sub(least.number) / BILLION;
-        let month_in_nanoseconds = 30 * 86_400 * 1_000_000_000;
-        for other in [
+        for alternative in self.other_plausible_units(span) {
+            self.ask_about_unit(alternative, line, clock_error, ledger);
+        }
+
+        let unit = self.guessed_unit().name();
+        Ok(is_blind_guess.then_some(Warning::TimesWithoutUnit { line, unit }))
+    }
+
+    /// The difference between the last and the first time as written, unless their unit is evident.
+    fn span_if_unit_is_guessed(&self) -> Option<i128> {
+        let [least, most] = self.bare_range?;
+
+        // The size of a date shows its unit, and a plausible span confirms the format's own.
+        let fits_format_unit = self.format_unit.is_some() && self.has_plausible_span();
+        if unit_if_date(least.number).is_some() || fits_format_unit {
+            return None;
+        }
+        Some(most.number.saturating_sub(least.number) / BILLION)
+    }
+
+    /// The units besides the guessed one in which a test of length `span` lasts less than a month.
+    fn other_plausible_units(&self, span: i128) -> impl Iterator<Item = Unit> {
+        const MONTH_IN_NANOSECONDS: i128 = 30 * 86_400 * 1_000_000_000;
+
+        let units = [
             Unit::Milliseconds,
             Unit::Seconds,
             Unit::Microseconds,
             Unit::Nanoseconds,
-        ] {
-            let splits_nanoseconds = other == Unit::Nanoseconds && self.has_fractions;
-            let is_too_long = span.saturating_mul(other.nanoseconds()) >= month_in_nanoseconds;
-            if other == unit || splits_nanoseconds || is_too_long {
-                continue;
-            }
-
-            let question = format!("the times have no unit, and were read as {}", unit.name());
-            let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(other))
-                .confirmed_by(Entry::Unit(unit));
-            // If the assumed unit is too small, the clock error makes all calls concurrent, and
-            // anything passes.
-            if clock_error > 0 {
-                ledger.doubt(Doubt {
-                    concern: Concern::Pass,
-                    ..doubt.clone()
-                });
-            }
-            ledger.doubt(doubt);
-        }
-
-        if self.format_unit.is_some() {
-            return Ok(None);
-        }
-        let unit = unit.name();
-        Ok(Some(Warning::TimesWithoutUnit { line, unit }))
+        ];
+        units.into_iter().filter(move |&unit| {
+            let splits_nanoseconds = unit == Unit::Nanoseconds && self.has_fractions;
+            let is_short_enough = span.saturating_mul(unit.nanoseconds()) < MONTH_IN_NANOSECONDS;
+            unit != self.guessed_unit() && is_short_enough && !splits_nanoseconds
+        })
     }
+
+    /// Raises the doubt that the times are in the unit `alternative`. Only promises with a
+    /// duration, and a clock error, depend on the unit.
+    fn ask_about_unit(&self, alternative: Unit, line: u32, clock_error: u64, ledger: &mut Ledger) {
+        let unit = self.guessed_unit();
+        let question = format!("the times have no unit, and were read as {}", unit.name());
+        let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(alternative))
+            .confirmed_by(Entry::Unit(unit));
+
+        // Doubt a pass too: if the guessed unit is too small, the clock error makes all calls
+        // concurrent, and anything passes.
+        if clock_error > 0 {
+            ledger.doubt(Doubt {
+                concern: Concern::Pass,
+                ..doubt.clone()
+            });
+        }
+        ledger.doubt(doubt);
+    }
+}
+
+/// The unit in which a number is a plausible date, if its size suggests one.
+fn unit_if_date(number: Billionths) -> Option<Unit> {
+    Unit::of_date(number / BILLION)
+}
+
+/// Rejects nanoseconds beyond 64 bits, since such times would all be clamped to one instant.
+fn check_fits_64_bits(time: TimeBound) -> Result<(), ReadError> {
+    if (i128::from(i64::MIN)..i128::from(u64::MAX)).contains(&time.number) {
+        return Ok(());
+    }
+    let expected = "times within 292 years of zero (is their unit right?)";
+    let found = format!("{} ns", time.number).into();
+    Err(ReadError {
+        place: time.place,
+        problem: ReadProblem::Expected { expected, found },
+    })
 }
 
 #[cfg(test)]

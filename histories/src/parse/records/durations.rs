@@ -22,57 +22,75 @@ struct SampledSpan<'a> {
     duration: i128,
 }
 
-/// Decides whether the one timestamp of a record with a duration is its start or its end. It is the
-/// end if only that keeps each client's calls from overlapping. Raises a doubt if it stays unclear.
+/// Decides whether `time` in records such as `{"time": 50, "duration": 3}` is the start of the
+/// operation (the default) or its end. If that is unclear, records a question for the user.
 pub(super) fn infer_timestamp_part(records: &[Record], layout: &mut Layout, ledger: &mut Ledger) {
-    let records: Vec<&Record> = records
+    let Some(first) = records
         .iter()
-        .filter(|record| {
-            record.value(Part::End).is_none() && record.value(Part::Duration).is_some()
-        })
-        .collect();
-    let Some(first) = records.first() else { return };
+        .find(|record| has_duration_but_no_end(record))
+    else {
+        return;
+    };
 
-    let spans: Vec<SampledSpan<'_>> = records
+    // Try both meanings. A client makes one call at a time, so the right one gives no overlaps.
+    let calls = sampled_spans(records, layout);
+    let as_start = overlaps(&calls, interval_starting_at_timestamp);
+    let as_end = overlaps(&calls, interval_ending_at_timestamp);
+    let may_be_start = as_start.overlapping == 0;
+    let may_be_end = as_end.overlapping == 0;
+    let most_calls_overlap = 2 * as_start.overlapping > as_start.consecutive_calls;
+
+    if may_be_end && let Some(index) = ambiguous_timestamp_field(first, layout) {
+        let field = &mut layout.fields[index];
+        if may_be_start {
+            ask_whether_start_or_end(&field.name, &calls, first.line, ledger);
+        } else if let Some(meaning) = &mut field.named {
+            meaning.part = Part::End;
+        }
+    } else if most_calls_overlap {
+        // The durations seem too long, so they may be in a smaller unit than the timestamps.
+        ask_about_duration_unit(first, layout, ledger);
+    }
+}
+
+/// Whether a record gives a duration in place of an end time.
+fn has_duration_but_no_end(record: &Record) -> bool {
+    record.value(Part::End).is_none() && record.value(Part::Duration).is_some()
+}
+
+/// The client, timestamp and duration of each record that gives a duration in place of an end time.
+fn sampled_spans<'a>(records: &'a [Record], layout: &Layout) -> Vec<SampledSpan<'a>> {
+    records
         .iter()
+        .filter(|record| has_duration_but_no_end(record))
         .filter_map(|record| {
             let (start, end) = layout.start_and_end(record).ok()?;
-            let client = record.value(Part::Process);
-            let time = start.number();
-            let duration = end?.number().saturating_sub(time);
             Some(SampledSpan {
-                client,
-                time,
-                duration,
+                client: record.value(Part::Process),
+                time: start.number(),
+                duration: end?.number().saturating_sub(start.number()),
             })
         })
-        .collect();
+        .collect()
+}
 
-    // A client makes one call at a time, so overlaps speak against a reading.
-    let overlaps_if_start = overlaps(&spans, |span| {
-        (span.time, span.time.saturating_add(span.duration))
-    });
-    let overlaps_if_end = overlaps(&spans, |span| {
-        (span.time.saturating_sub(span.duration), span.time)
-    });
+/// The start and the end of a call, if its timestamp is its start.
+fn interval_starting_at_timestamp(span: &SampledSpan<'_>) -> (i128, i128) {
+    (span.time, span.time.saturating_add(span.duration))
+}
 
-    // Only a plain timestamp may be the end, and only if the user has not named its part.
-    if first.cell(Part::Start).is_none()
-        && let Some(stamp) = first.cell(Part::Time)
-        && !layout.fields[stamp.field as usize].is_named_by_user
-        && overlaps_if_end.overlapping == 0
-    {
-        let field = &mut layout.fields[stamp.field as usize];
-        if overlaps_if_start.overlapping == 0 {
-            doubt_stamp(&field.name, &spans, first.line, ledger);
-        } else if let Some(named) = &mut field.named {
-            // Calls overlap only if the timestamp is their start, so it is their end.
-            named.part = Part::End;
-        }
-    } else if 2 * overlaps_if_start.overlapping > overlaps_if_start.consecutive_calls {
-        // Most calls of a client overlap, so the durations may be in another unit.
-        doubt_unit(first, layout, ledger);
+/// The start and the end of a call, if its timestamp is its end.
+fn interval_ending_at_timestamp(span: &SampledSpan<'_>) -> (i128, i128) {
+    (span.time.saturating_sub(span.duration), span.time)
+}
+
+/// The index of a record's timestamp field, unless the file or the user says what it means.
+fn ambiguous_timestamp_field(record: &Record, layout: &Layout) -> Option<usize> {
+    let index = record.cell(Part::Time)?.field as usize;
+    if record.cell(Part::Start).is_some() || layout.fields[index].is_named_by_user {
+        return None;
     }
+    Some(index)
 }
 
 #[derive(Default)]
@@ -107,7 +125,12 @@ fn overlaps(
 /// Raises a doubt that the field `name` holds end times, if its times rise with the lines: a
 /// recorder writes a record when its operation ends. A pass is doubted too if the computed ends do
 /// not rise.
-fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &mut Ledger) {
+fn ask_whether_start_or_end(
+    name: &Arc<str>,
+    spans: &[SampledSpan<'_>],
+    line: u32,
+    ledger: &mut Ledger,
+) {
     if !spans.is_sorted_by_key(|span| span.time) {
         return;
     }
@@ -125,7 +148,7 @@ fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &m
 
 /// Raises a doubt that the durations have a smaller unit than the times. Durations that are too
 /// long make all operations concurrent, and then any history passes.
-fn doubt_unit(first: &Record, layout: &Layout, ledger: &mut Ledger) {
+fn ask_about_duration_unit(first: &Record, layout: &Layout, ledger: &mut Ledger) {
     let has_no_unit =
         |cell: &&super::record::Cell| cell.named.is_some_and(|named| named.unit.is_none());
     let Some(cell) = first.cell(Part::Duration).filter(has_no_unit) else {

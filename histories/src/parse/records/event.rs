@@ -4,7 +4,7 @@ pub(super) mod returns;
 
 use testimony_core::pairing::answers::looks_like_failure;
 use testimony_core::place::excerpt;
-use testimony_core::{Event, Function, Kind, Model, ReadError, ReadProblem, Value};
+use testimony_core::{Event, Function, Kind, Model, Process, ReadError, ReadProblem, Value};
 
 use super::RecordCollector;
 use super::record::Record;
@@ -145,50 +145,74 @@ impl RecordCollector<'_, '_> {
         }
     }
 
-    /// Converts the record of one call or completion to an event, and adds it to the recording.
+    /// Converts a record (a JSON object or a table row) that describes one call or completion to an
+    /// event, and adds it to the history.
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
-        // A completion that has only the id of its call gets that call's function and client.
+        // Match by id first, because a completion may inherit its call's function and client.
         let call_number = match &mut self.call_links {
             Some(links) => links.link(record)?,
             None => None,
         };
-        let is_txn = record.has_micro_operations();
-        let time = self.event_time(record)?;
+
+        // Note these now, because building the event moves values out of the record.
+        let is_transaction = record.has_micro_operations();
         let columns = record.columns();
 
-        let f = match record.cell(Part::F) {
-            None if is_txn => Function::Txn,
-            None if self.call_links.is_some()
-                && let Some(f) = &record.f =>
-            {
-                f.clone()
-            }
-            None => return Err(record.error(Part::F, ReadProblem::MissingPart("f"))),
-            Some(_) => record.function()?,
-        };
-        self.has_cas |= f == Function::Cas;
-        let (kind, suggested) = self.read_type(record, &f)?;
-        record.split_argument_list(&f, &self.layout);
-        let process = match record.process() {
-            Some(process) => process,
-            None if call_number.is_some() => self.raw.nameless_client(),
-            None if is_txn => unnamed_process(),
-            None => return Err(record.error(Part::Process, ReadProblem::MissingPart("process"))),
-        };
+        let time = self.event_time(record)?;
+        let function = self.event_function(record, is_transaction)?;
+        self.has_cas |= function == Function::Cas;
+        let (kind, outcome) = self.read_type(record, &function)?;
+        record.split_argument_list(&function, &self.layout);
+        let process = self.event_process(record, call_number, is_transaction)?;
 
-        let mut event = Event::new(process, kind, f);
+        let mut event = Event::new(process, kind, function);
         event.time = time;
-        self.fill_event(record, &mut event, &suggested);
+        self.fill_event(record, &mut event, &outcome);
 
-        let placed = Placed {
+        // Keep the position in the file with the event, for later error messages.
+        let located_event = Placed {
             event,
             line: record.line,
             columns,
             is_indexed: false,
         };
         match call_number {
-            Some(call_number) => self.raw.linked_event(call_number, placed, suggested),
-            None => self.raw.event(placed, suggested),
+            Some(number) => self.raw.linked_event(number, located_event, outcome),
+            None => self.raw.event(located_event, outcome),
+        }
+    }
+
+    /// An event's function. A transaction may omit it, and a completion may inherit its call's.
+    fn event_function(
+        &self,
+        record: &mut Record,
+        is_transaction: bool,
+    ) -> Result<Function, ReadError> {
+        if record.cell(Part::F).is_some() {
+            record.function()
+        } else if is_transaction {
+            Ok(Function::Txn)
+        } else if self.call_links.is_some()
+            && let Some(inherited) = &record.f
+        {
+            Ok(inherited.clone())
+        } else {
+            Err(record.error(Part::F, ReadProblem::MissingPart("f")))
+        }
+    }
+
+    /// An event's process. Transactions, and events that are matched by id, may omit it.
+    fn event_process(
+        &self,
+        record: &mut Record,
+        call_number: Option<u64>,
+        is_transaction: bool,
+    ) -> Result<Process, ReadError> {
+        match record.process() {
+            Some(process) => Ok(process),
+            None if call_number.is_some() => Ok(self.raw.nameless_client()),
+            None if is_transaction => Ok(unnamed_process()),
+            None => Err(record.error(Part::Process, ReadProblem::MissingPart("process"))),
         }
     }
 
@@ -229,50 +253,47 @@ impl RecordCollector<'_, '_> {
         event.extra = record.take_extra_fields(&self.layout, RecordShape::Events);
     }
 
-    /// Reads the `type` of an event. A type such as `invoke` or `ok` gives the kind directly. For
-    /// one such as `return` or `timeout`, the kind is `Info` for now, and the second result is the
-    /// outcome that the record suggests.
+    /// Parses the `type` field of an event. If that leaves open whether the call succeeded, returns
+    /// `Kind::Info` (unknown) with a guess at the outcome from the whole record.
     fn read_type(
         &mut self,
         record: &Record,
         f: &Function,
     ) -> Result<(Kind, SuggestedOutcome), ReadError> {
-        let value = record.cell(Part::Type).map(|cell| &cell.value);
-        let ledger = &mut self.raw.ledger;
-
-        // An unfamiliar type is accepted if the user's reading gives it a meaning.
-        let word = value.and_then(|value| match EventWord::of(value) {
-            None if ledger.user_meaning(&word_of(value)).is_some() => Some(EventWord::Status),
-            word => word,
-        });
-        let (Some(word), Some(value)) = (word, value) else {
-            let found = value.map_or("nothing".into(), |value| excerpt(&value.to_string()));
-            let problem = ReadProblem::WrongType {
-                key: "type",
-                expected: "invoke, ok, fail or info",
-                found,
-            };
-            return Err(record.error(Part::Type, problem));
+        let Some(cell) = record.cell(Part::Type) else {
+            return Err(invalid_type_error(record));
+        };
+        let Some(meaning) = self.meaning_of_type(&cell.value) else {
+            return Err(invalid_type_error(record));
         };
 
-        Ok(match word {
-            EventWord::Call => (Kind::Invoke, None),
+        let ledger = &mut self.raw.ledger;
+        let guess = match meaning {
+            EventWord::Call => return Ok((Kind::Invoke, None)),
+            EventWord::Explicit(kind) => return Ok((kind, None)),
+            EventWord::Return => self.outcomes.read(record, f, &self.layout, ledger),
+            EventWord::Status => {
+                // Treat a type such as `timeout` as a status, so that an error field may refine it.
+                let mut with_status = record.clone();
+                with_status.override_status(cell.value.clone());
+                self.outcomes.read(&with_status, f, &self.layout, ledger)
+            }
+        };
+        Ok((Kind::Info, Some(guess)))
+    }
+
+    /// What an event's type means in this file. `None` if it is unknown.
+    fn meaning_of_type(&self, value: &Value) -> Option<EventWord> {
+        let ledger = &self.raw.ledger;
+        match EventWord::of(value) {
             // `fail` is certain only where calls are named `invoke`, as in Jepsen.
-            EventWord::Explicit(kind) if kind != Kind::Fail || self.uses_jepsen_types => {
-                (kind, None)
+            Some(EventWord::Explicit(Kind::Fail)) if !self.uses_jepsen_types => {
+                Some(EventWord::Status)
             }
-            EventWord::Explicit(_) | EventWord::Status => {
-                // Treat the event's type as its status, which an error field may refine.
-                let mut record = record.clone();
-                record.override_status(value.clone());
-                let suggested = self.outcomes.read(&record, f, &self.layout, ledger);
-                (Kind::Info, Some(suggested))
-            }
-            EventWord::Return => {
-                let suggested = self.outcomes.read(record, f, &self.layout, ledger);
-                (Kind::Info, Some(suggested))
-            }
-        })
+            // An unfamiliar type is accepted if the user has given it a meaning.
+            None if ledger.user_meaning(&word_of(value)).is_some() => Some(EventWord::Status),
+            meaning => meaning,
+        }
     }
 
     /// Puts the flag and the answer of a compare-and-set into its completion.
@@ -323,6 +344,20 @@ impl RecordCollector<'_, '_> {
             event.value = Some(answer);
         }
     }
+}
+
+/// The error for an event whose type is missing or unknown.
+fn invalid_type_error(record: &Record) -> ReadError {
+    let found = match record.cell(Part::Type) {
+        Some(cell) => excerpt(&cell.value.to_string()),
+        None => "nothing".into(),
+    };
+    let problem = ReadProblem::WrongType {
+        key: "type",
+        expected: "invoke, ok, fail or info",
+        found,
+    };
+    record.error(Part::Type, problem)
 }
 
 /// Stores in a completion whether its lock was granted, or its update took effect.

@@ -60,48 +60,40 @@ impl CallLinks {
     /// open calls somewhere in the file. `None` if completions need no such field, or none pairs
     /// them.
     pub(in crate::parse::records) fn infer(records: &[Record], needs_ids: bool) -> Option<Self> {
-        let completions: Vec<&Record> = records
-            .iter()
-            .filter(|record| is_completion(record))
-            .collect();
-        // The fields of one completion that needs a link to its call are the candidates.
-        let example = completions
-            .iter()
-            .find(|end| needs_link_to_call(end, needs_ids))?;
-        let names_client = completions
-            .iter()
-            .all(|end| end.value(Part::Process).is_some());
+        let completions = || records.iter().filter(|record| is_completion(record));
+        let example = completions().find(|end| needs_link_to_call(end, needs_ids))?;
+        let names_client = completions().all(|end| end.value(Part::Process).is_some());
 
-        // The client is tried first, and then each field that is unread or an index.
-        let client_cell = if names_client && !needs_ids {
-            example.cell(Part::Process)
+        // Try the client first, because it identifies the call if it makes only one at a time.
+        let client_field = if names_client && !needs_ids {
+            example.cell(Part::Process).map(|cell| cell.field)
         } else {
             None
         };
-        let id_cells = example
-            .cells
-            .iter()
-            .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index));
-        let mut candidates = client_cell
+        let mut candidates = client_field
             .into_iter()
-            .chain(id_cells)
-            .map(|cell| CallLinks {
-                field: cell.field,
-                names_client,
-                has_ids: client_cell.is_none_or(|client| client.field != cell.field),
-                may_be_key: false,
-                open: FxHashMap::default(),
-                calls: 0,
-                lacks_clients: false,
-            })
-            .filter(|links| {
-                links.pairs_all_events(records) && (!needs_ids || links.is_unique(records))
-            });
+            .chain(possible_id_fields(example))
+            .map(|field| Self::by_field(field, client_field, names_client))
+            .filter(|links| links.pairs_all_events(records))
+            .filter(|links| !needs_ids || links.is_unique(records));
 
         // If the field repeats and another pairs the events too, this one may really be the key.
         let mut links = candidates.next()?;
         links.may_be_key = candidates.next().is_some() && !links.is_unique(records);
         Some(links)
+    }
+
+    /// Starts to pair events by `field`, which holds ids unless it is `client_field`.
+    fn by_field(field: u32, client_field: Option<u32>, names_client: bool) -> Self {
+        CallLinks {
+            field,
+            names_client,
+            has_ids: client_field != Some(field),
+            may_be_key: false,
+            open: FxHashMap::default(),
+            calls: 0,
+            lacks_clients: false,
+        }
     }
 
     /// Whether no two calls have the same name. While a client makes one call at a time, any field
@@ -156,54 +148,84 @@ impl CallLinks {
             return Ok(None);
         };
 
-        // The id is used up here. If it may also be the key, it stays on the call, to be doubted.
         let is_call = invokes(record).is_some();
-        let stays_unread = is_call && self.may_be_key;
-        if !stays_unread
-            && let Some(at) = record
-                .cells
-                .iter()
-                .position(|cell| cell.field == self.field && cell.named.is_none())
-        {
-            record.remove(at);
-        }
+        let call_number = if is_call {
+            // Leave an id that may also be the key on the call, so that the user is asked about it.
+            if !self.may_be_key {
+                self.remove_id(record);
+            }
+            Some(self.open_call(call_id, record))
+        } else {
+            self.remove_id(record);
+            self.close_call(&call_id, record)?
+        };
+        Ok(if self.has_ids { call_number } else { None })
+    }
 
-        let has_function = record.value(Part::F).is_some();
-        if is_call {
-            let number = self.calls;
-            let process = record.value(Part::Process).cloned();
-            let f = if !has_function && record.has_micro_operations() {
-                Some(Function::Txn)
-            } else {
-                record.f.clone()
-            };
-            self.calls += 1;
-            self.lacks_clients |= process.is_none();
-            self.open
-                .insert(call_id, AwaitedCall { f, process, number });
-            return Ok(self.has_ids.then_some(number));
+    /// Removes the id field from a record, unless the field has another meaning too.
+    fn remove_id(&self, record: &mut Record) {
+        let position = record
+            .cells
+            .iter()
+            .position(|cell| cell.field == self.field && cell.named.is_none());
+        if let Some(position) = position {
+            record.remove(position);
         }
+    }
 
-        // A completion that names its own function can do without a remembered call.
-        let Some(call) = self.open.remove(&call_id) else {
-            if has_function || record.has_micro_operations() {
+    /// Remembers a call until its completion arrives, and returns the call's number.
+    fn open_call(&mut self, call_id: CallName, call: &Record) -> u64 {
+        let number = self.calls;
+        let process = call.value(Part::Process).cloned();
+        let f = if call.value(Part::F).is_none() && call.has_micro_operations() {
+            Some(Function::Txn)
+        } else {
+            call.f.clone()
+        };
+        self.calls += 1;
+        self.lacks_clients |= process.is_none();
+        self.open
+            .insert(call_id, AwaitedCall { f, process, number });
+        number
+    }
+
+    /// Gives a completion the function and the client of its call, and returns the call's number.
+    fn close_call(
+        &mut self,
+        call_id: &CallName,
+        completion: &mut Record,
+    ) -> Result<Option<u64>, ReadError> {
+        let has_function = completion.value(Part::F).is_some();
+        let Some(call) = self.open.remove(call_id) else {
+            // A completion that names its own function can do without a remembered call.
+            if has_function || completion.has_micro_operations() {
                 return Ok(None);
             }
             let expected = "the id or the client of a call that is open";
             let found = excerpt(&call_id.id.to_string());
-            return Err(record.error(Part::Process, ReadProblem::Expected { expected, found }));
+            return Err(completion.error(Part::Process, ReadProblem::Expected { expected, found }));
         };
+
         if let Some(process) = call.process
-            && record.value(Part::Process) != Some(&process)
+            && completion.value(Part::Process) != Some(&process)
         {
-            record.take(Part::Process);
-            record.supply(Part::Process, self.field, process);
+            completion.take(Part::Process);
+            completion.supply(Part::Process, self.field, process);
         }
         if !has_function {
-            record.f = call.f;
+            completion.f = call.f;
         }
-        Ok(self.has_ids.then_some(call.number))
+        Ok(Some(call.number))
     }
+}
+
+/// The fields of a record that may hold a call's id: its index, and those of unknown meaning.
+fn possible_id_fields(record: &Record) -> impl Iterator<Item = u32> {
+    record
+        .cells
+        .iter()
+        .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index))
+        .map(|cell| cell.field)
 }
 
 /// Whether a completion cannot be paired by its client and function alone.
