@@ -32,7 +32,8 @@ use crate::parse::{self, detection};
 use crate::reading::options::{Format, ReadOptions};
 use blocks::Blocks;
 pub use foreign::{read_account, read_events};
-use pairing::ColumnPairing;
+use pairing::{Closed, ColumnPairing};
+use row::Batch;
 use scanner::Scanner;
 pub use testimony_core::micros_of;
 pub use transactions::scan_transactions;
@@ -231,31 +232,12 @@ fn read_once<'a>(
 ) -> Result<Attempt, CompactError> {
     let mut source = open()?;
     let mut start = beginning(&mut source)?;
-    let is_plain_text = TextEncoding::of(&start) == TextEncoding::PlainText;
-    let format = options
-        .read
-        .format
-        .or_else(|| detection::detect(&start, conventions));
-    if is_plain_text && format.is_none() {
-        return Err(detection::no_history(&start).into());
-    }
 
-    // Our own format is scanned quickly, block by block, unless options change its events. The
-    // scanner knows only the functions of the bundled models.
-    let has_custom_model = options.model.or(suggested) == Some(Model::Own);
-    let options_change_events =
-        options.read.sort_by_time || parse::rereads(&options.read, conventions);
-    if is_plain_text
-        && format == Some(Format::JsonLines)
-        && !has_custom_model
-        && !options_change_events
+    // Our own format has a fast path, which scans it block by block.
+    if is_plain_json_lines(&start, options, conventions)?
+        && allows_scanning(options, conventions, suggested)
     {
-        let text = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&start);
-        let mut lines = JsonLines::start(text.chain(source), options)?;
-        if conventions.clock_error > 0 {
-            lines.header.set_clock_error(conventions.clock_error);
-        }
-
+        let lines = read_header(&start, source, options, conventions)?;
         match lines.read(options, suggested) {
             // Negative times are shifted by the file's first time, which a block does not know. So
             // start again and read the file as a whole.
@@ -263,19 +245,69 @@ fn read_once<'a>(
                 source = open()?;
                 start = beginning(&mut source)?;
             }
-            read => return read,
+            result => return result,
         }
     }
 
     // Any other file is parsed to its end before its events are paired.
+    let conventions = conventions_for_columns(conventions, options);
+    let parsed = foreign::read(start, source, open, &options.read, &conventions)?;
+    let intake = foreign::pair(parsed, options, conventions.takes_transactions)?;
+    Ok(Attempt::Read(Box::new(intake)))
+}
+
+/// Whether a file that begins with `start` is JSON lines in plain text. Fails for plain text of no
+/// known format.
+fn is_plain_json_lines(
+    start: &[u8],
+    options: &CompactOptions,
+    conventions: &Conventions,
+) -> Result<bool, CompactError> {
+    if TextEncoding::of(start) != TextEncoding::PlainText {
+        return Ok(false);
+    }
+    let stated_format = options.read.format;
+    match stated_format.or_else(|| detection::detect(start, conventions)) {
+        Some(format) => Ok(format == Format::JsonLines),
+        None => Err(detection::no_history(start).into()),
+    }
+}
+
+/// Whether the settings allow the fast scanner, which takes events as they stand, and knows only
+/// the functions of the bundled models.
+fn allows_scanning(
+    options: &CompactOptions,
+    conventions: &Conventions,
+    suggested: Option<Model>,
+) -> bool {
+    let has_custom_model = options.model.or(suggested) == Some(Model::Own);
+    let changes_events = options.read.sort_by_time || parse::rereads(&options.read, conventions);
+    !has_custom_model && !changes_events
+}
+
+/// Reads the header of the JSON lines in `start` and `rest`, and applies the user's clock error.
+fn read_header<'a, R: Read + Send>(
+    start: &'a [u8],
+    rest: R,
+    options: &CompactOptions,
+    conventions: &Conventions,
+) -> Result<JsonLines<io::Chain<&'a [u8], R>>, CompactError> {
+    let text = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(start);
+    let mut lines = JsonLines::start(text.chain(rest), options)?;
+    if conventions.clock_error > 0 {
+        lines.header.set_clock_error(conventions.clock_error);
+    }
+    Ok(lines)
+}
+
+/// The user's conventions, completed by the `options` for reading into columns.
+fn conventions_for_columns(conventions: &Conventions, options: &CompactOptions) -> Conventions {
     let mut conventions = conventions.clone();
     conventions.model = conventions.model.or(options.model);
     conventions.drops_extras = true;
     conventions.threads = options.threads;
     conventions.block = Some(options.block);
-    let parsed = foreign::read(start, source, open, &options.read, &conventions)?;
-    let intake = foreign::pair(parsed, options, conventions.takes_transactions)?;
-    Ok(Attempt::Read(Box::new(intake)))
+    conventions
 }
 
 /// Reads enough of the start of a file to detect its format.
@@ -338,69 +370,89 @@ impl<R: Read + Send> JsonLines<R> {
         }))
     }
 
-    /// Scans all lines in parallel, and pairs their calls and completions into operations.
+    /// Reads the rest of the file, and pairs its calls and completions into operations.
     ///
-    /// Returns `Attempt::Suggests` if the file has to be read again with another model. `suggested`
-    /// is the model that an earlier attempt asked for.
+    /// That needs the model (the data type under test, such as a queue), which may have to be
+    /// guessed. A wrong guess returns `Attempt::Suggests` with the right model, and the caller
+    /// tries again with that as `suggested`.
     fn read(
         self,
         options: &CompactOptions,
         suggested: Option<Model>,
     ) -> Result<Attempt, CompactError> {
-        // The scanner knows only the words of the bundled models.
         let stated_model = explicit_model(&self.header, options);
         if let Some((Model::Own, _)) = stated_model {
+            // A user-defined model needs the general parser, which the next attempt will use.
             return Ok(Attempt::Suggests(Model::Own));
         }
 
-        // Pairing needs a model from the start. If none is stated, guess it from the first block.
+        // If no model is stated, guess it from the functions that the first lines call.
         let first_batch = Scanner::default().scan(self.rest_of_first_block);
-        let model = stated_model
-            .map(|(model, _)| model)
-            .or(suggested)
-            .or_else(|| first_batch.words().suggested_model())
-            .unwrap_or(Model::Register);
-        let mut pairing = ColumnPairing::new(model, self.header.initial.clone(), self.line)
+        let model = match stated_model {
+            Some((model, _)) => model,
+            None => suggested.unwrap_or_else(|| guess_model(&first_batch)),
+        };
+
+        let pairing = ColumnPairing::new(model, self.header.initial.clone(), self.line)
             .with_clock_error(self.header.clock_error());
-        pairing.take_lines(first_batch)?;
+        let mut paired = pair_all_lines(pairing, first_batch, self.blocks, options.threads)?;
+        if self.lacks_final_newline {
+            let warning = Warning::NoFinalNewline { line: self.line };
+            paired.warnings.insert(0, warning);
+        }
 
-        // Starting a thread takes longer than reading a short history.
-        let threads = if self.blocks.has_ended {
-            1
-        } else {
-            options.threads
-        };
-        relay::run(
-            &mut relay::scanners(threads, Scanner::default),
-            self.blocks.all(),
-            |scanner, block| block.map(|text| scanner.scan(text)),
-            |_, batch| Ok::<(), CompactError>(pairing.take_lines(batch?)?),
-        )?;
-        let paired = pairing.close();
+        if let Some((_, model_from)) = stated_model {
+            return finish_attempt(self.header, paired, model_from);
+        }
 
-        // A guess holds only if the functions of the whole file suggest the same model.
-        let model_from = match stated_model {
-            Some((_, from)) => from,
-            None => match paired.called_functions.suggested_model() {
-                Some(suggested) if suggested == model => ModelFrom::Functions,
-                Some(suggested) => return Ok(Attempt::Suggests(suggested)),
-                None => return Err(CompactError::NoModel),
-            },
-        };
-
-        let line = self.line;
-        let unfinished = self
-            .lacks_final_newline
-            .then_some(Warning::NoFinalNewline { line });
-        let recording = CompactRecording {
-            header: self.header,
-            history: paired.history?,
-            model_from,
-            nemesis: paired.nemesis,
-            events: u64::from(paired.events),
-            completed: paired.completed,
-            warnings: unfinished.into_iter().chain(paired.warnings).collect(),
-        };
-        Ok(Attempt::Read(Box::new(Intake::stated(recording))))
+        // Later lines may call other functions, so check the guess against the whole file.
+        match paired.called_functions.suggested_model() {
+            Some(better_model) if better_model != model => Ok(Attempt::Suggests(better_model)),
+            Some(_) => finish_attempt(self.header, paired, ModelFrom::Functions),
+            None => Err(CompactError::NoModel),
+        }
     }
+}
+
+/// The model that the functions of a batch suggest, or else a register.
+fn guess_model(batch: &Batch) -> Model {
+    batch.words().suggested_model().unwrap_or(Model::Register)
+}
+
+/// Pairs `first_batch`, and then the lines of the remaining `blocks`, which it scans in parallel.
+fn pair_all_lines<R: Read + Send>(
+    mut pairing: ColumnPairing,
+    first_batch: Batch,
+    blocks: Blocks<R>,
+    threads_max: usize,
+) -> Result<Closed, CompactError> {
+    pairing.take_lines(first_batch)?;
+
+    // Starting a thread takes longer than reading a short history.
+    let threads = if blocks.has_ended { 1 } else { threads_max };
+    relay::run(
+        &mut relay::scanners(threads, Scanner::default),
+        blocks.all(),
+        |scanner, block| block.map(|text| scanner.scan(text)),
+        |_, batch| Ok::<(), CompactError>(pairing.take_lines(batch?)?),
+    )?;
+    Ok(pairing.close())
+}
+
+/// Builds the result of an attempt that had the right model. Fails if the events did not pair up.
+fn finish_attempt(
+    header: Header,
+    paired: Closed,
+    model_from: ModelFrom,
+) -> Result<Attempt, CompactError> {
+    let recording = CompactRecording {
+        header,
+        history: paired.history?,
+        model_from,
+        nemesis: paired.nemesis,
+        events: u64::from(paired.events),
+        completed: paired.completed,
+        warnings: paired.warnings,
+    };
+    Ok(Attempt::Read(Box::new(Intake::stated(recording))))
 }

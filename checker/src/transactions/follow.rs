@@ -9,8 +9,8 @@ mod settled;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::{
-    Level, Micro, Origin, Outcome, Paired, Position, Transaction, Transactions, Value, Verb,
-    micros_of,
+    Answer, Call, Level, Micro, Origin, Outcome, Paired, Position, Transaction, Transactions,
+    Value, Verb, micros_of,
 };
 
 use super::decide::LevelDecider;
@@ -129,7 +129,6 @@ impl Follower {
     /// or a delete.
     fn record_event(&mut self, event: Paired) -> Option<()> {
         self.now = self.now.checked_add(1).filter(|now| *now < Position::MAX)?;
-
         match event {
             Paired::Call {
                 operation,
@@ -137,67 +136,70 @@ impl Follower {
                 call,
                 origin,
                 ..
-            } => {
-                let input = micros_of(&call, None).ok()?;
-                if input.is_empty() {
-                    return None;
-                }
-                self.note_kinds(&input)?;
-
-                // Until it ends, the transaction stands in the window with an unknown outcome.
-                self.pending_calls.insert(operation, self.now);
-                self.window.push(Transaction {
-                    process,
-                    input,
-                    outcome: Outcome::Unknown,
-                    called: self.now,
-                    returned: None,
-                    after: None,
-                    call: origin,
-                    end: None,
-                });
-            }
+            } => self.record_call(operation, process, &call, origin),
             Paired::End {
                 operation,
                 call,
                 outcome,
                 origin,
-            } => {
-                let called = self.pending_calls.remove(&operation)?;
-                let at = self
-                    .window
-                    .partition_point(|transaction| transaction.called < called);
-                let ended = &mut self.window[at];
-                ended.end = Some(origin);
-                ended.returned = (outcome != Outcome::Unknown).then_some(self.now);
+            } => self.record_end(operation, &call, &outcome, origin),
+        }
+    }
 
-                ended.outcome = match outcome {
-                    Outcome::Completed(answer) => {
-                        let answered = micros_of(&call, Some(&answer)).ok()?;
-                        // Give up if the answer has more micro-operations than the call. While the
-                        // transaction was open, reads of its unannounced writes would look like
-                        // garbage.
-                        if answered.len() > ended.input.len() {
-                            return None;
-                        }
-                        ended.input = answered;
-                        if ended.input.iter().any(Micro::deletes) {
-                            return None;
-                        }
-                        Outcome::Completed(())
-                    }
-                    Outcome::Failed => Outcome::Failed,
-                    Outcome::Unknown => {
-                        // A transaction of unknown outcome has no read results, so its writes count
-                        // as blind.
-                        self.has_blind_writes |= ended
-                            .input
-                            .iter()
-                            .any(|micro| matches!(micro.verb, Verb::Write | Verb::Insert));
-                        Outcome::Unknown
-                    }
-                };
+    /// Adds a transaction to the window, with an unknown outcome until it ends. `None` if the
+    /// follower must give up.
+    fn record_call(
+        &mut self,
+        operation: u64,
+        process: u64,
+        call: &Call,
+        origin: Origin,
+    ) -> Option<()> {
+        let input = micros_of(call, None).ok()?;
+        if input.is_empty() {
+            return None;
+        }
+        self.note_kinds(&input)?;
+
+        self.pending_calls.insert(operation, self.now);
+        self.window.push(Transaction {
+            process,
+            input,
+            outcome: Outcome::Unknown,
+            called: self.now,
+            returned: None,
+            after: None,
+            call: origin,
+            end: None,
+        });
+        Some(())
+    }
+
+    /// Records how an open transaction ended. `None` if the follower must give up.
+    fn record_end(
+        &mut self,
+        operation: u64,
+        call: &Call,
+        outcome: &Outcome<Answer>,
+        origin: Origin,
+    ) -> Option<()> {
+        let called = self.pending_calls.remove(&operation)?;
+        let index = self.window.partition_point(|other| other.called < called);
+        let transaction = &mut self.window[index];
+        transaction.end = Some(origin);
+
+        match outcome {
+            Outcome::Completed(answer) => {
+                transaction.returned = Some(self.now);
+                transaction.input = answered_micros(call, answer, &transaction.input)?;
+                transaction.outcome = Outcome::Completed(());
             }
+            Outcome::Failed => {
+                transaction.returned = Some(self.now);
+                transaction.outcome = Outcome::Failed;
+            }
+            // Without the results of its reads, nothing shows which values it overwrote.
+            Outcome::Unknown => self.has_blind_writes |= writes_register(transaction),
         }
         Some(())
     }
@@ -339,45 +341,48 @@ impl Follower {
             .unwrap_or_default()
     }
 
-    /// Moves the prefix of `order` that no later transaction can precede from the window into the
-    /// settled state.
+    /// Keeps the window short, by applying its oldest transactions to the database and dropping
+    /// them.
     ///
-    /// That keeps the window short. `order` is a strictly serializable order of the window, and
-    /// `columns` has the same transactions under the same numbers.
+    /// `order` is a strictly serializable order of the window, and `columns` has the same
+    /// transactions under the same numbers.
     fn settle(&mut self, columns: &Transactions, order: &[u32]) {
-        let Some(settled) = &mut self.settled else {
+        let cutoff = self.settling_cutoff();
+        let Some(database) = &mut self.settled else {
             return;
         };
         self.is_tested = self.is_tested || columns.tells_anything();
 
-        // A transaction is over if it returned at least the lag ago, and before every open call.
-        let horizon = self
-            .pending_calls
-            .values()
-            .copied()
-            .fold(self.now.saturating_sub(self.lag), Position::min);
-        let is_over = finished_by(horizon, &self.window, columns, order);
-
-        // Transactions without an effect leave the window whatever the order is.
-        let mut leaves_window: Vec<bool> = self
+        // Transactions without an effect can go whatever the order is.
+        let mut can_drop: Vec<bool> = self
             .window
             .iter()
-            .map(|transaction| has_ended_without_effect(transaction, horizon))
+            .map(|transaction| has_ended_without_effect(transaction, cutoff))
             .collect();
 
-        for &at in order {
-            let at = at as usize;
-            if !is_over[at] {
-                break;
+        // Stop at the first unfinished transaction, because a later one may yet precede it.
+        let is_finished = finished_by(cutoff, &self.window, columns, order);
+        let indices = order.iter().map(|&index| index as usize);
+        for index in indices.take_while(|&index| is_finished[index]) {
+            for micro in &self.window[index].input {
+                database.apply(micro);
             }
-            for micro in &self.window[at].input {
-                settled.apply(micro);
-            }
-            leaves_window[at] = true;
+            can_drop[index] = true;
         }
 
-        let mut leaves_window = leaves_window.into_iter();
-        self.window.retain(|_| leaves_window.next() == Some(false));
+        self.drop_from_window(can_drop);
+    }
+
+    /// The latest position that is at least the lag ago, and not after any open call.
+    fn settling_cutoff(&self) -> Position {
+        let open_calls = self.pending_calls.values().copied();
+        open_calls.fold(self.now.saturating_sub(self.lag), Position::min)
+    }
+
+    /// Removes each transaction whose entry in `can_drop` is true.
+    fn drop_from_window(&mut self, can_drop: Vec<bool>) {
+        let mut can_drop = can_drop.into_iter();
+        self.window.retain(|_| can_drop.next() == Some(false));
     }
 
     /// The first violation, if one was found.
@@ -401,6 +406,25 @@ impl Follower {
             ))),
         }
     }
+}
+
+/// The micro-operations of a call, with the results from its `answer`. `None` if they are
+/// malformed, include a delete, or are more than the call `announced`.
+fn answered_micros(call: &Call, answer: &Answer, announced: &[Micro]) -> Option<Vec<Micro>> {
+    let answered = micros_of(call, Some(answer)).ok()?;
+    // While the transaction was open, reads of its unannounced writes would look like garbage.
+    if answered.len() > announced.len() || answered.iter().any(Micro::deletes) {
+        return None;
+    }
+    Some(answered)
+}
+
+/// Whether a transaction writes or inserts a whole value.
+fn writes_register(transaction: &Transaction) -> bool {
+    transaction
+        .input
+        .iter()
+        .any(|micro| matches!(micro.verb, Verb::Write | Verb::Insert))
 }
 
 /// Marks the transactions of the `window` that had returned or certainly taken effect by the

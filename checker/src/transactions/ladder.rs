@@ -9,6 +9,7 @@ use super::verify::verify;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Standing};
 
+const NO_STEP_LIMIT: u64 = u64::MAX;
 const BRIEF_BASE: u64 = 30_000_000;
 const BRIEF_PER_STEP: u64 = 200;
 const BRIEF_PER_ABSENCE: u64 = 2_000;
@@ -90,43 +91,56 @@ impl<'a> Ladder<'a> {
             asked => asked,
         };
 
-        // The rows that queries left out become reads only if an order without them is not enough.
-        let history = self.decider.history;
-        if history.deferred_rows() > 0 {
-            self.attempt(strongest, brief_steps(history), budget);
-            let are_all_kept = levels
-                .iter()
-                .all(|&level| self.standing(level) == Standing::Holds);
-            let has_room = bytes_to_search(history) as u64 <= budget.bytes;
-            if !are_all_kept && has_room && !budget.stopped() {
-                self.decider = LevelDecider::new(history.with_deferred_rows());
-                self.tried.clear();
-            }
-        }
-        let brief_steps = brief_steps(self.decider.history);
+        self.add_deferred_rows_if_needed(&levels, strongest, budget);
+        self.try_stronger_forms(&levels, asked, budget);
 
-        // Sessions and real time narrow a search, so a stronger form is often the easier one.
+        // Try the other levels briefly, because they may settle the question too: a stronger one
+        // that holds, or a weaker one that is broken.
+        let step_limit = brief_steps(self.decider.history);
         for &level in levels.iter().rev() {
-            let is_strongest = level == strongest;
-            let is_stronger_form = asked
-                .iter()
-                .any(|&other| level.rule() == other.rule() && level.implies(other));
-            if (is_strongest || is_stronger_form) && !self.has_decided(asked) {
-                self.attempt(level, brief_steps, budget);
-            }
-        }
-
-        // Any other level may settle the question too: a stronger one that holds, or a weaker one
-        // that is broken.
-        for &level in levels.iter().rev() {
-            if (covers_all_levels || !self.has_decided(asked)) && self.result(level).is_none() {
-                self.attempt(level, brief_steps, budget);
+            let is_useful = covers_all_levels || !self.has_decided(asked);
+            if is_useful && self.result(level).is_none() {
+                self.attempt(level, step_limit, budget);
             }
         }
 
         // Only the levels that were asked for get the whole budget.
         for &level in asked {
-            self.attempt(level, u64::MAX, budget);
+            self.attempt(level, NO_STEP_LIMIT, budget);
+        }
+    }
+
+    /// Turns the rows that queries left out into reads, unless a brief search without them already
+    /// shows that all `levels` hold.
+    fn add_deferred_rows_if_needed(&mut self, levels: &[Level], strongest: Level, budget: &Budget) {
+        let history = self.decider.history;
+        if history.deferred_rows() == 0 {
+            return;
+        }
+
+        self.attempt(strongest, brief_steps(history), budget);
+        let all_hold = levels
+            .iter()
+            .all(|&level| self.standing(level) == Standing::Holds);
+        let fits_in_memory = bytes_to_search(history) as u64 <= budget.bytes;
+        if !all_hold && fits_in_memory && !budget.stopped() {
+            self.decider = LevelDecider::new(history.with_deferred_rows());
+            self.tried.clear();
+        }
+    }
+
+    /// Briefly tries the strongest of `levels`, and the stronger forms of those `asked` for.
+    /// Sessions and real time narrow a search, so a stronger form is often the easier one.
+    fn try_stronger_forms(&mut self, levels: &[Level], asked: &[Level], budget: &Budget) {
+        let step_limit = brief_steps(self.decider.history);
+        for &level in levels.iter().rev() {
+            let is_strongest = levels.last() == Some(&level);
+            let is_stronger_form = asked
+                .iter()
+                .any(|&other| level.rule() == other.rule() && level.implies(other));
+            if (is_strongest || is_stronger_form) && !self.has_decided(asked) {
+                self.attempt(level, step_limit, budget);
+            }
         }
     }
 
@@ -155,7 +169,7 @@ impl<'a> Ladder<'a> {
             (level.rule(), other.rule()) == (Rule::RepeatableRead, Rule::Serializable)
                 && other.precedence() == level.precedence()
         };
-        let twin = if !history.has_predicates() && steps < u64::MAX {
+        let twin = if !history.has_predicates() && steps < NO_STEP_LIMIT {
             self.tried.iter().find(|tried| is_twin(tried.level))
         } else {
             None

@@ -36,6 +36,7 @@ const TRIES: u32 = 120_000;
 /// A history of more transactions than this gets fewer tries: either they are nearly in one order,
 /// or the search is hopeless.
 const FEW: usize = 12;
+const TRIES_IF_MANY: u32 = TRIES / 20;
 
 /// The most deletes for which all SQL interpretations are tried. With more, one of them is assumed
 /// to keep the level.
@@ -96,47 +97,24 @@ fn search(
         return None;
     }
 
-    let mut micros = Vec::new();
-    let mut statements = Vec::new();
-    for transaction in transactions {
-        let (parts, statement_indices): (Vec<_>, Vec<_>) =
-            split_by_key(transaction, transactions, first)
-                .into_iter()
-                .unzip();
-        micros.push(parts);
-        statements.push(statement_indices);
+    let mut oracle = Oracle::new(first, transactions, level, conflict_free_keys);
+    if oracle.has_read_of_unwritten_value() {
+        return Some(false);
     }
-    let mut oracle = Oracle {
-        all: transactions,
-        first,
-        conflict_free_keys,
-        micros,
-        statements,
-        level,
-        order: Vec::new(),
-        must_see: vec![0; transactions.len()],
-        tries_left: if transactions.len() <= FEW {
-            TRIES
-        } else {
-            TRIES / 20
-        },
-    };
-
-    // No order explains a read of something that was never written.
-    for (reader, micros) in oracle.micros.iter().enumerate() {
-        for (at, micro) in micros.iter().enumerate() {
-            if micro.verb.reads() && !oracle.has_only_written_values(reader, at) {
-                return Some(false);
-            }
-        }
-    }
-
     oracle.complete_order()
 }
 
+/// How many tries a search among these transactions gets.
+fn tries_for(transactions: &[Transaction]) -> u32 {
+    if transactions.len() <= FEW {
+        TRIES
+    } else {
+        TRIES_IF_MANY
+    }
+}
+
 /// Splits a `transaction` into reads and writes of single keys, each with the index of the
-/// statement that it comes from. A query reads each row that it found. It also reads null from each
-/// row that it left out although some value of that row in the history matches.
+/// statement that it comes from.
 fn split_by_key(
     transaction: &Transaction,
     all: &[Transaction],
@@ -144,41 +122,48 @@ fn split_by_key(
 ) -> Vec<(Micro, usize)> {
     let mut micros = Vec::new();
     for (statement, micro) in transaction.input.iter().enumerate() {
-        // Only a completed transaction has answers, and a failed write of null adds no version.
-        let is_ignored = match transaction.outcome {
-            Outcome::Completed(()) => false,
-            Outcome::Unknown => micro.verb.reads(),
-            Outcome::Failed => micro.verb.reads() || (micro.verb == Verb::Write && micro.deletes()),
-        };
-        if is_ignored {
+        if is_irrelevant(micro, transaction) {
             continue;
         }
-        if micro.verb != Verb::Select {
-            micros.push((micro.clone(), statement));
-            continue;
-        }
-
-        // Hold the predicate against every value that a row may have had.
-        let mut rows = micro.rows().unwrap_or_default();
-        let values = all
-            .iter()
-            .filter(|other| other.outcome != Outcome::Failed)
-            .flat_map(|other| &other.input)
-            .filter(|write| matches!(write.verb, Verb::Insert | Verb::Write))
-            .map(|write| (&write.key, &write.value))
-            .chain(first)
-            .filter(|(key, value)| is_row(all, key, value));
-        for (key, value) in values {
-            if micro.selects(key, value) && rows.iter().all(|(found, _)| found != key) {
-                rows.push((key.clone(), Value::Null));
+        if micro.verb == Verb::Select {
+            for (key, value) in rows_read_by(micro, all, first) {
+                micros.push((Micro::new(Verb::Select, key, value), statement));
             }
-        }
-
-        for (key, value) in rows {
-            micros.push((Micro::new(Verb::Select, key, value), statement));
+        } else {
+            micros.push((micro.clone(), statement));
         }
     }
     micros
+}
+
+/// Whether `micro` is a read that got no answer, or a failed write of null, which adds no version.
+fn is_irrelevant(micro: &Micro, transaction: &Transaction) -> bool {
+    match transaction.outcome {
+        Outcome::Completed(()) => false,
+        Outcome::Unknown => micro.verb.reads(),
+        Outcome::Failed => micro.verb.reads() || (micro.verb == Verb::Write && micro.deletes()),
+    }
+}
+
+/// The key and value of each row that a `query` found. It also reads null from each row that it
+/// left out although some value of that row in the history matches.
+fn rows_read_by(query: &Micro, all: &[Transaction], first: &FirstValues) -> Vec<(Value, Value)> {
+    let possible_rows = all
+        .iter()
+        .filter(|transaction| transaction.outcome != Outcome::Failed)
+        .flat_map(|transaction| &transaction.input)
+        .filter(|write| matches!(write.verb, Verb::Insert | Verb::Write))
+        .map(|write| (&write.key, &write.value))
+        .chain(first)
+        .filter(|(key, value)| is_row(all, key, value));
+
+    let mut rows = query.rows().unwrap_or_default();
+    for (key, value) in possible_rows {
+        if query.selects(key, value) && rows.iter().all(|(found, _)| found != key) {
+            rows.push((key.clone(), Value::Null));
+        }
+    }
+    rows
 }
 
 /// Whether a key with this value is a row, and not a list that is only appended to.
@@ -227,7 +212,45 @@ struct StateChoice {
     missed: Subset,
 }
 
-impl Oracle<'_> {
+impl<'a> Oracle<'a> {
+    /// Prepares a search in which no transaction has committed yet.
+    fn new(
+        first: &'a FirstValues,
+        all: &'a [Transaction],
+        level: Level,
+        conflict_free_keys: &'a [&'a Value],
+    ) -> Self {
+        let mut oracle = Oracle {
+            all,
+            first,
+            conflict_free_keys,
+            micros: Vec::new(),
+            statements: Vec::new(),
+            level,
+            order: Vec::new(),
+            must_see: vec![NO_COMMITS; all.len()],
+            tries_left: tries_for(all),
+        };
+        for transaction in all {
+            let (micros, statements) = split_by_key(transaction, all, first).into_iter().unzip();
+            oracle.micros.push(micros);
+            oracle.statements.push(statements);
+        }
+        oracle
+    }
+
+    /// Whether a read returned something that was never written, which no order can explain.
+    fn has_read_of_unwritten_value(&self) -> bool {
+        for (reader, micros) in self.micros.iter().enumerate() {
+            for (at, micro) in micros.iter().enumerate() {
+                if micro.verb.reads() && !self.has_only_written_values(reader, at) {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
     fn reads(&self) -> impl Iterator<Item = &Micro> {
         self.micros
             .iter()
@@ -300,40 +323,41 @@ impl Oracle<'_> {
     /// Tries by backtracking to complete the order of commits so that it keeps the level. Returns
     /// whether that is possible, or `None` if the tries run out.
     fn complete_order(&mut self) -> Option<bool> {
-        let uncommitted: Vec<usize> = (0..self.all.len())
+        let candidates: Vec<usize> = (0..self.all.len())
             .filter(|transaction| !self.order.contains(transaction))
+            .filter(|&transaction| self.all[transaction].outcome != Outcome::Failed)
             .collect();
-        let all = self.all;
-
-        // Only completed transactions have to commit. Those of unknown outcome may.
-        let must_commit = || {
-            uncommitted
-                .iter()
-                .copied()
-                .filter(|&transaction| all[transaction].outcome == Outcome::Completed(()))
-        };
-        if must_commit().next().is_none() {
+        if !candidates.iter().any(|&next| self.must_commit(next)) {
             return Some(true);
         }
 
-        for &next in &uncommitted {
-            if all[next].outcome == Outcome::Failed {
-                continue;
-            }
+        for &next in &candidates {
             self.tries_left = self.tries_left.checked_sub(1)?;
-            if must_commit().any(|other| self.precedes(other, next)) {
-                continue;
+            let must_wait = candidates
+                .iter()
+                .any(|&other| self.must_commit(other) && self.precedes(other, next));
+            if !must_wait && self.complete_order_with(next)? {
+                return Some(true);
             }
+        }
+        Some(false)
+    }
 
-            // The answers of `next` may fit several sets of earlier commits, so each is tried.
-            for required in self.required_sets_if_next(next)? {
-                self.must_see[next] = required;
-                self.order.push(next);
-                if self.complete_order()? {
-                    return Some(true);
-                }
-                self.order.pop();
+    /// Whether a transaction completed, and so has to commit. One of unknown outcome merely may.
+    fn must_commit(&self, transaction: usize) -> bool {
+        self.all[transaction].outcome == Outcome::Completed(())
+    }
+
+    /// Like [`Self::complete_order`], with `next` as the next commit.
+    fn complete_order_with(&mut self, next: usize) -> Option<bool> {
+        // The answers of `next` may fit several sets of earlier commits, so each is tried.
+        for required in self.required_sets_if_next(next)? {
+            self.must_see[next] = required;
+            self.order.push(next);
+            if self.complete_order()? {
+                return Some(true);
             }
+            self.order.pop();
         }
         Some(false)
     }
@@ -362,64 +386,66 @@ impl Oracle<'_> {
 
     /// Lists each possible set of transactions that `next` must see if it commits next. The list is
     /// empty if it cannot commit now, and `None` if there are too many choices.
-    ///
-    /// Each read may have seen any state of its key that gives its answer. A choice picks one state
-    /// for every read, and is judged by the commits that those states include and miss.
     fn required_sets_if_next(&mut self, next: usize) -> Option<Vec<Subset>> {
-        let rule = self.level.rule();
-        let micros = &self.micros[next];
-
         // Read uncommitted demands only that the commits follow the order of the appends.
-        if rule == Rule::ReadUncommitted {
-            let is_in_order =
-                self.commits_where(&|other| self.appends_before(next, other)) == NO_COMMITS;
-            return Some(if is_in_order {
-                vec![NO_COMMITS]
-            } else {
-                Vec::new()
-            });
+        if self.level.rule() == Rule::ReadUncommitted {
+            let committed_too_early = self.commits_where(&|other| self.appends_before(next, other));
+            return match committed_too_early {
+                NO_COMMITS => Some(vec![NO_COMMITS]),
+                _ => Some(Vec::new()),
+            };
         }
 
-        let mut choices = vec![StateChoice::default()];
-        let mut statement = None;
-        for (at, read) in micros.iter().enumerate() {
-            if !read.verb.reads() {
-                continue;
-            }
-            let starts_statement = statement != Some(self.statements[next][at]);
-            statement = Some(self.statements[next][at]);
-
-            let views = self.allowed_states(next, at);
-
-            // Combine each choice so far with each state that this read may have seen.
-            let mut extended = Vec::new();
-            for mut choice in choices {
-                if starts_statement {
-                    choice.saw_in_earlier_statements = choice.saw;
-                }
-                for view in &views {
-                    let goes_back = intersect(view.missed, choice.saw_in_earlier_statements);
-                    if goes_back && rule == Rule::MonotonicView {
-                        continue;
-                    }
-                    extended.push(StateChoice {
-                        saw: choice.saw | view.saw,
-                        missed: choice.missed | view.missed,
-                        ..choice
-                    });
-                }
-            }
-            choices = sorted_once(extended);
-
-            // Each further choice costs a try.
-            let more = u32::try_from(choices.len().saturating_sub(1)).ok()?;
-            self.tries_left = self.tries_left.checked_sub(more)?;
-        }
-
-        let must_see = choices
+        let choices = self.state_choices(next)?;
+        let required_sets = choices
             .into_iter()
             .filter_map(|choice| self.required_commits(next, choice.saw, choice.missed));
-        Some(sorted_once(must_see))
+        Some(sorted_once(required_sets))
+    }
+
+    /// Lists the ways to pick, for every read of `reader`, a state of its key that gives its
+    /// answer. `None` if the tries run out.
+    fn state_choices(&mut self, reader: usize) -> Option<Vec<StateChoice>> {
+        let mut choices = vec![StateChoice::default()];
+        let mut previous_statement = None;
+        for (at, micro) in self.micros[reader].iter().enumerate() {
+            if !micro.verb.reads() {
+                continue;
+            }
+            let statement = self.statements[reader][at];
+            if previous_statement != Some(statement) {
+                previous_statement = Some(statement);
+                for choice in &mut choices {
+                    choice.saw_in_earlier_statements = choice.saw;
+                }
+            }
+            choices = self.extend_choices(&choices, &self.allowed_states(reader, at));
+
+            // Choices can multiply with every read, so each beyond the first costs a try.
+            let cost = u32::try_from(choices.len().saturating_sub(1)).ok()?;
+            self.tries_left = self.tries_left.checked_sub(cost)?;
+        }
+        Some(choices)
+    }
+
+    /// Combines each choice so far with each of the `views` that the next read may have had.
+    fn extend_choices(&self, choices: &[StateChoice], views: &[View]) -> Vec<StateChoice> {
+        let must_be_monotonic = self.level.rule() == Rule::MonotonicView;
+        let mut extended = Vec::new();
+        for &choice in choices {
+            for view in views {
+                let goes_back = intersect(view.missed, choice.saw_in_earlier_statements);
+                if goes_back && must_be_monotonic {
+                    continue;
+                }
+                extended.push(StateChoice {
+                    saw: choice.saw | view.saw,
+                    missed: choice.missed | view.missed,
+                    ..choice
+                });
+            }
+        }
+        sorted_once(extended)
     }
 
     /// Lists the states that give the answer of read `at` of `reader`, and that the level lets it
@@ -446,40 +472,15 @@ impl Oracle<'_> {
     /// Returns the commits that the level requires `next` to see, given that its reads `saw` some.
     /// `None` if its reads `missed` one of them. All sets are bit sets.
     fn required_commits(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
-        let rule = self.level.rule();
-        let micros = &self.micros[next];
-
-        // The earlier commits that `next` saw or must follow, and those whose keys it writes too.
-        let direct = saw | self.commits_where(&|other| self.precedes(other, next));
-        let overwritten = self.commits_where(&|other| {
-            micros
-                .iter()
-                .filter(|micro| {
-                    !micro.verb.reads() && !self.conflict_free_keys.contains(&&micro.key)
-                })
-                .any(|write| !values_written(&self.micros[other], &write.key).is_empty())
-        });
-
-        // Under a transitive rule, seeing a commit means seeing all that it had to see.
-        let transitive_closure = |set: Subset| {
-            let members = self.order.iter().filter(|&&member| contains(set, member));
-            members.fold(set, |all, &member| all | self.must_see[member])
-        };
-        let required = match rule {
-            Rule::ReadAtomic => direct,
-            Rule::Causal => transitive_closure(direct),
-            Rule::ConsistentView => transitive_closure(direct | overwritten),
-            Rule::Snapshot => {
-                // A snapshot is a prefix of the order, up to the last of those commits.
-                self.order
-                    .iter()
-                    .rev()
-                    .skip_while(|&&member| !contains(direct | overwritten, member))
-                    .map(|&member| singleton(member))
-                    .sum()
-            }
-            Rule::RepeatableRead | Rule::Serializable => ALL_COMMITS,
+        let dependencies = saw | self.commits_where(&|other| self.precedes(other, next));
+        let overwritten = self.commits_where(&|other| self.writes_conflict(next, other));
+        let required = match self.level.rule() {
             Rule::ReadUncommitted | Rule::ReadCommitted | Rule::MonotonicView => NO_COMMITS,
+            Rule::ReadAtomic => dependencies,
+            Rule::Causal => self.transitive_closure(dependencies),
+            Rule::ConsistentView => self.transitive_closure(dependencies | overwritten),
+            Rule::Snapshot => self.shortest_prefix_with(dependencies | overwritten),
+            Rule::RepeatableRead | Rule::Serializable => ALL_COMMITS,
         };
 
         if intersect(required, missed) {
@@ -488,58 +489,87 @@ impl Oracle<'_> {
         Some(required)
     }
 
+    /// Whether two transactions write the same key, other than a conflict-free one.
+    fn writes_conflict(&self, one: usize, other: usize) -> bool {
+        self.micros[one]
+            .iter()
+            .filter(|micro| !micro.verb.reads() && !self.conflict_free_keys.contains(&&micro.key))
+            .any(|write| self.writes_key(other, &write.key))
+    }
+
+    fn writes_key(&self, transaction: usize, key: &Value) -> bool {
+        !values_written(&self.micros[transaction], key).is_empty()
+    }
+
+    /// These `commits`, together with all that they had to see.
+    fn transitive_closure(&self, commits: Subset) -> Subset {
+        self.order
+            .iter()
+            .filter(|&&member| contains(commits, member))
+            .fold(commits, |all, &member| all | self.must_see[member])
+    }
+
+    /// All commits in the order up to the last of these `commits`.
+    fn shortest_prefix_with(&self, commits: Subset) -> Subset {
+        self.order
+            .iter()
+            .rev()
+            .skip_while(|&&member| !contains(commits, member))
+            .map(|&member| singleton(member))
+            .sum()
+    }
+
     /// Replays the writes of a key, and lists each state that gives the answer of read `at` of
-    /// `reader`, with the commits that the read then saw and missed. The committed writes come
-    /// first, and then the reader's own.
+    /// `reader`. The committed writes come first, and then the reader's own.
     fn matching_states(&self, reader: usize, at: usize) -> Vec<View> {
         let read = &self.micros[reader][at];
         let answer = self.shown(read);
-        let is_register = self.is_register(&read.key);
         let own_writes = values_written(&self.micros[reader][..at], &read.key);
+        let mut key = ReplayedKey {
+            is_register: self.is_register(&read.key),
+            values: self.first_state(&read.key),
+            visible_commits: NO_COMMITS,
+            commits_left: self.commits_where(&|writer| self.writes_key(writer, &read.key)),
+            own_writes_left: own_writes.len(),
+        };
 
-        // Each change is the set of its commits, which is empty for an own write, and its values.
-        let writes = |writer: usize| values_written(&self.micros[writer], &read.key);
-        let committed = self
-            .order
-            .iter()
-            .map(|&writer| (singleton(writer), writes(writer)));
-        let mut changes = committed
-            .filter(|(_, values)| !values.is_empty())
-            .chain(own_writes.iter().map(|value| (NO_COMMITS, vec![*value])));
-
-        let mut state = self.first_state(&read.key);
-        let mut views = Vec::new();
-        let mut saw = NO_COMMITS;
-        let mut missed = self.commits_where(&|writer| !writes(writer).is_empty());
-        loop {
-            let change = changes.next();
-            let is_last_state = change.is_none();
-            // A read that found nothing also fits a deleted row, or one that its query rejects.
-            let gives_answer = state == answer
-                || (is_register
-                    && answer.is_empty()
-                    && state.iter().all(|value| self.hides(reader, at, value)));
-            if gives_answer {
-                views.push(View {
-                    saw,
-                    missed,
-                    has_own_writes: own_writes.is_empty() || is_last_state,
-                });
-            }
-
-            let Some((commits, values)) = change else {
-                return views;
-            };
-            state.extend(values);
-            missed &= !commits;
-            if is_register {
-                // A register shows only its last write.
-                state.drain(..state.len() - 1);
-                saw = commits;
-            } else {
-                saw |= commits;
+        let mut views = Vec::from_iter(self.view_if_matching(&key, &answer, reader, at));
+        for &writer in &self.order {
+            if contains(key.commits_left, writer) {
+                key.apply_commit(writer, &values_written(&self.micros[writer], &read.key));
+                views.extend(self.view_if_matching(&key, &answer, reader, at));
             }
         }
+        for value in own_writes {
+            key.apply_own_write(value);
+            views.extend(self.view_if_matching(&key, &answer, reader, at));
+        }
+        views
+    }
+
+    /// The commits that read `at` of `reader` saw and missed, if it read `key` in its present
+    /// state. `None` if that state does not give the `answer`.
+    fn view_if_matching(
+        &self,
+        key: &ReplayedKey<'_>,
+        answer: &[&Value],
+        reader: usize,
+        at: usize,
+    ) -> Option<View> {
+        // A read that found nothing also fits a deleted row, or one that its query rejects.
+        let gives_answer = if key.is_register && answer.is_empty() {
+            key.values.iter().all(|value| self.hides(reader, at, value))
+        } else {
+            key.values == answer
+        };
+        if !gives_answer {
+            return None;
+        }
+        Some(View {
+            saw: key.visible_commits,
+            missed: key.commits_left,
+            has_own_writes: key.own_writes_left == 0,
+        })
     }
 
     /// Whether some list has an element of transaction `one` before one of `other`. Lists whose
@@ -565,5 +595,43 @@ impl Oracle<'_> {
             places(one).any(|first| places(other).any(|second| first < second && counts(second)))
                 && !is_forked(read)
         })
+    }
+}
+
+/// A key whose writes are being replayed for one reader.
+struct ReplayedKey<'a> {
+    is_register: bool,
+    /// The elements of a list, or the value of a register.
+    values: Vec<&'a Value>,
+    /// The commits that wrote `values`.
+    visible_commits: Subset,
+    /// The commits that write the key, and have not been replayed yet.
+    commits_left: Subset,
+    own_writes_left: usize,
+}
+
+impl<'a> ReplayedKey<'a> {
+    /// Replays the writes of a committed transaction.
+    fn apply_commit(&mut self, writer: usize, values: &[&'a Value]) {
+        for &value in values {
+            self.write(value);
+        }
+        self.visible_commits |= singleton(writer);
+        self.commits_left &= !singleton(writer);
+    }
+
+    /// Replays a write of the reader itself.
+    fn apply_own_write(&mut self, value: &'a Value) {
+        self.write(value);
+        self.own_writes_left -= 1;
+    }
+
+    /// Appends to a list, or overwrites a register.
+    fn write(&mut self, value: &'a Value) {
+        if self.is_register {
+            self.values.clear();
+            self.visible_commits = NO_COMMITS;
+        }
+        self.values.push(value);
     }
 }

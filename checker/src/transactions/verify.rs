@@ -56,52 +56,33 @@ pub(super) fn verify(
     order: &[u32],
     budget: &Budget,
 ) -> Result<(), Reason> {
-    let keys = history.keys();
-    let mut database = Database {
-        history,
-        rule: level.rule(),
-        precedence: level.precedence(),
-        current: keys.iter().map(|key| Some(key.initial)).collect(),
-        locks: vec![None; keys.len()],
-        has_existed: vec![false; history.versions().len()],
-        stages: vec![ExecutionStage::Waiting; history.spans().len()],
-        latest_start: vec![0; history.sessions()],
-        last_completed: vec![None; history.sessions()],
-        latest_commits: FxHashMap::default(),
-        latest_call: 0,
-        latest_calls: vec![0; keys.len()],
-    };
-    for key in keys {
-        database.has_existed[key.initial as usize] = true;
-    }
-
-    let mut wrong = None;
-    let defers_rows = history.deferred_rows() > 0;
+    let mut database = Database::new(history, level);
+    let may_take_long = history.deferred_rows() > 0;
     for &transaction in order {
-        if defers_rows && budget.stopped() {
+        if may_take_long && budget.stopped() {
             return Err(Reason::Stopped);
         }
         if !database.advance(transaction) {
-            wrong = Some(transaction);
-            break;
+            return Err(order_fails_at(history, level, transaction));
         }
     }
 
-    // The order must also commit every transaction that completed.
-    if wrong.is_none() {
-        wrong = history.numbers().find(|&transaction| {
-            history.fate(transaction).happened()
-                && database.stages[transaction as usize] != ExecutionStage::Committed
-        });
-    }
-
-    match wrong {
+    match database.first_missing_commit() {
+        Some(transaction) => Err(order_fails_at(history, level, transaction)),
         None => Ok(()),
-        Some(transaction) => Err(Reason::EvidenceFailed(format!(
-            "the order for {level} fails at event {}",
-            history.index(transaction)
-        ))),
     }
+}
+
+/// The error for an order in which `transaction` does not fit.
+fn order_fails_at(history: &Transactions, level: Level, transaction: u32) -> Reason {
+    let event = history.index(transaction);
+    Reason::EvidenceFailed(format!("the order for {level} fails at event {event}"))
+}
+
+/// The key of each write of a transaction.
+fn written_keys(history: &Transactions, transaction: u32) -> impl Iterator<Item = usize> {
+    let steps = history.steps(transaction).iter();
+    steps.filter(|step| !step.reads()).map(|step| step.key())
 }
 
 /// Whether the execution of a transaction compares its reads with the state.
@@ -111,45 +92,79 @@ enum ReadMode {
     Ignore,
 }
 
-impl Database<'_> {
+impl<'a> Database<'a> {
+    /// A database in which every key has its initial value.
+    fn new(history: &'a Transactions, level: Level) -> Self {
+        let keys = history.keys();
+        let mut has_existed = vec![false; history.versions().len()];
+        for key in keys {
+            has_existed[key.initial as usize] = true;
+        }
+        Database {
+            history,
+            rule: level.rule(),
+            precedence: level.precedence(),
+            current: keys.iter().map(|key| Some(key.initial)).collect(),
+            locks: vec![None; keys.len()],
+            has_existed,
+            stages: vec![ExecutionStage::Waiting; history.spans().len()],
+            latest_start: vec![0; history.sessions()],
+            last_completed: vec![None; history.sessions()],
+            latest_commits: FxHashMap::default(),
+            latest_call: 0,
+            latest_calls: vec![0; keys.len()],
+        }
+    }
+
+    /// The first transaction that completed in the history, but has not committed here.
+    fn first_missing_commit(&self) -> Option<u32> {
+        self.history.numbers().find(|&transaction| {
+            self.history.fate(transaction).happened()
+                && self.stages[transaction as usize] != ExecutionStage::Committed
+        })
+    }
+
     /// Executes the next entry of the order, and returns whether it is legal. Under snapshot
     /// isolation a transaction has two entries: its start and its commit.
     fn advance(&mut self, transaction: u32) -> bool {
-        let steps = self.history.steps(transaction);
-        let written_keys = || {
-            steps
-                .iter()
-                .filter(|step| !step.reads())
-                .map(|step| step.key())
-        };
-
-        match (self.stages[transaction as usize], self.rule) {
-            (ExecutionStage::Waiting, Rule::Snapshot) => {
-                // The answers are compared at the start. The writes are then undone until the
-                // commit, and their keys are locked against other writers.
-                let snapshot: Vec<_> = written_keys().map(|key| (key, self.current[key])).collect();
-                let are_keys_unlocked = written_keys().all(|key| self.locks[key].is_none());
-                let is_right =
-                    self.start(transaction) && self.execute(transaction, ReadMode::Compare);
-                for (key, version) in snapshot {
-                    self.current[key] = version;
-                    self.locks[key] = Some(transaction);
-                }
-                are_keys_unlocked && is_right
+        match self.stages[transaction as usize] {
+            ExecutionStage::Waiting if self.rule == Rule::Snapshot => {
+                self.read_and_lock(transaction)
             }
-            (ExecutionStage::Started, _) => {
-                for key in written_keys() {
-                    self.locks[key] = None;
-                }
-                self.execute(transaction, ReadMode::Ignore) && self.commit(transaction)
-            }
-            (ExecutionStage::Waiting, _) => {
+            ExecutionStage::Waiting => {
                 self.start(transaction)
                     && self.execute(transaction, ReadMode::Compare)
                     && self.commit(transaction)
             }
-            (ExecutionStage::Committed, _) => false,
+            ExecutionStage::Started => self.unlock_and_commit(transaction),
+            ExecutionStage::Committed => false,
         }
+    }
+
+    /// Starts a transaction under snapshot isolation: compares its answers, and locks the keys
+    /// that it writes against other writers. Returns whether that is legal.
+    fn read_and_lock(&mut self, transaction: u32) -> bool {
+        let history = self.history;
+        let old_versions: Vec<_> = written_keys(history, transaction)
+            .map(|key| (key, self.current[key]))
+            .collect();
+        let are_keys_free = written_keys(history, transaction).all(|key| self.locks[key].is_none());
+        let is_legal = self.start(transaction) && self.execute(transaction, ReadMode::Compare);
+
+        // Undo the writes, because other transactions must not see them before the commit.
+        for (key, version) in old_versions {
+            self.current[key] = version;
+            self.locks[key] = Some(transaction);
+        }
+        are_keys_free && is_legal
+    }
+
+    /// Commits a transaction that started earlier, and returns whether that is legal.
+    fn unlock_and_commit(&mut self, transaction: u32) -> bool {
+        for key in written_keys(self.history, transaction) {
+            self.locks[key] = None;
+        }
+        self.execute(transaction, ReadMode::Ignore) && self.commit(transaction)
     }
 
     fn start(&mut self, transaction: u32) -> bool {

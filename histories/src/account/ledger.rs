@@ -317,30 +317,41 @@ impl Ledger {
         }
 
         let unused_words_hint = self.unused_words();
-        let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
-        words.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));
-
-        for mut doubt in doubt_unfamiliar_words(&words, has_completed) {
-            doubt.question += &unused_words_hint;
-            for narrower in &mut doubt.narrower {
-                narrower.question += &unused_words_hint;
-            }
-            self.account.doubts.push(doubt);
+        let mut unfamiliar = Vec::from_iter(self.unfamiliar);
+        unfamiliar.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));
+        for doubt in doubt_unfamiliar_words(&unfamiliar, has_completed) {
+            self.account
+                .doubts
+                .push(with_hint(doubt, &unused_words_hint));
         }
 
-        let mut groups = Vec::from_iter(self.groups);
-        groups.sort_by_cached_key(|((_, why), group)| (group.first_line, why.reason()));
-        let groups = groups
-            .into_iter()
-            .map(|((counted, why), group)| Warning::Records {
-                counted,
-                reason: why.reason().into(),
-                line: group.first_line,
-                times: group.records,
-            });
-        self.account.groups = groups.collect();
+        self.account.groups = warnings_in_file_order(self.groups);
         self.account
     }
+}
+
+/// Appends `hint` to the question of a doubt, and to those of its narrower doubts.
+fn with_hint(mut doubt: Doubt, hint: &str) -> Doubt {
+    doubt.question += hint;
+    for narrower in &mut doubt.narrower {
+        narrower.question += hint;
+    }
+    doubt
+}
+
+/// One warning for each group of incomplete records, ordered by their first lines.
+fn warnings_in_file_order(groups: FxHashMap<(Counted, Why), RecordGroup>) -> Vec<Warning> {
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_by_cached_key(|((_, why), group)| (group.first_line, why.reason()));
+    groups
+        .into_iter()
+        .map(|((counted, why), group)| Warning::Records {
+            counted,
+            reason: why.reason().into(),
+            line: group.first_line,
+            times: group.records,
+        })
+        .collect()
 }
 
 /// The doubt that an unfamiliar outcome word has this meaning.

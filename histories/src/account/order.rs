@@ -86,28 +86,14 @@ impl Restarts {
     pub(crate) fn observe(&mut self, number: u64, process: u32, kind: Kind, line: u32) {
         let number = number.cast_signed();
         let process = process as usize;
-        if self.run_start.is_none() {
-            self.latest = number;
+        match self.run_start {
+            Some(run_start) => self.update_deepest_fall(run_start, number, line),
+            None => self.run_start = Some(number),
         }
-        let run_start = *self.run_start.get_or_insert(number);
-
-        // If a new run turns out to have begun, it began at the deepest fall.
-        if number < self.latest && number <= run_start.midpoint(self.latest) {
-            let depth = self.latest.abs_diff(number);
-            if self
-                .deepest_fall
-                .as_ref()
-                .is_none_or(|fall| fall.depth < depth)
-            {
-                self.deepest_fall = Some(Fall { depth, line });
-            }
-        }
-        self.latest = number;
 
         // Threads log a little out of order, so a fall counts only when one process goes back.
-        if let Some(&Some(previous_in_process)) = self.latest_by_process.get(process)
-            && number < previous_in_process
-            && kind == Kind::Invoke
+        if kind == Kind::Invoke
+            && self.goes_back(process, number)
             && let Some(fall) = self.deepest_fall.take()
         {
             self.lines.push(fall.line);
@@ -115,6 +101,35 @@ impl Restarts {
             self.latest_by_process.clear();
         }
 
+        self.set_latest(process, number);
+    }
+
+    /// Remembers the step to `number` if it is the deepest fall so far. If a new run turns out to
+    /// have begun, it began there.
+    #[inline]
+    fn update_deepest_fall(&mut self, run_start: i64, number: i64, line: u32) {
+        let is_fall = number < self.latest && number <= run_start.midpoint(self.latest);
+        if !is_fall {
+            return;
+        }
+        let depth = self.latest.abs_diff(number);
+        let deepest = self.deepest_fall.as_ref();
+        if deepest.is_none_or(|fall| fall.depth < depth) {
+            self.deepest_fall = Some(Fall { depth, line });
+        }
+    }
+
+    /// Whether `number` is below the previous number of the same process.
+    #[inline]
+    fn goes_back(&self, process: usize, number: i64) -> bool {
+        let previous = self.latest_by_process.get(process).copied().flatten();
+        previous.is_some_and(|previous| number < previous)
+    }
+
+    /// Records `number` as the latest of the run and of its process.
+    #[inline]
+    fn set_latest(&mut self, process: usize, number: i64) {
+        self.latest = number;
         if self.latest_by_process.len() <= process {
             self.latest_by_process.resize(process + 1, None);
         }

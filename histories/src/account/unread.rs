@@ -138,46 +138,49 @@ impl Profile {
                 })
     }
 
-    /// Raises a doubt if the unread field `name` may tell several test runs apart.
-    ///
-    /// A field such as `run` has blocks if its values go 1, 1, 1, 2, 2, 2. With a fitting name,
-    /// that puts a violation in doubt. A pass is doubted only if the file shows signs of several
-    /// runs too: times that restart with a block, or a client whose calls overlap.
+    /// Raises a doubt if the unread field `name` may tell several test runs apart, as a field `run`
+    /// does whose values come in blocks: 1, 1, 1, 2, 2, 2.
     fn doubt_as_run_number(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
         if file.has_transactions() || self.calls != file.calls {
             return;
         }
 
-        let words = words(name);
-        let has_blocks = self.series.has_blocks();
-        let varies = self.distinct_values.len() > 1 || has_blocks;
-        let has_time_unit = Unit::of_field(name).is_some();
-        // The joined files of several clients have blocks too, one for each client.
-        let name_suggests_runs = has_word(&words, RUN_WORDS)
-            && varies
-            && !has_time_unit
-            && !self.has_one_value_per_client(file);
-
-        let times_restart = has_blocks && self.series.restarts();
-        let values_repeat = self.distinct_values.len() as u64 * 2 <= self.calls;
-        let file_shows_runs = if name_suggests_runs {
-            times_restart || (file.has_overlaps && values_repeat)
+        // A fitting name and blocks put a violation in doubt. A pass needs stronger evidence.
+        let concerns: &[Concern] = if self.file_shows_runs(name, file) {
+            &[Concern::Violation, Concern::Pass]
+        } else if self.series.has_blocks() && self.name_suggests_runs(name, file) {
+            &[Concern::Violation]
         } else {
-            times_restart
-                && file.has_overlaps
-                && self.varies_in_a_client
-                && !has_word(&words, NON_KEY_WORDS)
+            return;
         };
 
-        if file_shows_runs || (name_suggests_runs && has_blocks) {
-            let fields = [name].into_iter().chain(file.key.iter().flatten()).cloned();
-            let key = Entry::Fields(Part::Key, fields.collect(), None);
-            let question = "may tell apart several runs, each with keys of its own";
-            ledger.doubt(self.unread_doubt(name, Concern::Violation, question, &key));
-            if file_shows_runs {
-                ledger.doubt(self.unread_doubt(name, Concern::Pass, question, &key));
-            }
+        let key = key_extended_by(std::slice::from_ref(name), file);
+        let question = "may tell apart several runs, each with keys of its own";
+        for &concern in concerns {
+            ledger.doubt(self.unread_doubt(name, concern, question, &key));
         }
+    }
+
+    /// Whether the field is named like the number of a test run, and its values allow that.
+    fn name_suggests_runs(&self, name: &str, file: &FileFacts) -> bool {
+        let varies = self.distinct_values.len() > 1 || self.series.has_blocks();
+        let has_fitting_name = has_word(&words(name), RUN_WORDS) && Unit::of_field(name).is_none();
+        // The joined files of several clients have blocks too, one for each client.
+        has_fitting_name && varies && !self.has_one_value_per_client(file)
+    }
+
+    /// Whether the file shows signs of several runs: times that restart with a block of this field,
+    /// or a client whose calls overlap. Without a fitting name, both signs are needed.
+    fn file_shows_runs(&self, name: &str, file: &FileFacts) -> bool {
+        let times_restart = self.series.has_blocks() && self.series.restarts();
+        if self.name_suggests_runs(name, file) {
+            let values_repeat = self.distinct_values.len() as u64 * 2 <= self.calls;
+            return times_restart || (file.has_overlaps && values_repeat);
+        }
+        times_restart
+            && file.has_overlaps
+            && self.varies_in_a_client
+            && !has_word(&words(name), NON_KEY_WORDS)
     }
 
     /// Whether each client keeps to one value, and there are as many values as clients.
@@ -264,33 +267,32 @@ impl Profile {
         // A key is on most calls, and tells some of them apart.
         let is_rare = 2 * self.calls <= file.calls;
         let is_constant = self.distinct_values.len() < 2 && self.calls == file.calls;
-        if is_rare || is_constant {
+        let has_time_unit = Unit::of_field(name).is_some();
+        if is_rare || is_constant || has_time_unit {
             return false;
         }
 
         let words = words(name);
-        let has_time_unit = Unit::of_field(name).is_some();
-        if has_word(&words, KEY_WORDS) && !has_time_unit {
+        if has_word(&words, KEY_WORDS) {
             return true;
         }
 
-        // If the file has a key already, a number that is new in each update is a counter.
-        let counts_updates = file.key.is_some()
-            && self.update_values.len() as u64 == self.updates
-            && self
-                .distinct_values
-                .iter()
-                .all(|value| matches!(value, Value::Int(_) | Value::Number(_)));
         // A name such as `target` or `index` is ambiguous, so there the values decide.
-        let is_ruled_out = match AmbiguousName::of(name) {
-            Some(ambiguous_name) => !self.has_values_of_a_key(ambiguous_name, file),
-            None => has_word(&words, NON_KEY_WORDS),
+        let is_plausible = match AmbiguousName::of(name) {
+            Some(ambiguous_name) => self.has_values_of_a_key(ambiguous_name, file),
+            None => !has_word(&words, NON_KEY_WORDS),
         };
-        if is_ruled_out || has_time_unit || counts_updates {
-            return false;
-        }
+        is_plausible
+            && !self.counts_updates(file)
+            && !self.identifies_client_call_or_node(&words, file)
+    }
 
-        !self.identifies_client_call_or_node(&words, file)
+    /// Whether the field is a number that is new in each update, in a file that has a key already.
+    fn counts_updates(&self, file: &FileFacts) -> bool {
+        let is_number = |value: &Value| matches!(value, Value::Int(_) | Value::Number(_));
+        file.key.is_some()
+            && self.update_values.len() as u64 == self.updates
+            && self.distinct_values.iter().all(is_number)
     }
 
     /// Whether the field seems to identify a client, a single call or a node. `words` are those of
@@ -401,9 +403,6 @@ impl Profile {
 
     /// Raises a doubt for each value of the unread field `name` that may mark an outcome, as
     /// `timeout=true` does.
-    ///
-    /// The field was not read, so its operations count as completed. A violation is in doubt if the
-    /// value may mean an unknown outcome or an absent key, and a pass if it may mean a failure.
     fn doubt_outcome_marks(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
         // A field that marks outcomes has only a few distinct values.
         if self.has_many_values {
@@ -412,32 +411,21 @@ impl Profile {
 
         let field = self.as_outcome_field(name);
         for counted in &self.values {
-            let value = &counted.value;
             let [updates, answered_reads, unanswered_reads, _] = counted.by_class;
-            // A value that accompanies a real answer, or every completed call, does not mark a
-            // failure.
-            if answered_reads > 0 || updates + unanswered_reads == file.completed {
+            let is_on_every_completion = updates + unanswered_reads == file.completed;
+            let accompanies_success = answered_reads > 0 || is_on_every_completion;
+            if accompanies_success {
                 continue;
             }
 
             if field.may_mean_unknown(counted, file) {
-                ledger.doubt(mark_doubt(
-                    name,
-                    counted,
-                    Concern::Violation,
-                    Meaning::Unknown,
-                ));
+                ledger.doubt(mark_doubt(name, counted, Meaning::Unknown));
             }
-            if unanswered_reads > 0 && field.may_spell(value, Meaning::Absent) {
-                ledger.doubt(mark_doubt(
-                    name,
-                    counted,
-                    Concern::Violation,
-                    Meaning::Absent,
-                ));
+            if unanswered_reads > 0 && field.may_spell(&counted.value, Meaning::Absent) {
+                ledger.doubt(mark_doubt(name, counted, Meaning::Absent));
             }
-            if updates > 0 && field.may_mean_failed(value) {
-                ledger.doubt(mark_doubt(name, counted, Concern::Pass, Meaning::Failed));
+            if updates > 0 && field.may_mean_failed(&counted.value) {
+                ledger.doubt(mark_doubt(name, counted, Meaning::Failed));
             }
         }
     }
@@ -468,12 +456,13 @@ impl Profile {
 }
 
 /// The doubt whether a value of the unread field `name` marks an outcome with this meaning.
-fn mark_doubt(
-    name: &Arc<str>,
-    counted: &CountedValue,
-    concern: Concern,
-    meaning: Meaning,
-) -> Doubt {
+fn mark_doubt(name: &Arc<str>, counted: &CountedValue, meaning: Meaning) -> Doubt {
+    // The field was not read, so its operations count as completed. A failure may therefore undo a
+    // pass, and an unknown outcome or an absent key may undo a violation.
+    let concern = match meaning {
+        Meaning::Failed => Concern::Pass,
+        _ => Concern::Violation,
+    };
     let value = &counted.value;
     let question = format!("the field {name:?} is not read, and here it is {value}");
     let otherwise = Entry::Outcome(format!("{name}={}", word_of(value)).into(), meaning);
@@ -558,8 +547,8 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
     }
 }
 
-/// Raises a doubt for each unread field that may be a part of the key. The doubt offers another
-/// reading of the file, in which the key includes that field.
+/// Raises a doubt for each unread field that may be a part of the key, and one for all of them
+/// together.
 fn doubt_keys(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut Ledger) {
     let possible_keys: Vec<(&Arc<str>, &Profile)> = fields
         .iter()
@@ -570,34 +559,40 @@ fn doubt_keys(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut L
         .take(VALUES_MAX)
         .collect();
 
-    // Try each possible key field alone, and then all of them together.
-    let together = (possible_keys.len() > 1).then_some(&possible_keys[..]);
-    for candidate in possible_keys.chunks(1).chain(together) {
-        let names: Vec<Arc<str>> = candidate.iter().map(|(name, _)| Arc::clone(name)).collect();
-        let key = names.iter().chain(file.key.iter().flatten()).cloned();
-        let question = format!("{} may be a part of the key", quoted(&names));
-        let extended_key = Entry::Fields(Part::Key, key.collect(), None);
-        let (_, first_profile) = candidate[0];
-        let doubt = Doubt::new(
-            Concern::Violation,
-            first_profile.line,
-            question,
-            extended_key,
-        )
+    for &field in &possible_keys {
+        doubt_as_key_parts(&[field], file, ledger);
+    }
+    if possible_keys.len() > 1 {
+        doubt_as_key_parts(&possible_keys, file, ledger);
+    }
+}
+
+/// Raises a doubt that offers to read the file with all these `fields` as parts of the key.
+fn doubt_as_key_parts(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut Ledger) {
+    let names: Vec<Arc<str>> = fields.iter().map(|(name, _)| Arc::clone(name)).collect();
+    let question = format!("{} may be a part of the key", quoted(&names));
+    let key = key_extended_by(&names, file);
+    let (_, first_profile) = fields[0];
+    let doubt = Doubt::new(Concern::Violation, first_profile.line, question, key)
         .confirmed_by(Entry::Ignore(names));
 
-        // Any field would split a correct register, so only a likely key puts a pass in doubt.
-        if candidate
-            .iter()
-            .all(|(name, profile)| profile.is_likely_key(name, file))
-        {
-            ledger.doubt(Doubt {
-                concern: Concern::Pass,
-                ..doubt.clone()
-            });
-        }
-        ledger.doubt(doubt);
+    // Any field would split a correct register, so only a likely key puts a pass in doubt.
+    let is_likely = fields
+        .iter()
+        .all(|(name, profile)| profile.is_likely_key(name, file));
+    if is_likely {
+        ledger.doubt(Doubt {
+            concern: Concern::Pass,
+            ..doubt.clone()
+        });
     }
+    ledger.doubt(doubt);
+}
+
+/// The instruction to take the key from the fields `names`, followed by its present fields.
+fn key_extended_by(names: &[Arc<str>], file: &FileFacts) -> Entry {
+    let fields = names.iter().chain(file.key.iter().flatten()).cloned();
+    Entry::Fields(Part::Key, fields.collect(), None)
 }
 
 /// Doubts a field that may hold the answers, if no read has one.

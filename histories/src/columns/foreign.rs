@@ -19,49 +19,59 @@ use crate::decode::window::{AHEAD, Window};
 use crate::interpret::{Conventions, Events, Interpreted, PossibleMismatches, Unpacker};
 use crate::parse::jsonl::EventLine;
 use crate::parse::{self, ParsedFile, detection};
-use crate::reading::options::ReadOptions;
+use crate::reading::options::{Format, ReadOptions};
 
 /// How many events are paired at a time. Their rows still fit a processor's own cache.
 const BATCH: usize = 4096;
 
 type Source<'a> = Box<dyn Read + Send + 'a>;
 
-/// Parses a file whose first bytes are `start`, and whose other bytes come from `source`. `open`
-/// opens the file again if parsing has to start over.
+/// Parses a file whose first bytes are in `buffer`, and whose other bytes come from `source`.
+/// `open` opens the file again if parsing has to start over.
 pub(super) fn read<'a>(
-    mut start: Vec<u8>,
+    mut buffer: Vec<u8>,
     mut source: Source<'a>,
     open: &mut dyn FnMut() -> io::Result<Source<'a>>,
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<ParsedFile, CompactError> {
-    let format = options
-        .format
-        .or_else(|| detection::detect(&start, conventions));
-
-    // A long file is read through a window, so that its text is never in memory as a whole.
-    let bytes_read = (&mut source).take(AHEAD as u64).read_to_end(&mut start)?;
-    let is_long = bytes_read == AHEAD;
-    if let Some(format) = format
-        && parse::is_read_in_parts(format)
-        && is_long
-        && TextEncoding::of(&start[..AHEAD]) == TextEncoding::PlainText
-    {
-        let read = Window::over(&start, &mut source)
+    // Try to stream a long file, so that its text is never in memory as a whole.
+    if let Some(format) = streamable_format(&mut buffer, &mut source, options, conventions)? {
+        let streamed = Window::over(&buffer, &mut source)
             .and_then(|mut text| parse::read_window(format, &mut text, options, conventions));
-        match read {
+        match streamed {
             Ok(interpreted) => return Ok(ParsedFile::Interpreted(Box::new(interpreted))),
             Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
-            // A window also gives up on valid but unusual input, so read the whole file instead.
+            // Streaming also gives up on valid but unusual input, so read the whole file instead.
             Err(_) => {
                 source = open()?;
-                start = Vec::new();
+                buffer = Vec::new();
             }
         }
     }
 
-    source.read_to_end(&mut start)?;
-    Ok(parse::parse_file(&start, options, conventions)?)
+    source.read_to_end(&mut buffer)?;
+    Ok(parse::parse_file(&buffer, options, conventions)?)
+}
+
+/// Reads ahead into `buffer`, and returns the file's format if the file is long and can be parsed
+/// in parts.
+fn streamable_format(
+    buffer: &mut Vec<u8>,
+    source: &mut Source<'_>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> io::Result<Option<Format>> {
+    let format = options
+        .format
+        .or_else(|| detection::detect(buffer, conventions));
+    let bytes_read = source.take(AHEAD as u64).read_to_end(buffer)?;
+    let is_long = bytes_read == AHEAD;
+    Ok(format.filter(|&format| {
+        parse::is_read_in_parts(format)
+            && is_long
+            && TextEncoding::of(&buffer[..AHEAD]) == TextEncoding::PlainText
+    }))
 }
 
 fn read_from<'a, R: Read + Send + 'a>(
@@ -122,65 +132,77 @@ pub fn read_account<R: Read + Send>(
 }
 
 /// Chooses the model of a parsed file, and pairs its calls and completions into operations.
-///
-/// A `Stated` file is a plain list of events. An `Interpreted` one may still hold its events in
-/// packed form, and those go straight into columns where the model allows it.
 pub(super) fn pair(
     parsed: ParsedFile,
     options: &CompactOptions,
     takes_transactions: bool,
 ) -> Result<Intake, CompactError> {
-    let mut interpreted = match parsed {
-        ParsedFile::Interpreted(interpreted) => *interpreted,
-        ParsedFile::Stated(recording) => {
-            let suggested = Words::of(&recording.events).suggested_model();
-            let (model, model_from) =
-                choose_model(&recording, options, suggested).ok_or(CompactError::NoModel)?;
-            return pair_recording(*recording, model, model_from).map(Intake::stated);
-        }
+    let mut file = match parsed {
+        ParsedFile::Interpreted(file) => *file,
+        ParsedFile::Stated(recording) => return pair_event_list(*recording, options),
     };
+    let (model, model_from) = choose_model(&file.recording, options, file.suggested)
+        .ok_or_else(|| no_model_error(&file))?;
 
-    let Some((model, model_from)) =
-        choose_model(&interpreted.recording, options, interpreted.suggested)
-    else {
-        return Err(match &interpreted.unknown_function {
-            Some((f, place)) => CompactError::UnknownOperation {
-                place: *place,
-                name: excerpt(f.name()),
-            },
-            None => CompactError::NoModel,
-        });
-    };
+    // Transactions that are still packed can go straight into columns of their own.
+    if takes_transactions
+        && model == Model::Txn
+        && !file.is_unpacked()
+        && let Some((columns, recording)) =
+            transactions::scan_events(&file, model_from, options.threads)
+    {
+        let mut intake = intake_of(file, recording);
+        intake.transactions = Some(columns);
+        return Ok(intake);
+    }
 
-    let tries_transaction_columns =
-        takes_transactions && model == Model::Txn && !interpreted.is_unpacked();
-    let transaction_columns = if tries_transaction_columns {
-        transactions::scan_events(&interpreted, model_from, options.threads)
+    let recording = pair_operations(&mut file, model, model_from, options.threads)?;
+    Ok(intake_of(file, recording))
+}
+
+/// Chooses the model of a plain list of events, and pairs them.
+fn pair_event_list(recording: Recording, options: &CompactOptions) -> Result<Intake, CompactError> {
+    let suggested = Words::of(&recording.events).suggested_model();
+    let (model, model_from) =
+        choose_model(&recording, options, suggested).ok_or(CompactError::NoModel)?;
+    pair_recording(recording, model, model_from).map(Intake::stated)
+}
+
+/// The error for a file that fits no model. It names the function at fault, if there is one.
+fn no_model_error(file: &Interpreted) -> CompactError {
+    match &file.unknown_function {
+        Some((function, place)) => CompactError::UnknownOperation {
+            place: *place,
+            name: excerpt(function.name()),
+        },
+        None => CompactError::NoModel,
+    }
+}
+
+/// Takes the events out of `file` and pairs them, in batches if possible.
+fn pair_operations(
+    file: &mut Interpreted,
+    model: Model,
+    model_from: ModelFrom,
+    threads: usize,
+) -> Result<CompactRecording, CompactError> {
+    // Batches are made of packed events, and hold only the functions of the bundled object models.
+    if file.is_unpacked() || matches!(model, Model::Own | Model::Txn) {
+        file.unpack_all()?;
+        pair_recording(std::mem::take(&mut file.recording), model, model_from)
     } else {
-        None
-    };
-    let (transactions, recording) = match transaction_columns {
-        Some((transactions, recording)) => (Some(transactions), recording),
-        // Batch rows hold only the functions of the bundled object models, so pair whole events
-        // instead.
-        None if interpreted.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
-            interpreted.unpack_all()?;
-            let events = std::mem::take(&mut interpreted.recording);
-            (None, pair_recording(events, model, model_from)?)
-        }
-        None => {
-            let recording = pair_in_batches(&mut interpreted, model, model_from, options.threads)?;
-            (None, recording)
-        }
-    };
+        pair_in_batches(file, model, model_from, threads)
+    }
+}
 
-    Ok(Intake {
-        tells_initial: interpreted.tells_initial,
-        is_by_clocks: interpreted.is_by_clocks,
-        account: Some(interpreted.account),
-        transactions,
+/// Combines a `recording` with the facts about how its `file` was interpreted.
+fn intake_of(file: Interpreted, recording: CompactRecording) -> Intake {
+    Intake {
+        tells_initial: file.tells_initial,
+        is_by_clocks: file.is_by_clocks,
+        account: Some(file.account),
         ..Intake::stated(recording)
-    })
+    }
 }
 
 fn choose_model(

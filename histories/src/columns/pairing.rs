@@ -8,7 +8,7 @@ mod certain;
 
 use compact::ValueId;
 use rustc_hash::FxHashMap;
-use testimony_core::compact::{self, Fate};
+use testimony_core::compact::{self, Fate, Placement};
 use testimony_core::events::words::Words;
 use testimony_core::json::strings::Strings;
 use testimony_core::models::word::Word;
@@ -19,8 +19,8 @@ use testimony_core::pairing::vocabulary::{self, Complaint, Invocation};
 use testimony_core::pairing::{Oddities, return_without_call, same_call, two_open_calls};
 use testimony_core::place::index32;
 use testimony_core::{
-    CompactHistory, Event, Function, HistoryError, Kind, Model, Order, Origin, Place, Process,
-    ReadError, Value, Warning,
+    Answer, CompactHistory, Event, Function, HistoryError, Kind, Model, Order, Origin, Place,
+    Process, ReadError, Value, Warning,
 };
 
 use super::batch::{NumberedBatch, Recall};
@@ -67,6 +67,15 @@ struct NemesisEvent {
     number: u32,
     line: u32,
     event: Event,
+}
+
+/// The open call that a completion ends.
+#[derive(Clone, Copy)]
+struct EndingCall {
+    operation: u32,
+    process_code: u32,
+    /// The line of the completion.
+    end_line: u32,
 }
 
 /// The result of a finished pairing.
@@ -173,39 +182,46 @@ impl ColumnPairing {
         if !self.indices_rise {
             self.renumber_repeated();
         }
-        (self.history.processes, self.history.clients) = self.processes.numbers_and_clients();
+        self.move_processes_into_history();
 
-        // A drain becomes several dequeues, so the completed operations are counted again.
-        if !self.drains.is_empty() && self.first_error.is_none() {
-            let initial = self.initial.as_ref();
-            self.history = self
-                .drains
-                .unfold_columns(&self.history, initial, self.events);
-            let rows = self.history.rows().iter();
-            self.completed = rows.filter(|row| row.fate.happened()).count() as u64;
-        }
-
-        let mut warnings = self.warnings;
-        let history = match self.first_error {
-            Some(first_error) => Err(first_error),
+        let history = match self.first_error.take() {
+            Some(error) => Err(error),
             None => {
-                warnings.extend(self.oddities.warnings());
+                self.split_drains_into_dequeues();
+                self.warnings.extend(self.oddities.warnings());
                 Ok(self.history)
             }
         };
 
+        let nemesis = self.nemesis.into_iter();
         Closed {
             history,
             called_functions: self.called_functions,
-            nemesis: self
-                .nemesis
-                .into_iter()
-                .map(|named| (named.line, named.event))
-                .collect(),
+            nemesis: nemesis.map(|named| (named.line, named.event)).collect(),
             events: self.events,
             completed: self.completed,
-            warnings,
+            warnings: self.warnings,
         }
+    }
+
+    /// Gives the history the numbers of its processes, and the clients that they belong to.
+    fn move_processes_into_history(&mut self) {
+        let (numbers, clients) = std::mem::take(&mut self.processes).numbers_and_clients();
+        self.history.processes = numbers;
+        self.history.clients = clients;
+    }
+
+    /// Replaces each drain of a queue by several dequeues, and recounts the completed operations.
+    fn split_drains_into_dequeues(&mut self) {
+        if self.drains.is_empty() {
+            return;
+        }
+        let initial = self.initial.as_ref();
+        self.history = self
+            .drains
+            .unfold_columns(&self.history, initial, self.events);
+        let rows = self.history.rows().iter();
+        self.completed = rows.filter(|row| row.fate.happened()).count() as u64;
     }
 
     /// Takes the next event: checks its time, records where it stands in the file, and pairs it if
@@ -218,56 +234,80 @@ impl ColumnPairing {
         named_events: &mut impl Iterator<Item = Event>,
     ) -> Result<(), ReadError> {
         let line = self.lines.saturating_add(row.line).saturating_add(1);
-        if let Some(time) = self.ordering_time(row) {
-            if let Err(backwards) = self.latest.watch(time, line) {
-                let column = batch.event(row).time;
-                return Err(backwards.at(Place { line, column }));
-            }
-            self.ranks.time(time, &mut self.history);
-        }
-
         let event_number = self.events;
-        self.events = event_number
-            .checked_add(1)
-            .expect("a history holds at most 2^32 events");
-        let origin = Origin {
-            index: row.index.unwrap_or(u64::from(event_number)),
-            time: row.time,
-            line,
-        };
-        if self
-            .latest_index
-            .is_some_and(|latest| origin.index <= latest)
-        {
-            self.indices_rise = false;
-        }
-        self.latest_index = Some(origin.index);
-        self.history.origins.event(event_number, origin);
+        self.advance_time(row, batch, line)?;
+        let origin = self.count_event(row, line);
 
         match row.process {
             RowProcess::Client(process) => {
                 self.called_functions.insert(row.word);
                 // Reading goes on after a pairing error, because a syntax error takes precedence.
                 if self.first_error.is_none() {
-                    let paired = self.pair(row, batch, process, event_number, origin);
-                    self.first_error = paired.err();
+                    self.first_error = self.pair(row, batch, process, event_number, origin).err();
                 }
             }
             RowProcess::Named => {
-                if let Some(mut event) = named_events.next() {
-                    if let Process::Named(name) = &event.process {
-                        self.oddities.named(name, event.kind, line);
-                    }
-                    event.index = origin.index;
-                    self.nemesis.push(NemesisEvent {
-                        number: event_number,
-                        line,
-                        event,
-                    });
+                if let Some(event) = named_events.next() {
+                    self.keep_named_event(event, event_number, origin);
                 }
             }
         }
         Ok(())
+    }
+
+    /// Moves on to the time of `row`, if times order the events. Fails if time goes backwards.
+    #[inline]
+    fn advance_time(
+        &mut self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        line: u32,
+    ) -> Result<(), ReadError> {
+        let Some(time) = self.ordering_time(row) else {
+            return Ok(());
+        };
+        if let Err(backwards) = self.latest.watch(time, line) {
+            let column = batch.event(row).time;
+            return Err(backwards.at(Place { line, column }));
+        }
+        self.ranks.time(time, &mut self.history);
+        Ok(())
+    }
+
+    /// Counts an event, and records and returns where it stands in the file.
+    #[inline]
+    fn count_event(&mut self, row: &EventRow, line: u32) -> Origin {
+        let event_number = self.events;
+        self.events = event_number
+            .checked_add(1)
+            .expect("a history holds at most 2^32 events");
+
+        let index = row.index.unwrap_or(u64::from(event_number));
+        if self.latest_index.is_some_and(|latest| index <= latest) {
+            self.indices_rise = false;
+        }
+        self.latest_index = Some(index);
+
+        let origin = Origin {
+            index,
+            time: row.time,
+            line,
+        };
+        self.history.origins.event(event_number, origin);
+        origin
+    }
+
+    /// Keeps an event of a process that is no client, such as the nemesis.
+    fn keep_named_event(&mut self, mut event: Event, number: u32, origin: Origin) {
+        if let Process::Named(name) = &event.process {
+            self.oddities.named(name, event.kind, origin.line);
+        }
+        event.index = origin.index;
+        self.nemesis.push(NemesisEvent {
+            number,
+            line: origin.line,
+            event,
+        });
     }
 
     fn pair(
@@ -311,37 +351,49 @@ impl ColumnPairing {
             return Err(batch.error_at(row, line, two_open_calls(process, open_line)));
         }
 
-        // A row that is not certainly valid is parsed again, and checked by the general rules.
         let operation = index32(self.history.len());
-        let interned_call = match self.decode_call_fast(row, batch) {
-            Some(interned_call) => interned_call,
-            None => {
-                let event = batch.event(row).event;
-                let mut call = vocabulary::call(self.model, &event)
-                    .map_err(|complaint| batch.error_at(row, line, complaint))?;
-                if row.word == Word::Drain {
-                    self.drains.note(operation);
-                    call.f = Function::Dequeue;
-                }
-                self.history.place(&call)
-            }
+        let call = match self.decode_call_fast(row, batch) {
+            Some(call) => call,
+            None => self.reparse_call(row, batch, operation, line)?,
         };
 
+        let process_code = self.register_caller(process, operation, line);
+        self.remember_call(row, batch, process_code, call.argument);
+        let begun = compact::Row::begun(call, process_code);
+        self.history.rows.push(begun);
+        Ok(RankStep::Call {
+            operation,
+            completed: state.completed,
+        })
+    }
+
+    /// Decodes a call that is not certainly valid: parses it again, and applies the general rules.
+    fn reparse_call(
+        &mut self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        operation: u32,
+        line: u32,
+    ) -> Result<Placement, HistoryError> {
+        let event = batch.event(row).event;
+        let mut call = vocabulary::call(self.model, &event)
+            .map_err(|complaint| batch.error_at(row, line, complaint))?;
+        if row.word == Word::Drain {
+            self.drains.note(operation);
+            call.f = Function::Dequeue;
+        }
+        Ok(self.history.place(&call))
+    }
+
+    /// Records `operation` as the open call of a process, and returns the process's code.
+    #[inline]
+    fn register_caller(&mut self, process: u64, operation: u32, line: u32) -> u32 {
         let caller = self.processes.call(process, operation);
         // A process that calls again after an unknown outcome counts as a new one.
         if caller.later {
             self.oddities.fresh_process(process, line);
         }
-
-        self.remember_call(row, batch, caller.code, interned_call.argument);
-
-        self.history
-            .rows
-            .push(compact::Row::begun(interned_call, caller.code));
-        Ok(RankStep::Call {
-            operation,
-            completed: state.completed,
-        })
+        caller.code
     }
 
     /// Keeps what the checks of the completion need from a call: its function, and any value that
@@ -378,72 +430,79 @@ impl ColumnPairing {
         event_number: u32,
         origin: Origin,
     ) -> Result<Option<RankStep>, HistoryError> {
-        let state = self.processes.state(process);
-        let Some(operation) = state.open else {
-            return Err(batch.error_at(row, origin.line, return_without_call(process)));
-        };
-        let operation_index = operation as usize;
+        let ending = self.find_matching_call(row, batch, process, origin.line)?;
+        let operation = ending.operation;
+        let index = operation as usize;
+        self.history.origins.end(index, event_number, origin.time);
 
-        // Only a row that may differ from its invocation is parsed again for the general rule.
-        let invoked_function = self.last_function_by_process[state.code as usize];
-        if !self.certainly_matches_call(row, batch, operation_index, invoked_function) {
-            self.reparse_and_check(
-                row,
-                origin.line,
-                batch,
-                operation_index,
-                state.code,
-                |event, call| same_call(self.model, event, process, call),
-            )?;
-        }
-
-        self.history
-            .origins
-            .end(operation_index, event_number, origin.time);
         let (fate, answer) = match row.kind {
+            Kind::Ok => self.decode_answer(row, batch, ending)?,
+            Kind::Fail => (Fate::Failed, ValueId::ABSENT),
             Kind::Invoke | Kind::Info => {
                 self.processes.end_unknown(process);
                 return Ok(None);
             }
-            Kind::Fail => (Fate::Failed, ValueId::ABSENT),
-            Kind::Ok => self.decode_answer(row, origin.line, batch, operation_index, state.code)?,
         };
+        self.history.rows[index].fate = fate;
+        self.history.rows[index].answer = answer;
 
         let has_succeeded = row.kind == Kind::Ok;
         self.processes.end(process, has_succeeded);
-        if has_succeeded {
-            self.completed += 1;
-        }
-        let ended = &mut self.history.rows[operation_index];
-        ended.fate = fate;
-        ended.answer = answer;
+        self.completed += u64::from(has_succeeded);
         Ok(Some(RankStep::Return { operation }))
     }
 
+    /// Finds the call that the completion `row` ends. Fails if its process has no open call, or a
+    /// different one.
+    #[inline]
+    fn find_matching_call(
+        &self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        process: u64,
+        line: u32,
+    ) -> Result<EndingCall, HistoryError> {
+        let state = self.processes.state(process);
+        let Some(operation) = state.open else {
+            return Err(batch.error_at(row, line, return_without_call(process)));
+        };
+        let ending = EndingCall {
+            operation,
+            process_code: state.code,
+            end_line: line,
+        };
+
+        // Only a row that may differ from its invocation is parsed again for the general rule.
+        let invoked_function = self.last_function_by_process[state.code as usize];
+        if !self.certainly_matches_call(row, batch, operation as usize, invoked_function) {
+            self.reparse_and_check(row, batch, ending, |event, call| {
+                same_call(self.model, event, process, call)
+            })?;
+        }
+        Ok(ending)
+    }
+
     /// Parses a completion's row again as a whole event, and applies `rule` to it and its call.
-    /// `open` is the number of the operation, and `code` that of its process.
     fn reparse_and_check<T>(
         &self,
         row: &EventRow,
-        line: u32,
         batch: &NumberedBatch<'_>,
-        open: usize,
-        code: u32,
+        ending: EndingCall,
         rule: impl FnOnce(&Event, &Invocation<'_>) -> Result<T, Complaint>,
     ) -> Result<T, HistoryError> {
-        let f = self.last_function_by_process[code as usize].function();
-        let mut call = self.history.call(open);
+        let f = self.last_function_by_process[ending.process_code as usize].function();
+        let mut call = self.history.call(ending.operation as usize);
         if f.is_drain() {
             call.f.clone_from(&f);
         }
         let invocation = Invocation {
             f: &f,
             call: &call,
-            unused: self.ignored_call_values.get(&code),
-            line: self.history.origins.line(open),
+            unused: self.ignored_call_values.get(&ending.process_code),
+            line: self.history.origins.line(ending.operation as usize),
         };
         rule(&batch.event(row).event, &invocation)
-            .map_err(|complaint| batch.error_at(row, line, complaint))
+            .map_err(|complaint| batch.error_at(row, ending.end_line, complaint))
     }
 
     /// Decodes an `ok` completion into the operation's outcome and its interned answer. Notes a
@@ -452,16 +511,15 @@ impl ColumnPairing {
     fn decode_answer(
         &mut self,
         row: &EventRow,
-        line: u32,
         batch: &mut NumberedBatch<'_>,
-        operation_index: usize,
-        process_code: u32,
+        ending: EndingCall,
     ) -> Result<(Fate, ValueId), HistoryError> {
+        let operation_index = ending.operation as usize;
         if !self.repeats_argument(row, batch, operation_index) {
-            self.oddities.value_differs(line);
+            self.oddities.value_differs(ending.end_line);
         }
         if self.is_unjudged(row, batch, operation_index) {
-            self.oddities.answer_is_unjudged(line);
+            self.oddities.answer_is_unjudged(ending.end_line);
         }
 
         // Most answers can be taken from the row, without parsing the event again.
@@ -471,26 +529,29 @@ impl ColumnPairing {
             return Ok(decoded);
         }
 
-        let answer = self.reparse_and_check(
-            row,
-            line,
-            batch,
-            operation_index,
-            process_code,
-            |event, invocation| {
-                // An answer in the wrong field is an error only in our own format. That format is
-                // recognised by its order of times, and by a separate line for each event.
-                if self.order == Order::Time
-                    && line != invocation.line
-                    && let Some(complaint) = vocabulary::misplaced(self.model, invocation, event)
-                {
-                    return Err(complaint);
-                }
-                vocabulary::answer(self.model, invocation.call, event)
-            },
-        )?;
+        let answer = self.reparse_and_check(row, batch, ending, |event, invocation| {
+            self.answer_by_general_rules(event, invocation, ending.end_line)
+        })?;
         let (fate, answer_value) = compact::completed(&answer);
         Ok((fate, self.history.values.intern_some(answer_value)))
+    }
+
+    /// Takes the answer from the completion `event` on `line`. An answer in the wrong field is an
+    /// error only in our own format.
+    fn answer_by_general_rules(
+        &self,
+        event: &Event,
+        invocation: &Invocation<'_>,
+        line: u32,
+    ) -> Result<Answer, Complaint> {
+        // Our format is recognised by its order of times, and by a separate line for each event.
+        let is_own_format = self.order == Order::Time && line != invocation.line;
+        if is_own_format
+            && let Some(complaint) = vocabulary::misplaced(self.model, invocation, event)
+        {
+            return Err(complaint);
+        }
+        vocabulary::answer(self.model, invocation.call, event)
     }
 
     /// Renumbers all events if two share an index, because evidence names events by their index.

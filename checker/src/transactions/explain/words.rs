@@ -79,44 +79,54 @@ pub(super) fn describe_empty_read(history: &Transactions, reader: u32, read: Ste
 /// The closing sentences of a counterexample: what its keys held at first, and why each of its
 /// transactions of unknown outcome is taken into account.
 pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
-    let mut sentences = Vec::new();
+    let mut sentences = Vec::from_iter(describe_initial_values(history));
+    for transaction in history.numbers() {
+        if history.fate(transaction) == Fate::Unknown {
+            sentences.push(describe_unknown_outcome(history, transaction));
+        }
+    }
+    sentences
+}
 
-    let initial_values: Vec<String> = history
+/// Says what the keys held at first, or returns `None` if all were empty.
+fn describe_initial_values(history: &Transactions) -> Option<String> {
+    let clauses: Vec<String> = history
         .keys()
         .iter()
         .map(|column| history.value(column.initial))
         .enumerate()
-        .filter(|(_, first)| *first != Value::Null)
+        .filter(|(_, initial)| *initial != Value::Null)
         .take(FIRST_VALUES_MAX)
-        .map(|(at, first)| format!("{} held {}", key(history, at), value(&first)))
+        .map(|(at, initial)| format!("{} held {}", key(history, at), value(&initial)))
         .collect();
-    if !initial_values.is_empty() {
-        sentences.push(format!("At first {}.", initial_values.join(", and ")));
+    if clauses.is_empty() {
+        return None;
     }
+    Some(format!("At first {}.", clauses.join(", and ")))
+}
 
-    for number in history.numbers() {
-        if history.fate(number) != Fate::Unknown {
-            continue;
-        }
-        let name = transaction_name(number);
-        // A transaction that is not in the file has line 0.
-        let is_stand_in = history.transaction(number).call.line == 0;
-        // The writes that may be why a read found nothing, where no answer tells which.
-        let mut causes = history
-            .absences()
-            .iter()
-            .filter(|absence| absence.step.version == NONE)
-            .flat_map(|absence| history.causes(absence));
-        let sentence = if is_stand_in {
-            format!("{name} is not in the file; it stands for the write that a read shows.")
-        } else if causes.any(|cause| history.writer(cause) == number) {
-            format!("The outcome of {name} is unknown, and either outcome was tried.")
-        } else {
-            format!("The outcome of {name} is unknown, but a read shows its write.")
-        };
-        sentences.push(sentence);
+/// Says why a transaction matters although its outcome is unknown.
+fn describe_unknown_outcome(history: &Transactions, transaction: u32) -> String {
+    const NOT_IN_FILE: u32 = 0;
+
+    let name = transaction_name(transaction);
+    if history.transaction(transaction).call.line == NOT_IN_FILE {
+        format!("{name} is not in the file; it stands for the write that a read shows.")
+    } else if may_explain_empty_read(history, transaction) {
+        format!("The outcome of {name} is unknown, and either outcome was tried.")
+    } else {
+        format!("The outcome of {name} is unknown, but a read shows its write.")
     }
-    sentences
+}
+
+/// Whether a write of `transaction` may be why a read found nothing, where no answer tells why.
+fn may_explain_empty_read(history: &Transactions, transaction: u32) -> bool {
+    history
+        .absences()
+        .iter()
+        .filter(|absence| absence.step.version == NONE)
+        .flat_map(|absence| history.causes(absence))
+        .any(|cause| history.writer(cause) == transaction)
 }
 
 /// Any step in words, such as `T1 read [3] from key x`.

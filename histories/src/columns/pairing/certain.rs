@@ -1,7 +1,7 @@
 //! Decodes unambiguous rows directly, so that they need not be read again as whole events.
 
 use testimony_core::Kind;
-use testimony_core::compact::{self, Action, Fate, Placement, ValueId};
+use testimony_core::compact::{self, Action, Fate, Placement, ValueId, Values};
 use testimony_core::models::row::{Shape, Takes, Tells};
 use testimony_core::models::word::Word;
 use testimony_core::pairing::answers::denies;
@@ -28,38 +28,16 @@ impl ColumnPairing {
             None => ValueId::ABSENT,
         };
 
+        // Only a compare-and-set has a replacement: its value is the pair `[old, new]`.
         let mut replacement = ValueId::ABSENT;
-        let argument = match takes {
-            Takes::Nothing => ValueId::ABSENT,
-            Takes::Needed(Shape::Pair) => {
-                let [old, new] = batch.pair(row.value)?;
-                let old = batch.intern(old, values);
-                replacement = batch.intern(new, values);
-                old
-            }
-            Takes::Needed(shape) => {
-                let given = row.value.present()?;
-                if !batch.admits(shape, given) {
-                    return None;
-                }
-                batch.intern(given, values)
-            }
-            Takes::Optional(shape) => match row.value.non_null() {
-                None => ValueId::ABSENT,
-                Some(given) if batch.admits(shape, given) => batch.intern(given, values),
-                Some(_) => return None,
-            },
-            // An increment or a decrement is stored as an addition of a signed amount.
-            Takes::Step(sign) => match row.value {
-                Datum::Absent | Datum::Null | Datum::Int(1) => values.intern_integer(sign),
-                _ => return None,
-            },
-            Takes::Steps(sign) => match row.value {
-                Datum::Absent | Datum::Null => values.intern_integer(sign),
-                Datum::Int(number) => values.intern_integer(number.checked_mul(sign)?),
-                _ => return None,
-            },
-        };
+        let argument;
+        if matches!(takes, Takes::Needed(Shape::Pair)) {
+            let [old, new] = batch.pair(row.value)?;
+            argument = batch.intern(old, values);
+            replacement = batch.intern(new, values);
+        } else {
+            argument = intern_argument(row.value, takes, batch, values)?;
+        }
 
         Some(Placement {
             action,
@@ -94,34 +72,24 @@ impl ColumnPairing {
         &self,
         row: &EventRow,
         batch: &NumberedBatch<'_>,
-        open: usize,
+        operation_index: usize,
     ) -> bool {
-        let history = &self.history;
+        let call = &self.history.rows[operation_index];
         let values = &self.history.values;
-        let compact::Row {
-            action,
-            argument,
-            replacement,
-            ..
-        } = history.rows[open];
-        let Some(told) = row.value.non_null() else {
+        let Some(repeated) = row.value.non_null() else {
             return true;
         };
-        if self.rules.silent[action as usize][rule_index(argument)]
-            || matches!(row.word, Word::Increment | Word::Decrement)
-        {
+
+        let has_nothing_to_repeat =
+            self.rules.silent[call.action as usize][rule_index(call.argument)];
+        if has_nothing_to_repeat || matches!(row.word, Word::Increment | Word::Decrement) {
             return true;
         }
-        if action == Action::Cas {
-            let same = |part, id| batch.find(part, values) == Some(id);
-            return batch
-                .pair(told)
-                .is_some_and(|[old, new]| same(old, argument) && same(new, replacement))
-                || batch.scanned.pair(told).is_some_and(|[old, new]| {
-                    values.find(&old) == Some(argument) && values.find(&new) == Some(replacement)
-                });
+
+        match call.action {
+            Action::Cas => repeats_old_and_new(repeated, call, batch, values),
+            _ => batch.find(repeated, values) == Some(call.argument),
         }
-        batch.find(told, values) == Some(argument)
     }
 
     /// Whether a completion has an answer that the model does not judge.
@@ -155,56 +123,120 @@ impl ColumnPairing {
         batch: &mut NumberedBatch<'_>,
         operation_index: usize,
     ) -> Option<(Fate, ValueId)> {
-        let history = &mut self.history;
-        let compact::Row {
-            action, argument, ..
-        } = history.rows[operation_index];
+        let call = &self.history.rows[operation_index];
+        let values = &mut self.history.values;
 
-        let expected_answer = self.rules.tells[action as usize][rule_index(argument)];
+        let expected_answer = self.rules.tells[call.action as usize][rule_index(call.argument)];
         let answer = match expected_answer {
             Tells::Nothing if may_report_failure(row, batch) => return None,
-            Tells::Nothing => None,
-            Tells::Value(shape) => {
-                let value = row.value.present()?;
-                if !batch.admits(shape, value) {
-                    return None;
-                }
-                Some(value)
-            }
-            Tells::Element => Some(row.result.present()?),
+            Tells::Nothing => ValueId::ABSENT,
+            Tells::Value(shape) => intern_if_shaped(row.value.present()?, shape, batch, values)?,
+            Tells::Element => batch.intern(row.result.present()?, values),
             Tells::Result(shape) => match row.result.non_null() {
-                Some(result) if !batch.admits(shape, result) => return None,
-                Some(result) => Some(result),
-                None => {
-                    // The answer may be misplaced in `value`, which the general rules report.
-                    if let Some(value) = row.value.non_null()
-                        && batch.find(value, &history.values) != Some(argument)
-                    {
-                        return None;
-                    }
-                    None
-                }
-            },
-            // A successful compare-and-set that also reports an actual value is left to the general
-            // rules.
-            Tells::Comparison if row.swapped? => {
-                if row.actual.non_null().is_some() || may_report_failure(row, batch) {
+                Some(result) => intern_if_shaped(result, shape, batch, values)?,
+                None if may_have_misplaced_answer(row, call.argument, batch, values) => {
                     return None;
                 }
-                return Some((Fate::Swapped, ValueId::ABSENT));
-            }
-            Tells::Comparison => {
-                let actual = match row.actual.present() {
-                    Some(actual) => batch.intern(actual, &mut history.values),
-                    None => ValueId::ABSENT,
-                };
-                return Some((Fate::NotSwapped, actual));
-            }
+                None => ValueId::ABSENT,
+            },
+            Tells::Comparison => return decode_comparison(row, batch, values),
         };
-
-        let id = answer.map(|answer| batch.intern(answer, &mut history.values));
-        Some((Fate::Completed, id.unwrap_or(ValueId::ABSENT)))
+        Some((Fate::Completed, answer))
     }
+}
+
+/// Interns the single argument of a call. `None` if it is not what the function `takes`.
+#[inline]
+fn intern_argument(
+    given: Datum,
+    takes: Takes,
+    batch: &mut NumberedBatch<'_>,
+    values: &mut Values,
+) -> Option<ValueId> {
+    match takes {
+        Takes::Nothing => Some(ValueId::ABSENT),
+        Takes::Needed(shape) => intern_if_shaped(given.present()?, shape, batch, values),
+        Takes::Optional(shape) => match given {
+            Datum::Absent | Datum::Null => Some(ValueId::ABSENT),
+            _ => intern_if_shaped(given, shape, batch, values),
+        },
+        // An increment or a decrement is stored as an addition of a signed amount.
+        Takes::Step(sign) => match given {
+            Datum::Absent | Datum::Null | Datum::Int(1) => Some(values.intern_integer(sign)),
+            _ => None,
+        },
+        Takes::Steps(sign) => match given {
+            Datum::Absent | Datum::Null => Some(values.intern_integer(sign)),
+            Datum::Int(count) => Some(values.intern_integer(count.checked_mul(sign)?)),
+            _ => None,
+        },
+    }
+}
+
+/// Interns a value if it has the required `shape`.
+#[inline]
+fn intern_if_shaped(
+    datum: Datum,
+    shape: Shape,
+    batch: &mut NumberedBatch<'_>,
+    values: &mut Values,
+) -> Option<ValueId> {
+    if !batch.admits(shape, datum) {
+        return None;
+    }
+    Some(batch.intern(datum, values))
+}
+
+/// Whether `repeated` is the `[old, new]` of the compare-and-set `call`.
+#[inline]
+fn repeats_old_and_new(
+    repeated: Datum,
+    call: &compact::Row,
+    batch: &NumberedBatch<'_>,
+    values: &Values,
+) -> bool {
+    // Try the scanner's own form of a pair first, because it needs no allocation.
+    if let Some([old, new]) = batch.pair(repeated)
+        && batch.find(old, values) == Some(call.argument)
+        && batch.find(new, values) == Some(call.replacement)
+    {
+        return true;
+    }
+    batch.scanned.pair(repeated).is_some_and(|[old, new]| {
+        values.find(&old) == Some(call.argument) && values.find(&new) == Some(call.replacement)
+    })
+}
+
+/// Whether the field `value` holds something other than the call's `argument`. That may be an
+/// answer in the wrong field, which the general rules report.
+#[inline]
+fn may_have_misplaced_answer(
+    row: &EventRow,
+    argument: ValueId,
+    batch: &NumberedBatch<'_>,
+    values: &Values,
+) -> bool {
+    row.value
+        .non_null()
+        .is_some_and(|value| batch.find(value, values) != Some(argument))
+}
+
+/// Decodes whether a compare-and-set swapped, and otherwise which value it found. `None` if the
+/// row does not say, or claims a swap beside signs of a failure.
+#[inline]
+fn decode_comparison(
+    row: &EventRow,
+    batch: &mut NumberedBatch<'_>,
+    values: &mut Values,
+) -> Option<(Fate, ValueId)> {
+    let has_swapped = row.swapped?;
+    if !has_swapped {
+        return Some((Fate::NotSwapped, batch.intern(row.actual, values)));
+    }
+    if row.actual.non_null().is_some() || may_report_failure(row, batch) {
+        return None;
+    }
+    Some((Fate::Swapped, ValueId::ABSENT))
 }
 
 /// Whether the answer of an `ok` completion may say that its update did not happen.

@@ -119,18 +119,30 @@ impl Scanned {
 
     /// Stores a parsed event as a scanned line. Returns `None` if it needs the general reader.
     fn store_event(&mut self, event: &Event, index: Option<u64>) -> Option<Line> {
-        let Process::Client(process) = event.process else {
-            if event.kind != Kind::Info || event.f == Function::Txn {
-                return None;
+        let is_transaction = event.f == Function::Txn;
+        match event.process {
+            Process::Client(process) if is_transaction && event.key.is_none() => {
+                Some(Line::Client(ClientLine {
+                    kind: event.kind,
+                    process,
+                    index,
+                    time: event.time,
+                    micro_operations: self.store_micro_operations(event)?,
+                }))
             }
-            return Some(Line::Named(Box::new(event.clone()), index));
-        };
-        if event.f != Function::Txn || event.key.is_some() {
-            return None;
+            Process::Named(_) if event.kind == Kind::Info && !is_transaction => {
+                Some(Line::Named(Box::new(event.clone()), index))
+            }
+            _ => None,
         }
+    }
 
-        // A transaction that did not complete takes its micro-operations from its call.
+    /// Appends the micro-operations of an event, and returns their range. `None` if they are
+    /// malformed or include a query.
+    #[inline]
+    fn store_micro_operations(&mut self, event: &Event) -> Option<Range<usize>> {
         let first = self.micro_operations.len();
+        // A transaction that did not complete takes its micro-operations from its call.
         if matches!(event.kind, Kind::Invoke | Kind::Ok) {
             for micro in Micro::decode(&event.value.as_ref()?.canonical())? {
                 if micro.verb == Verb::Select {
@@ -139,14 +151,7 @@ impl Scanned {
                 self.push_micro_operation(micro);
             }
         }
-
-        Some(Line::Client(ClientLine {
-            kind: event.kind,
-            process,
-            index,
-            time: event.time,
-            micro_operations: first..self.micro_operations.len(),
-        }))
+        Some(first..self.micro_operations.len())
     }
 
     /// Appends a micro-operation. A list that was read is stored element by element.
@@ -185,104 +190,111 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
     /// and appends its micro-operations to `into`. Returns `None` if the line needs the general
     /// parser, as it does if a key is unknown, repeated or missing.
     fn event(&mut self, into: &mut Scanned) -> Option<ClientLine> {
-        let first = into.micro_operations.len();
-        let mut kind = None;
-        let mut process = None;
-        let mut index = None;
-        let mut time = None;
-        let mut node = None;
-        let mut error = None;
-        let mut is_txn = false;
-        let mut has_value = false;
-
+        let mut seen = ScannedFields::default();
         self.expect(b'{')?;
         loop {
-            let name = self.word()?;
-            if !EDN {
-                self.expect(b':')?;
-            }
-
-            match name {
-                b"f" if !is_txn => {
-                    is_txn = self.word()? == b"txn";
-                    if !is_txn {
-                        return None;
-                    }
-                }
-                b"value" if !has_value => {
-                    self.micros(into)?;
-                    has_value = true;
-                }
-                b"type" if kind.is_none() => kind = Some(tokens::kind(self.word()?)?),
-                b"process" if process.is_none() => process = Some(self.natural()?),
-                b"index" if index.is_none() => index = Some(self.natural()?),
-                b"time" if time.is_none() => time = Some(self.natural()?),
-                b"node" if node.is_none() => node = Some(self.string()?),
-                b"error" if error.is_none() => error = Some(self.string().or_else(|| self.word())?),
-                _ => return None,
-            }
-
+            self.field(&mut seen, into)?;
             if self.closes(b'}')? {
                 break;
             }
         }
 
         let rest_of_line = self.0;
-        if !is_txn || !has_value || !jsonl::is_blank(rest_of_line) {
+        if !seen.is_txn || !jsonl::is_blank(rest_of_line) {
             return None;
         }
         Some(ClientLine {
-            kind: kind?,
-            process: process?,
-            index,
-            time,
-            micro_operations: first..into.micro_operations.len(),
+            kind: seen.kind?,
+            process: seen.process?,
+            index: seen.index,
+            time: seen.time,
+            micro_operations: seen.value?,
         })
     }
 
-    /// Scans the micro-operations of a transaction, such as `[["append", 1, 5], ["r", 1, [5]]]`.
-    /// `None` if they need the general parser.
+    /// Scans one field, such as `"process":1`, into `seen`. `None` if it is unknown or repeated, or
+    /// its value needs the general parser.
     #[inline(always)]
-    fn micros(&mut self, into: &mut Scanned) -> Option<()> {
+    fn field(&mut self, seen: &mut ScannedFields<'a>, into: &mut Scanned) -> Option<()> {
+        let name = self.word()?;
+        if !EDN {
+            self.expect(b':')?;
+        }
+
+        match name {
+            b"f" if !seen.is_txn => match self.word()? {
+                b"txn" => seen.is_txn = true,
+                _ => return None,
+            },
+            b"value" if seen.value.is_none() => seen.value = Some(self.micros(into)?),
+            b"type" if seen.kind.is_none() => seen.kind = Some(tokens::kind(self.word()?)?),
+            b"process" if seen.process.is_none() => seen.process = Some(self.natural()?),
+            b"index" if seen.index.is_none() => seen.index = Some(self.natural()?),
+            b"time" if seen.time.is_none() => seen.time = Some(self.natural()?),
+            b"node" if seen.node.is_none() => seen.node = Some(self.string()?),
+            b"error" if seen.error.is_none() => {
+                seen.error = Some(self.string().or_else(|| self.word())?);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// Scans the micro-operations of a transaction, such as `[["append", 1, 5], ["r", 1, [5]]]`,
+    /// and returns their range in `into`. `None` if they need the general parser.
+    #[inline(always)]
+    fn micros(&mut self, into: &mut Scanned) -> Option<Range<usize>> {
+        let first = into.micro_operations.len();
         self.expect(b'[')?;
         loop {
-            self.expect(b'[')?;
-            let verb = match self.word()? {
-                b"r" => Verb::Read,
-                b"append" => Verb::Append,
-                b"w" => Verb::Write,
-                b"delete" => Verb::Delete,
-                _ => return None,
-            };
-
-            // The key comes first. A delete has nothing after it.
-            let start = into.values.len();
-            self.separator()?;
-            self.atom(into)?;
-            if verb != Verb::Delete {
-                self.separator()?;
+            let micro = self.micro(into)?;
+            into.micro_operations.push(micro);
+            if self.closes(b']')? {
+                return Some(first..into.micro_operations.len());
             }
+        }
+    }
 
-            // Only a read may have a list as its value.
-            let is_list = verb == Verb::Read && self.expect(b'[').is_some();
-            if verb == Verb::Delete {
-                into.values.push(Value::Null);
-            } else if is_list {
+    /// Scans one `[verb, key, value]`, and appends its key and values to `into`. A delete has no
+    /// value, and only a read may have a list.
+    #[inline(always)]
+    fn micro(&mut self, into: &mut Scanned) -> Option<MicroOperation> {
+        let key_index = into.values.len();
+        self.expect(b'[')?;
+        let verb = self.verb()?;
+        self.separator()?;
+        self.atom(into)?;
+
+        let mut is_list = false;
+        if verb == Verb::Delete {
+            into.values.push(Value::Null);
+        } else {
+            self.separator()?;
+            is_list = verb == Verb::Read && self.expect(b'[').is_some();
+            if is_list {
                 self.list_elements(into)?;
             } else {
                 self.atom(into)?;
             }
-            self.expect(b']')?;
+        }
+        self.expect(b']')?;
 
-            let values = start..into.values.len();
-            into.micro_operations.push(MicroOperation {
-                verb,
-                is_list,
-                values,
-            });
-            if self.closes(b']')? {
-                return Some(());
-            }
+        Some(MicroOperation {
+            verb,
+            is_list,
+            values: key_index..into.values.len(),
+        })
+    }
+
+    /// Scans one of the usual verbs of a micro-operation.
+    #[inline(always)]
+    fn verb(&mut self) -> Option<Verb> {
+        match self.word()? {
+            b"r" => Some(Verb::Read),
+            b"append" => Some(Verb::Append),
+            b"w" => Some(Verb::Write),
+            b"delete" => Some(Verb::Delete),
+            _ => None,
         }
     }
 
@@ -380,4 +392,18 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
         into.values.push(value);
         Some(())
     }
+}
+
+/// The fields of a line that have been scanned so far.
+#[derive(Default)]
+struct ScannedFields<'a> {
+    is_txn: bool,
+    /// The range in [`Scanned::micro_operations`] that holds the transaction.
+    value: Option<Range<usize>>,
+    kind: Option<Kind>,
+    process: Option<u64>,
+    index: Option<u64>,
+    time: Option<u64>,
+    node: Option<&'a [u8]>,
+    error: Option<&'a [u8]>,
 }

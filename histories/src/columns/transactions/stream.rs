@@ -13,7 +13,7 @@ use testimony_core::{
     Warning,
 };
 
-use super::lines::{ClientLine, Line, Scanned};
+use super::lines::{ClientLine, Line, MicroOperation, Scanned};
 use crate::account::Account;
 use crate::account::order::{Called, Disagreements, Restarts};
 use crate::columns::blocks::Blocks;
@@ -45,66 +45,62 @@ const HEADER_MAX: usize = 1 << 28;
 /// one with an error, which the general readers then report.
 pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
     let (start, format) = read_start(source, options)?;
-
-    let (native_header, events_start) = match format {
-        Format::Edn => (
-            edn::native_header(&String::from_utf8_lossy(&start)).ok()?,
-            0,
-        ),
-        Format::JsonLines => {
-            let line = memchr::memchr(b'\n', &start)?;
-            let header = jsonl::header(&start[..line], &mut Strings::default()).ok()?;
-            (Some((header, Order::Time)), line + 1)
-        }
+    let parsed = match format {
+        Format::Edn => ParsedStart::of_edn(&start)?,
+        Format::JsonLines => ParsedStart::of_json_lines(&start)?,
         _ => return None,
     };
-
-    let is_native_format = native_header.is_some();
-    let (header, order) = native_header.unwrap_or((Header::default(), Order::Lines));
     let (model, model_from) =
-        explicit_model(&header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
+        explicit_model(&parsed.header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
     if model != Model::Txn || options.read.sort_by_time {
         return None;
     }
 
-    let is_edn = format == Format::Edn;
-    let mut pairing = TransactionPairing::new(&header, order)?;
-    pairing.is_edn = is_edn;
-    // The header of JSON lines is not scanned, but it counts as a line.
-    if format == Format::JsonLines {
-        pairing.line = 1;
+    let mut pairing = TransactionPairing::new(&parsed.header, parsed.order)?;
+    pairing.is_edn = format == Format::Edn;
+    pairing.line = parsed.lines_consumed;
+    pairing.take_text(parsed.rest.chain(source), options)?;
+    pairing.into_intake(parsed, model_from)
+}
+
+/// The first bytes of a file, with the header parsed.
+struct ParsedStart<'a> {
+    header: Header,
+    order: Order,
+    /// Whether the file has a header of ours. Otherwise `header` and `order` are defaults.
+    is_native_format: bool,
+    /// How many lines precede `rest`.
+    lines_consumed: u32,
+    /// The bytes that are left for the scanner.
+    rest: &'a [u8],
+}
+
+impl<'a> ParsedStart<'a> {
+    /// Parses the optional header of EDN. It is a comment, which the scanner skips by itself.
+    fn of_edn(start: &'a [u8]) -> Option<Self> {
+        let native_header = edn::native_header(&String::from_utf8_lossy(start)).ok()?;
+        let is_native_format = native_header.is_some();
+        let (header, order) = native_header.unwrap_or((Header::default(), Order::Lines));
+        Some(ParsedStart {
+            header,
+            order,
+            is_native_format,
+            lines_consumed: 0,
+            rest: start,
+        })
     }
 
-    let blocks = Blocks::new(start[events_start..].chain(source), options.block.min(PART));
-    relay::run(
-        &mut relay::scanners(options.threads, Scanned::default),
-        blocks.all(),
-        |scanned, block: io::Result<Vec<u8>>| {
-            let block = block.ok()?;
-            scanned.scan(&block, is_edn)?;
-            Some(block.ends_with(b"\n"))
-        },
-        |scanned, scan_result| match scan_result {
-            Some(ends_with_newline) => pairing.take(scanned, ends_with_newline).ok_or(()),
-            None => Err(()),
-        },
-    )
-    .ok()?;
-
-    // Our own files state their order and their start, so only foreign ones need a report.
-    let account = if is_native_format {
-        None
-    } else {
-        Some(pairing.account())
-    };
-    let (transactions, recording) = pairing.finish(header, model_from)?;
-    Some(Intake {
-        tells_initial: is_native_format,
-        account,
-        transactions: Some(transactions),
-        is_by_lines: true,
-        ..Intake::stated(recording)
-    })
+    /// Parses the first line of JSON lines as the header.
+    fn of_json_lines(start: &'a [u8]) -> Option<Self> {
+        let newline = memchr::memchr(b'\n', start)?;
+        Some(ParsedStart {
+            header: jsonl::header(&start[..newline], &mut Strings::default()).ok()?,
+            order: Order::Time,
+            is_native_format: true,
+            lines_consumed: 1,
+            rest: &start[newline + 1..],
+        })
+    }
 }
 
 /// Reads the first bytes of a file and detects its format. Returns `None` if reading fails, or JSON
@@ -169,6 +165,26 @@ struct SessionCall {
     invoked_operations: Vec<Micro>,
 }
 
+impl SessionCall {
+    /// Opens a transaction, and keeps its micro-operations until it ends, because their steps
+    /// depend on the outcome. `None` if it is empty, or another one is still open.
+    #[inline]
+    fn begin(&mut self, transaction: u32, line: &ClientLine, scanned: &Scanned) -> Option<()> {
+        if self.open.is_some() || line.micro_operations.is_empty() {
+            return None;
+        }
+        self.open = Some(transaction);
+        self.invoked_operations.clear();
+        for invoked in &scanned.micro_operations[line.micro_operations.clone()] {
+            let (key, values) = scanned.values[invoked.values.clone()].split_first()?;
+            let value = values.first().cloned().unwrap_or_default();
+            let micro = Micro::new(invoked.verb, key.clone(), value);
+            self.invoked_operations.push(micro);
+        }
+        Some(())
+    }
+}
+
 /// Pairs scanned lines into transactions. Its methods return `None` to leave the file to the
 /// general readers.
 #[derive(Default)]
@@ -204,46 +220,86 @@ impl TransactionPairing {
         })
     }
 
+    /// Scans `text` in parallel blocks, and pairs its lines in order.
+    fn take_text(&mut self, text: impl Read + Send, options: &CompactOptions) -> Option<()> {
+        let is_edn = self.is_edn;
+        relay::run(
+            &mut relay::scanners(options.threads, Scanned::default),
+            Blocks::new(text, options.block.min(PART)).all(),
+            |scanned, block: io::Result<Vec<u8>>| {
+                let block = block.ok()?;
+                scanned.scan(&block, is_edn)?;
+                Some(block.ends_with(b"\n"))
+            },
+            |scanned, scan_result| match scan_result {
+                Some(ends_with_newline) => self.take(scanned, ends_with_newline).ok_or(()),
+                None => Err(()),
+            },
+        )
+        .ok()
+    }
+
     /// Pairs the lines of the next block. `has_newline` says whether the block ends with one.
     /// `None` leaves the file to the general readers.
     fn take(&mut self, scanned: &Scanned, has_newline: bool) -> Option<()> {
         for (at, line) in scanned.lines.iter().enumerate() {
             // Events that were unpacked from memory know their line. Lines of text are counted.
-            self.line = match scanned.line_numbers.get(at) {
-                Some(number) => {
-                    // The indices of unpacked events are known to differ, and need not rise.
-                    self.index = None;
-                    *number
-                }
-                None => self.line.checked_add(1)?,
-            };
-
-            match line {
-                Line::Blank => continue,
-                Line::Named(event, index) => {
-                    let index = self.record_position(*index, event.time)?;
-                    let event = Event {
-                        index,
-                        ..(**event).clone()
-                    };
-                    self.nemesis.push((self.line, event));
-                }
-                Line::Client(line) => {
-                    self.record_position(line.index, line.time)?;
-                    match line.kind {
-                        Kind::Invoke => self.begin_transaction(line, scanned)?,
-                        _ => self.end_transaction(line, scanned)?,
-                    }
-                }
+            if let Some(&line_number) = scanned.line_numbers.get(at) {
+                self.line = line_number;
+                // The indices of unpacked events are known to differ, and need not rise.
+                self.index = None;
+            } else {
+                self.line = self.line.checked_add(1)?;
             }
-            self.events += 1;
+            self.take_line(line, scanned)?;
         }
 
-        if !has_newline && !self.is_edn && !matches!(scanned.lines.last(), Some(Line::Blank)) {
+        let may_lack_newline = self.is_edn || matches!(scanned.lines.last(), Some(Line::Blank));
+        if !has_newline && !may_lack_newline {
             self.warnings
                 .push(Warning::NoFinalNewline { line: self.line });
         }
         Some(())
+    }
+
+    /// Pairs the event of a client, or keeps that of a named process such as the nemesis.
+    #[inline]
+    fn take_line(&mut self, line: &Line, scanned: &Scanned) -> Option<()> {
+        match line {
+            Line::Blank => return Some(()),
+            Line::Named(event, stated_index) => {
+                let mut event = Event::clone(event);
+                event.index = self.record_position(*stated_index, event.time)?;
+                self.nemesis.push((self.line, event));
+            }
+            Line::Client(line) => {
+                self.record_position(line.index, line.time)?;
+                match line.kind {
+                    Kind::Invoke => self.begin_transaction(line, scanned)?,
+                    _ => self.end_transaction(line, scanned)?,
+                }
+            }
+        }
+        self.events += 1;
+        Some(())
+    }
+
+    /// Finishes the history of a scanned file, and adds the facts about how it was read.
+    fn into_intake(self, start: ParsedStart<'_>, model_from: ModelFrom) -> Option<Intake> {
+        // Our own files state their order and their start, so only foreign ones need a report.
+        let account = if start.is_native_format {
+            None
+        } else {
+            Some(self.account())
+        };
+        let (transactions, recording) = self.finish(start.header, model_from)?;
+        Some(Intake {
+            tells_initial: start.is_native_format,
+            account,
+            transactions: Some(transactions),
+            is_by_lines: true,
+            ..Intake::stated(recording)
+        })
     }
 
     /// Builds the report on how a foreign file was read.
@@ -289,7 +345,8 @@ impl TransactionPairing {
         let operation = self.builder.history.numbers().end;
         let caller = self.processes.call(line.process, operation);
         let session = caller.code as usize;
-        if self.open.len() == session {
+        let is_new_session = session == self.open.len();
+        if is_new_session {
             self.open.push(SessionCall::default());
             self.call_times.push(None);
         }
@@ -298,27 +355,9 @@ impl TransactionPairing {
         self.call_times[session] = line
             .time
             .map(|time| self.order_conflicts.call(time, self.line));
-        if let Some(time) = line.time {
-            self.restarts
-                .observe(time, caller.code, line.kind, self.line);
-        }
+        self.watch_for_restart(line, caller.code);
 
-        // The steps depend on the outcome, so the micro-operations wait for the completion.
-        let SessionCall {
-            open,
-            invoked_operations,
-        } = &mut self.open[session];
-        let earlier_open_call = open.replace(operation);
-        if earlier_open_call.is_some() || line.micro_operations.is_empty() {
-            return None;
-        }
-        invoked_operations.clear();
-        for part in &scanned.micro_operations[line.micro_operations.clone()] {
-            let (key, values) = scanned.values[part.values.clone()].split_first()?;
-            let value = values.first().cloned().unwrap_or_default();
-            invoked_operations.push(Micro::new(part.verb, key.clone(), value));
-        }
-
+        self.open[session].begin(operation, line, scanned)?;
         self.builder.call(caller.code);
         self.builder.history.origins.call(self.events, line.time);
         let step = RankStep::Call {
@@ -329,37 +368,50 @@ impl TransactionPairing {
         Some(())
     }
 
+    /// Notes whether the time of a line suggests that another test run begins.
+    #[inline]
+    fn watch_for_restart(&mut self, line: &ClientLine, process_code: u32) {
+        if let Some(time) = line.time {
+            self.restarts
+                .observe(time, process_code, line.kind, self.line);
+        }
+    }
+
     /// Ends the open transaction of a line's process, and adds its micro-operations to the history.
     /// `None` leaves the file to the general readers.
     fn end_transaction(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let state = self.processes.state(line.process);
         let operation = state.open?;
         let session = state.code as usize;
-        if let Some(time) = line.time {
-            self.restarts
-                .observe(time, state.code, line.kind, self.line);
-        }
-        self.builder
-            .history
-            .origins
-            .end(operation as usize, self.events, line.time);
+        self.watch_for_restart(line, state.code);
+        let origins = &mut self.builder.history.origins;
+        origins.end(operation as usize, self.events, line.time);
 
-        // A transaction of unknown outcome never returns, so only its call is ranked.
+        // A transaction of unknown outcome never returns, so its end stays out of the time order.
         if line.kind == Kind::Info {
             self.processes.end_unknown(line.process);
             return self.store_uncommitted(session, Fate::Unknown);
         }
 
-        self.processes.end(line.process, line.kind == Kind::Ok);
+        let has_committed = line.kind == Kind::Ok;
+        self.processes.end(line.process, has_committed);
         self.add_to_time_order(RankStep::Return { operation }, line);
-        if line.kind == Kind::Fail {
-            return self.store_uncommitted(session, Fate::Failed);
+        if has_committed {
+            self.watch_for_order_conflict(session, line);
+            self.store_committed(session, line, scanned)
+        } else {
+            self.store_uncommitted(session, Fate::Failed)
         }
-        if let (Some(call), Some(time)) = (self.call_times[session], line.time) {
+    }
+
+    /// Notes whether the times of a committed transaction contradict the order of the lines.
+    #[inline]
+    fn watch_for_order_conflict(&mut self, session: usize, completion: &ClientLine) {
+        if let Some(call) = self.call_times[session]
+            && let Some(time) = completion.time
+        {
             self.order_conflicts.complete(call, time);
         }
-
-        self.store_committed(session, line, scanned)
     }
 
     /// Adds the micro-operations of a session's committed transaction to the history. Returns
@@ -371,32 +423,15 @@ impl TransactionPairing {
         line: &ClientLine,
         scanned: &Scanned,
     ) -> Option<()> {
-        let SessionCall {
-            open,
-            invoked_operations,
-        } = &mut self.open[session];
-        self.builder.begin(open.take()?, Fate::Completed);
-        for (part, invoked) in scanned.micro_operations[line.micro_operations.clone()]
-            .iter()
-            .zip(&*invoked_operations)
-        {
-            let (key, values) = scanned.values[part.values.clone()].split_first()?;
-            let is_same = part.verb == invoked.verb && *key == invoked.key;
-            if !is_same || !(part.verb.reads() || values[0] == invoked.value) {
-                return None;
-            }
-
-            if part.is_list {
-                self.builder.list(key, values).ok()?;
-            } else if invoked.deletes() {
-                self.builder.delete(key, part.verb).ok()?;
-            } else {
-                self.builder.single(part.verb, key, &values[0]).ok()?;
-            }
+        let call = &mut self.open[session];
+        let answered_operations = &scanned.micro_operations[line.micro_operations.clone()];
+        if answered_operations.len() != call.invoked_operations.len() {
+            return None;
         }
 
-        if line.micro_operations.len() != invoked_operations.len() {
-            return None;
+        self.builder.begin(call.open.take()?, Fate::Completed);
+        for (answered, invoked) in answered_operations.iter().zip(&call.invoked_operations) {
+            store_micro_operation(&mut self.builder, answered, invoked, scanned)?;
         }
         Some(())
     }
@@ -447,4 +482,31 @@ impl TransactionPairing {
         };
         Some((transactions, recording))
     }
+}
+
+/// Adds one micro-operation of a completion to the history. `None` if it differs from the one that
+/// was `invoked`, or the builder refuses it.
+#[inline]
+fn store_micro_operation(
+    builder: &mut ColumnBuilder,
+    answered: &MicroOperation,
+    invoked: &Micro,
+    scanned: &Scanned,
+) -> Option<()> {
+    let verb = answered.verb;
+    let (key, values) = scanned.values[answered.values.clone()].split_first()?;
+    let repeats_call =
+        verb == invoked.verb && *key == invoked.key && (verb.reads() || values[0] == invoked.value);
+    if !repeats_call {
+        return None;
+    }
+
+    if answered.is_list {
+        builder.list(key, values).ok()?;
+    } else if invoked.deletes() {
+        builder.delete(key, verb).ok()?;
+    } else {
+        builder.single(verb, key, &values[0]).ok()?;
+    }
+    Some(())
 }
