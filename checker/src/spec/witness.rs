@@ -146,7 +146,8 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
         }
     }
 
-    /// Replays the order of one key, and checks it against real time, process order and the model.
+    /// Checks that `order` is a valid linearization of the operations on `key`, by executing them
+    /// one by one on the sequential model.
     pub(crate) fn follow(
         &mut self,
         key: &Option<Value>,
@@ -159,32 +160,42 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
             let number = number?;
             let operation = &*(self.operation)(number);
             let index = operation.call.index;
-            if matches!(operation.outcome, Outcome::Failed) {
-                return Err(WitnessError::NoSuchOperation(index));
-            }
-            if !self.meaning.is_on(operation, key) {
-                return Err(WitnessError::WrongKey(index));
-            }
 
-            // Real time is kept if no operation returned before the latest call placed so far.
-            let completed = matches!(operation.outcome, Outcome::Completed(_));
-            let ended = operation.returned.zip(latest_call);
-            if completed && ended.is_some_and(|(end, call)| end < call) {
-                return Err(WitnessError::RealTime(index));
-            }
-            latest_call = latest_call.max(Some(operation.called));
-
-            if self.predecessor_is_missing(operation, key) {
-                return Err(WitnessError::ProcessOrder(index));
-            }
-            if std::mem::replace(&mut self.placed[number], true) {
+            self.check_may_come_next(operation, key, latest_call)?;
+            if self.placed[number] {
                 return Err(WitnessError::Twice(index));
             }
+            self.placed[number] = true;
+            latest_call = latest_call.max(Some(operation.called));
 
             if !self.meaning.advance(&mut state, operation) {
                 let operation = self.meaning.describe(operation);
                 return Err(WitnessError::Illegal { index, operation });
             }
+        }
+        Ok(())
+    }
+
+    /// Checks that `operation` belongs in the order of `key`, and that placing it next respects
+    /// real time and process order. `latest_call` is the latest call among those placed so far.
+    fn check_may_come_next(
+        &self,
+        operation: &Operation<I, O>,
+        key: &Option<Value>,
+        latest_call: Option<Position>,
+    ) -> Result<(), WitnessError> {
+        let index = operation.call.index;
+        if matches!(operation.outcome, Outcome::Failed) {
+            return Err(WitnessError::NoSuchOperation(index));
+        }
+        if !self.meaning.is_on(operation, key) {
+            return Err(WitnessError::WrongKey(index));
+        }
+        if latest_call.is_some_and(|call| completed_before(operation, call)) {
+            return Err(WitnessError::RealTime(index));
+        }
+        if self.predecessor_is_missing(operation, key) {
+            return Err(WitnessError::ProcessOrder(index));
         }
         Ok(())
     }
@@ -222,6 +233,12 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
         }
         Ok(())
     }
+}
+
+/// Whether `operation` returned successfully before `time`.
+fn completed_before<I, O>(operation: &Operation<I, O>, time: Position) -> bool {
+    matches!(operation.outcome, Outcome::Completed(_))
+        && operation.returned.is_some_and(|returned| returned < time)
 }
 
 /// Maps the index of an invocation to the number of its operation.

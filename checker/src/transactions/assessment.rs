@@ -15,8 +15,9 @@ pub struct Question {
 }
 
 impl Question {
-    /// Asks for all these levels, or without any for the header's. The header also says whether the
-    /// history has real time, and what a bank's `total` is.
+    /// Asks whether a history satisfies the isolation `levels`, or the level in its `header` if
+    /// `levels` is empty. The header also says whether the history has real time, and what a bank's
+    /// `total` is.
     ///
     /// # Errors
     /// Says what is wrong with the header, or that a level needs times which the history lacks.
@@ -25,42 +26,47 @@ impl Question {
             [] => header.level()?.into_iter().collect(),
             _ => levels.to_vec(),
         };
-        let total = match header.get("total") {
-            None => None,
-            Some(Value::Int(total)) => Some(*total),
-            Some(other) => return Err(format!("\"total\" must be a whole number, not {other}")),
-        };
         let question = Question {
             levels,
+            total: parse_bank_total(header)?,
             has_real_time: header.has_real_time(),
-            total,
             allows_debts: header.get("negative-balances") == Some(&Value::Bool(true)),
         };
 
-        let Some(refused) = question
-            .levels
-            .iter()
-            .find(|level| !question.admits(**level))
-        else {
-            return Ok(question);
-        };
+        for &level in &question.levels {
+            if !question.admits(level) {
+                return Err(question.missing_times_error(level));
+            }
+        }
+        Ok(question)
+    }
 
-        // Suggest the forms of the same level that need no real time.
-        let forms: Vec<&str> = Level::all()
+    /// Says that the level `refused` needs real time, and suggests its variants that do not.
+    fn missing_times_error(&self, refused: Level) -> String {
+        let variants: Vec<&str> = Level::all()
             .iter()
-            .filter(|level| level.rule() == refused.rule() && question.admits(**level))
+            .filter(|level| level.rule() == refused.rule() && self.admits(**level))
             .map(|level| level.name())
             .collect();
-        Err(format!(
+        format!(
             "{refused} needs real time, and this history has no times of calls and returns; ask \
              for {}",
-            forms.join(" or ")
-        ))
+            variants.join(" or ")
+        )
     }
 
     /// Whether the history has what it takes to judge a level.
     pub(super) fn admits(&self, level: Level) -> bool {
         self.has_real_time || Precedence::Session.implies(level.precedence())
+    }
+}
+
+/// Reads the expected sum of all balances, if the header states one.
+fn parse_bank_total(header: &Header) -> Result<Option<i64>, String> {
+    match header.get("total") {
+        None => Ok(None),
+        Some(Value::Int(total)) => Ok(Some(*total)),
+        Some(other) => Err(format!("\"total\" must be a whole number, not {other}")),
     }
 }
 

@@ -13,61 +13,65 @@ const WEAKEST_REFUTED: [Level; 2] = [Level::ConsistentView, Level::RepeatableRea
 
 type Audit = Operation<Call, Answer>;
 
-/// Judges the reads of all balances, `audits`, in a history of `operation_count` operations.
-///
-/// A wrong read refutes every level that implies one of [`WEAKEST_REFUTED`]. The verdict is a
-/// violation if such a level was asked for, or none at all.
+/// Checks a test that transfers money between bank accounts, and reports which isolation levels
+/// the database violated. Each of the `audits` is a read of all balances.
 pub(super) fn assess(
     audits: &[Audit],
     operation_count: usize,
     question: &Question,
 ) -> (Verdict, Assessment) {
-    let violation = contradiction(audits, operation_count, question);
-    let is_broken = |level: &Level| {
-        violation.is_some()
-            && WEAKEST_REFUTED
-                .iter()
-                .any(|weakest| level.implies(*weakest))
-    };
-
-    // The verdict is about the first broken level that was asked for, if there is one.
-    let asked = question
-        .levels
-        .iter()
-        .copied()
-        .find(is_broken)
-        .or(question.levels.first().copied());
-    let is_asked_broken = asked.as_ref().is_some_and(is_broken);
-    let verdict = match &violation {
-        Some(violation) if is_asked_broken || asked.is_none() => {
-            Verdict::Illegal(Box::new(violation.evidence.clone()))
-        }
-        _ => Verdict::Linearizable(Witness::default()),
-    };
-
-    // Balances repeat, so they can refute a level but prove none.
-    let mut levels = Vec::new();
-    for level in Level::all().iter().filter(|level| question.admits(**level)) {
-        let standing = if is_broken(level) {
-            Standing::Broken
-        } else {
-            Standing::Undecided
-        };
-        levels.push((*level, standing));
-    }
-
-    let assessment = Assessment {
-        asked,
-        levels,
-        broken_at: WEAKEST_REFUTED.into_iter().filter(is_broken).collect(),
-        anomalies: violation
-            .iter()
-            .flat_map(|contradiction| contradiction.anomalies.clone())
-            .collect(),
-        contradictions: violation.into_iter().collect(),
+    // Balances repeat, so correct ones prove no level. Every level therefore starts as undecided.
+    let mut assessment = Assessment {
+        asked: question.levels.first().copied(),
+        levels: undecided_levels(question),
         ..Assessment::default()
     };
+    let passed = Verdict::Linearizable(Witness::default());
+
+    let Some(violation) = find_violation(audits, operation_count, question) else {
+        return (passed, assessment);
+    };
+
+    // Weak levels allow wrong balances, so the test passes if the user asked only for those.
+    let mut asked_levels = question.levels.iter().copied();
+    let violated_level = asked_levels.find(|&level| forbids_wrong_balances(level));
+    let verdict = if violated_level.is_some() || question.levels.is_empty() {
+        assessment.asked = violated_level;
+        Verdict::Illegal(Box::new(violation.evidence.clone()))
+    } else {
+        passed
+    };
+
+    // Report the violation either way, because it still rules out the stronger levels.
+    record_violation(&mut assessment, violation);
     (verdict, assessment)
+}
+
+/// Lists every level that the history can be judged by as undecided.
+fn undecided_levels(question: &Question) -> Vec<(Level, Standing)> {
+    let admitted = Level::all().iter().filter(|level| question.admits(**level));
+    admitted
+        .map(|level| (*level, Standing::Undecided))
+        .collect()
+}
+
+/// Whether a wrong read of the balances refutes `level`.
+fn forbids_wrong_balances(level: Level) -> bool {
+    WEAKEST_REFUTED
+        .iter()
+        .any(|weakest| level.implies(*weakest))
+}
+
+/// Adds `violation` to `assessment`, and marks the levels that it refutes as broken.
+fn record_violation(assessment: &mut Assessment, violation: Contradiction) {
+    for (level, standing) in &mut assessment.levels {
+        if forbids_wrong_balances(*level) {
+            *standing = Standing::Broken;
+        }
+    }
+    assessment.broken_at = WEAKEST_REFUTED.to_vec();
+    assessment.anomalies.clone_from(&violation.anomalies);
+    assessment.contradictions.push(violation);
 }
 
 fn balances(audit: &Audit) -> Vec<(String, &Value)> {
@@ -133,40 +137,45 @@ struct WrongAudit {
     shown: Vec<Audit>,
 }
 
-/// The evidence for the first read of all balances that is wrong: an account is missing or has a
-/// forbidden debt, or the balances do not add up to the total. `None` if all `audits` are right.
-fn contradiction(
+/// Builds the failure report for the first wrong read of all balances: an account is missing or
+/// has a forbidden debt, or the balances do not add up. Returns `None` if all `audits` are right.
+fn find_violation(
     audits: &[Audit],
     operation_count: usize,
     question: &Question,
 ) -> Option<Contradiction> {
-    let WrongAudit { name, gist, shown } = first_wrong_audit(audits, question)?;
+    let wrong_audit = first_wrong_audit(audits, question)?;
+    let evidence = Counterexample {
+        key: None,
+        explanation: explain_wrong_audit(&wrong_audit),
+        operations: History::from_operations(wrong_audit.shown),
+        notes: Vec::new(),
+        confirmed_by: ConfirmedBy::Balances,
+        original_operations: operation_count,
+    };
+    Some(Contradiction {
+        name: wrong_audit.name,
+        anomalies: vec![wrong_audit.name.replace(' ', "-")],
+        levels: WEAKEST_REFUTED.to_vec(),
+        evidence,
+        dependencies: Vec::new(),
+        first_values: testimony_core::FirstValues::new(),
+        rests_on_deletes: false,
+    })
+}
 
-    let explanation = Explanation {
+/// Says what is wrong with an audit, and lists the balances that show it.
+fn explain_wrong_audit(wrong_audit: &WrongAudit) -> Explanation {
+    let WrongAudit { name, gist, shown } = wrong_audit;
+    Explanation {
         headline: format!("{name}: {gist}."),
         sentences: (1..)
-            .zip(&shown)
+            .zip(shown)
             .map(|(number, audit)| describe_balances(number, audit))
             .collect(),
         marked: shown.iter().map(|audit| audit.call.index).collect(),
         ..Explanation::default()
-    };
-    Some(Contradiction {
-        first_values: testimony_core::FirstValues::new(),
-        rests_on_deletes: false,
-        levels: WEAKEST_REFUTED.to_vec(),
-        name,
-        anomalies: vec![name.replace(' ', "-")],
-        dependencies: Vec::new(),
-        evidence: Counterexample {
-            key: None,
-            operations: History::from_operations(shown),
-            notes: Vec::new(),
-            confirmed_by: ConfirmedBy::Balances,
-            explanation,
-            original_operations: operation_count,
-        },
-    })
+    }
 }
 
 /// Finds the first read of all balances that has a wrong account or a wrong total.

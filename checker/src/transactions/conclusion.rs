@@ -16,61 +16,70 @@ const SHARED_MAX: usize = 4;
 /// Runs work that cannot change the verdict, and gives it a budget.
 pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
 
-/// Turns the results for all isolation levels into a verdict, with a shrunk contradiction if it is
-/// a violation. With `covers_all_levels`, each of the other weakest broken levels gets a
-/// contradiction too.
-///
-/// The verdict becomes undecided if its evidence does not hold up.
+/// Combines the `results` of checking each isolation level into one verdict, with a proof if a
+/// level was violated. With `covers_all_levels`, it also proves violations of other levels than
+/// the one that the user asked about.
 pub(super) fn conclude(
-    ladder: &Ladder<'_>,
+    results: &Ladder<'_>,
     covers_all_levels: bool,
     budget: &Budget,
     after_verdict: AfterVerdict<'_>,
 ) -> (Verdict, Assessment) {
-    let worst_asked = worst_asked_level(ladder);
-    let mut assessment = Assessment {
-        asked: worst_asked,
-        levels: ladder
-            .levels()
-            .into_iter()
-            .map(|level| (level, ladder.standing(level)))
-            .collect(),
-        strongest: ladder.boundary_levels(Standing::Holds),
-        broken_at: ladder.boundary_levels(Standing::Broken),
-        ..Assessment::default()
-    };
+    let mut assessment = summarize_levels(results);
+    let violated_level = level_that_fails_the_check(results, assessment.asked);
 
-    // If no level was asked for, only the weakest one can fail the history.
-    let judged = worst_asked.unwrap_or(Level::ReadUncommitted);
-    let refuted = (ladder.standing(judged) == Standing::Broken).then_some(judged);
-    match explain_broken_levels(
-        ladder,
-        &assessment,
-        refuted,
+    // Prove each violation. If a proof fails, the bug is ours, so do not blame the database.
+    let explainer = LevelExplainer {
+        results,
         covers_all_levels,
         budget,
         after_verdict,
-    ) {
-        Ok(contradictions) => assessment.contradictions = contradictions,
-        Err(problem) => {
-            return undecided_without_evidence(Reason::EvidenceFailed(problem), worst_asked);
-        }
-    }
-
-    // A contradiction that SQL's deletes may explain is no proof.
-    if let Some(asked) = refuted
-        && let Some(found) = assessment.contradictions.first()
-        && let Some(doubt) = doubt_about_deletes(ladder, asked, found)
-    {
-        return undecided_without_evidence(doubt, worst_asked);
-    }
-
-    assessment.anomalies = anomalies(ladder, &assessment.contradictions);
-    let verdict = match assessment.contradictions.first() {
-        Some(first) if refuted.is_some() => Verdict::Illegal(Box::new(first.evidence.clone())),
-        _ => verdict_without_violation(ladder, &mut assessment),
     };
+    let proofs = match explainer.prove_violations(&assessment, violated_level) {
+        Ok(proofs) => proofs,
+        Err(error) => {
+            return undecided_without_evidence(Reason::EvidenceFailed(error), assessment.asked);
+        }
+    };
+
+    let verdict = if let Some(level) = violated_level
+        && let Some(main_proof) = proofs.first()
+    {
+        // The proof treats each delete as a write, but in SQL a delete may write nothing. Give no
+        // verdict if that difference matters.
+        if let Some(doubt) = doubt_about_deletes(results, level, main_proof) {
+            return undecided_without_evidence(doubt, assessment.asked);
+        }
+        Verdict::Illegal(Box::new(main_proof.evidence.clone()))
+    } else {
+        verdict_without_violation(results, &mut assessment)
+    };
+
+    assessment.anomalies = anomalies(results, &proofs);
+    assessment.contradictions = proofs;
     (verdict, assessment)
+}
+
+/// Lists which levels hold and which are broken, without any evidence yet.
+fn summarize_levels(results: &Ladder<'_>) -> Assessment {
+    Assessment {
+        asked: worst_asked_level(results),
+        levels: results
+            .levels()
+            .into_iter()
+            .map(|level| (level, results.standing(level)))
+            .collect(),
+        strongest: results.boundary_levels(Standing::Holds),
+        broken_at: results.boundary_levels(Standing::Broken),
+        ..Assessment::default()
+    }
+}
+
+/// Returns the `asked` level if it is broken. If no level was asked for, only the weakest one can
+/// fail the history.
+fn level_that_fails_the_check(results: &Ladder<'_>, asked: Option<Level>) -> Option<Level> {
+    let required = asked.unwrap_or(Level::ReadUncommitted);
+    (results.standing(required) == Standing::Broken).then_some(required)
 }
 
 /// Picks the level that the verdict is about: of those asked for, the first that is broken, or else
@@ -84,52 +93,66 @@ fn worst_asked_level(ladder: &Ladder<'_>) -> Option<Level> {
         })
 }
 
-/// Finds the contradiction that proves the level `refuted` broken. With `covers_all_levels`, those
-/// of the other weakest broken levels follow it. Fails if some evidence does not hold up.
-fn explain_broken_levels(
-    ladder: &Ladder<'_>,
-    assessment: &Assessment,
-    refuted: Option<Level>,
+/// Finds the contradictions that prove isolation levels broken.
+struct LevelExplainer<'a, 'h> {
+    results: &'a Ladder<'h>,
+    /// Whether each of the weakest broken levels gets a contradiction.
     covers_all_levels: bool,
-    budget: &Budget,
-    after_verdict: AfterVerdict<'_>,
-) -> Result<Vec<Contradiction>, String> {
-    let mut explained = Vec::new();
+    budget: &'a Budget,
+    after_verdict: AfterVerdict<'a>,
+}
 
-    // The verdict is explained by the weakest broken level that the refuted one implies.
-    let main_level = refuted.map(|refuted| {
+impl LevelExplainer<'_, '_> {
+    /// Returns the proof for `violated_level`, followed by those for the other weakest broken
+    /// levels if they are wanted. Fails if some evidence does not hold up.
+    fn prove_violations(
+        &self,
+        assessment: &Assessment,
+        violated_level: Option<Level>,
+    ) -> Result<Vec<Contradiction>, String> {
+        let mut explained = Vec::new();
+
+        let main_level = violated_level.map(|level| self.weakest_broken_below(level, assessment));
+        if let Some(level) = main_level {
+            explain_level(self.results, level, self.budget, &mut explained)?;
+        }
+
+        for &level in &assessment.broken_at {
+            if self.covers_all_levels && Some(level) != main_level {
+                match assessment.asked {
+                    Some(_) => self.explain_after_verdict(level, &mut explained)?,
+                    // No level was asked for, so each broken one is a part of the answer.
+                    None => explain_level(self.results, level, self.budget, &mut explained)?,
+                }
+            }
+        }
+
+        let proofs = explained.into_iter().map(|level| level.contradiction);
+        Ok(proofs.collect())
+    }
+
+    /// The weakest broken level that `violated` implies, which may be `violated` itself.
+    fn weakest_broken_below(&self, violated: Level, assessment: &Assessment) -> Level {
         let mut weakest_broken = assessment.broken_at.iter().copied();
         weakest_broken
-            .find(|&level| ladder.implies(refuted, level))
-            .unwrap_or(refuted)
-    });
-    if let Some(level) = main_level {
-        explain_level(ladder, level, budget, &mut explained)?;
+            .find(|&level| self.results.implies(violated, level))
+            .unwrap_or(violated)
     }
 
-    for &level in &assessment.broken_at {
-        if !covers_all_levels || Some(level) == main_level {
-            continue;
-        }
-        if assessment.asked.is_none() {
-            // No level was asked for, so each broken one is a part of the answer.
-            explain_level(ladder, level, budget, &mut explained)?;
-        } else {
-            // This level cannot change the verdict, so it runs under a separate budget.
-            let mut result = Ok(());
-            after_verdict(&mut |budget| {
-                if !budget.stopped() {
-                    result = explain_level(ladder, level, budget, &mut explained);
-                }
-            });
-            result?;
-        }
+    /// Explains a level that cannot change the verdict, under the separate budget for such work.
+    fn explain_after_verdict(
+        &self,
+        level: Level,
+        explained: &mut Vec<ExplainedLevel>,
+    ) -> Result<(), String> {
+        let mut result = Ok(());
+        (self.after_verdict)(&mut |budget| {
+            if !budget.stopped() {
+                result = explain_level(self.results, level, budget, explained);
+            }
+        });
+        result
     }
-
-    Ok(explained
-        .into_iter()
-        .map(|level| level.contradiction)
-        .collect())
 }
 
 fn undecided(reason: Reason) -> Verdict {

@@ -78,52 +78,67 @@ impl<'a> LevelDecider<'a> {
         attribution::order(self.history, level, &order, &decide, meter)
     }
 
-    /// Finds an order of commits that keeps the level, or the suspects of a violation. It looks
-    /// only at the steps, which are the reads and writes whose version is known. A read that found
-    /// nothing and may have seen any of several versions is left to [`decide`](Self::decide).
+    /// Finds an order of commits that satisfies the isolation `level`, or the transactions that are
+    /// suspected of violating it. Reads that found nothing, and may have seen any of several
+    /// versions, are left to [`decide`](Self::decide).
     fn decide_steps(&self, level: Level, meter: &mut Meter<'_>) -> Result<Vec<u32>, Setback> {
-        let rule = level.rule();
-        let precedence = level.precedence();
         meter.check()?;
         meter.spend(self.history.spans().len());
 
-        // The replay takes linear time and needs no graph, so it is tried first.
-        if rule == Rule::Serializable && precedence != Precedence::PerKey {
+        // Try a replay first, because it takes linear time and needs no graph.
+        if level.rule() == Rule::Serializable && level.precedence() != Precedence::PerKey {
             meter.note(Algorithm::Replay);
-            if let Some(order) = replay::replay(self.history, precedence) {
+            if let Some(order) = replay::replay(self.history, level.precedence()) {
                 return Ok(order);
             }
         }
 
-        if !meter.has_room(graph::BYTES_OF_A_STEP * self.history.all_steps().len()) {
+        let graph_bytes = graph::BYTES_OF_A_STEP * self.history.all_steps().len();
+        if !meter.has_room(graph_bytes) {
             return Err(Reason::Bytes.into());
         }
 
-        // Some anomalies show in the versions of a single key.
-        let versions = self.versions(rule);
-        let flaws = versions.flaws.against(rule);
-        let suspects: Vec<Vec<u32>> = flaws.map(|flaw| flaw.suspects.clone()).collect();
-        if !suspects.is_empty() {
-            return Err(Setback::Broken(suspects));
-        }
-
-        // The certain dependencies must have no cycle. Rules above read committed demand more.
-        meter.note(Algorithm::DependencyGraph);
-        let mut graph = dependencies::certain(versions, level);
-        let likely_times = likely::times(versions, &graph);
-        let mut order = cycles::sort(&graph, &likely_times)?;
-        match rule {
-            Rule::ReadUncommitted | Rule::ReadCommitted => {}
-            Rule::MonotonicView | Rule::ReadAtomic | Rule::Causal => {
-                order = visibility::order(versions, level, &mut graph, meter)?;
-            }
-            _ => order = search::order(versions, rule, &mut graph, &order, meter)?,
-        }
-
-        Ok(order
-            .into_iter()
-            .filter_map(|node| graph.transaction_of(node))
-            .filter(|&transaction| versions.counts_as_committed(transaction, rule))
-            .collect())
+        let versions = self.versions(level.rule());
+        check_single_key_anomalies(versions, level.rule())?;
+        order_by_dependency_graph(versions, level, meter)
     }
+}
+
+/// Fails if the versions of a single key already show an anomaly that `rule` forbids.
+fn check_single_key_anomalies(versions: &Versions<'_>, rule: Rule) -> Result<(), Setback> {
+    let flaws = versions.flaws.against(rule);
+    let suspects: Vec<Vec<u32>> = flaws.map(|flaw| flaw.suspects.clone()).collect();
+    if suspects.is_empty() {
+        Ok(())
+    } else {
+        Err(Setback::Broken(suspects))
+    }
+}
+
+/// Sorts the committed transactions by their dependencies at `level`. Fails if those form a cycle.
+fn order_by_dependency_graph(
+    versions: &Versions<'_>,
+    level: Level,
+    meter: &mut Meter<'_>,
+) -> Result<Vec<u32>, Setback> {
+    let rule = level.rule();
+    meter.note(Algorithm::DependencyGraph);
+    let mut graph = dependencies::certain(versions, level);
+    let likely_times = likely::times(versions, &graph);
+    let mut order = cycles::sort(&graph, &likely_times)?;
+
+    // Rules above read committed demand more than the certain dependencies.
+    match rule {
+        Rule::ReadUncommitted | Rule::ReadCommitted => {}
+        Rule::MonotonicView | Rule::ReadAtomic | Rule::Causal => {
+            order = visibility::order(versions, level, &mut graph, meter)?;
+        }
+        _ => order = search::order(versions, rule, &mut graph, &order, meter)?,
+    }
+
+    Ok(order
+        .into_iter()
+        .filter_map(|node| graph.transaction_of(node))
+        .filter(|&transaction| versions.counts_as_committed(transaction, rule))
+        .collect())
 }

@@ -44,119 +44,98 @@ impl CauseNeeded {
 }
 
 impl Eraser {
-    /// Erases from the answers of `part` what no transaction of `part` wrote. A list loses such
-    /// elements, a predicate read loses such rows, and a read of such a register value is dropped.
-    /// So is a read that found nothing, if the part lacks a write that may be the cause.
-    ///
-    /// This lets a part of a history be judged alone: a violation that remains is one of the whole.
+    /// Makes a `part` of a history self-contained, by erasing from its reads whatever the other
+    /// transactions wrote. A violation that remains is then one of the whole history.
     pub(super) fn erase(&self, part: &[Transaction]) -> Vec<Transaction> {
-        let mut writes = PartWrites::default();
-        let mut kept_values = FxHashSet::default();
-        for transaction in part {
-            for write in transaction.input.iter().filter(|micro| !micro.verb.reads()) {
-                kept_values.insert((&write.key, &write.value));
-                let of_key = writes.entry(&write.key).or_default();
-                of_key.push((transaction.call.index, &write.value));
-            }
+        let mut kept = KeptWrites::of(part);
+        if let Some((key, value)) = &self.garbage {
+            kept.values.insert((key, value));
         }
-        kept_values.extend(self.garbage.as_ref().map(|(key, value)| (key, value)));
 
-        let mut erased = Vec::with_capacity(part.len());
-        for transaction in part {
-            let micros = transaction.input.iter().filter_map(|micro| {
-                let value = self.erase_value(transaction, micro, &kept_values, &writes)?;
-                Some(Micro::new(micro.verb, micro.key.clone(), value))
-            });
-            erased.push(transaction.with(micros.collect(), transaction.outcome.clone()));
-        }
+        let mut erased: Vec<Transaction> = part
+            .iter()
+            .map(|transaction| self.erase_plain_reads(transaction, &kept))
+            .collect();
 
         // Predicate reads come last, since they keep the first values only of the keys that are
         // left.
         let with_rows = false;
         let first_values = self.first_values_of(&erased, with_rows);
-        kept_values.extend(&first_values);
-        for (reader, erased) in part.iter().zip(&mut erased) {
-            erased.input.retain_mut(|micro| {
-                if micro.verb != Verb::Select {
-                    return true;
-                }
-                self.erase_rows(reader, micro, &kept_values, &writes, &first_values)
+        kept.values.extend(&first_values);
+        for (reader, copy) in part.iter().zip(&mut erased) {
+            copy.input.retain_mut(|micro| match micro.verb {
+                Verb::Select => self.erase_rows(reader, micro, &kept, &first_values),
+                _ => true,
             });
         }
         erased
     }
 
-    /// The value of a micro-operation once all writes but the `kept` pairs of key and value are
-    /// gone, or `None` if it must be dropped. Only plain reads change: a read of `[1, 2, 3]`
-    /// becomes `[1, 3]` without the append of 2.
+    /// Copies a transaction, so that its reads of single keys show only the `kept` writes.
+    fn erase_plain_reads(&self, transaction: &Transaction, kept: &KeptWrites<'_>) -> Transaction {
+        let micros = transaction.input.iter().filter_map(|micro| {
+            let value = match micro.verb {
+                Verb::Read => self.erase_value(transaction, micro, kept)?,
+                _ => micro.value.clone(),
+            };
+            Some(Micro::new(micro.verb, micro.key.clone(), value))
+        });
+        transaction.with(micros.collect(), transaction.outcome.clone())
+    }
+
+    /// What `read` shows once only the `kept` writes are left, or `None` if it must be dropped. For
+    /// example, a read of `[1, 2, 3]` becomes `[1, 3]` without the append of 2.
     fn erase_value(
         &self,
         reader: &Transaction,
-        micro: &Micro,
-        kept: &FxHashSet<(&Value, &Value)>,
-        writes: &PartWrites<'_>,
+        read: &Micro,
+        kept: &KeptWrites<'_>,
     ) -> Option<Value> {
-        let first_value = self.first_values.get(&micro.key);
-        if micro.verb != Verb::Read || first_value == Some(&micro.value) {
-            return Some(micro.value.clone());
-        }
-
-        match &micro.value {
+        let first_value = self.first_values.get(&read.key);
+        match &read.value {
+            value if first_value == Some(value) => Some(value.clone()),
             Value::Null => {
                 // A read that found nothing stays only with every write that may be the cause.
-                let is_explained = self
-                    .absence_causes_of(reader, micro)
-                    .all(|cause| cause.is_among(writes));
+                let mut causes = self.absence_causes_of(reader, read);
+                let is_explained = causes.all(|cause| cause.is_among(&kept.by_key));
                 is_explained.then_some(Value::Null)
             }
-            Value::List(elements) if !self.registers.contains(&micro.key) => {
+            Value::List(elements) if !self.registers.contains(&read.key) => {
                 let remaining = elements.iter().filter(|&element| {
-                    kept.contains(&(&micro.key, element))
+                    kept.contains(&read.key, element)
                         || matches!(first_value, Some(Value::List(all)) if all.contains(element))
                 });
                 Some(Value::list(remaining.cloned()))
             }
-            value if kept.contains(&(&micro.key, value)) => Some(value.clone()),
+            value if kept.contains(&read.key, value) => Some(value.clone()),
             _ => None,
         }
     }
 
-    /// Removes from a predicate read's answer the rows whose writes were dropped. Returns whether
-    /// the read can stay: no remaining value may match the predicate on a key whose row, or whose
-    /// cause of absence, was dropped.
+    /// Removes from a query's result the rows whose writes are gone. Returns whether the query can
+    /// stay, which it cannot if it would now seem to have missed a row.
     fn erase_rows(
         &self,
         reader: &Transaction,
         select: &mut Micro,
-        kept: &FxHashSet<(&Value, &Value)>,
-        writes: &PartWrites<'_>,
+        kept: &KeptWrites<'_>,
         first_values: &FirstValues,
     ) -> bool {
-        let (rows, dropped_rows): (Vec<_>, Vec<_>) = select
-            .rows()
-            .unwrap_or_default()
-            .into_iter()
-            .partition(|(key, value)| kept.contains(&(key, value)));
+        let rows = select.rows().unwrap_or_default().into_iter();
+        let (kept_rows, dropped_rows): (Vec<_>, Vec<_>) =
+            rows.partition(|(key, value)| kept.contains(key, value));
 
-        // Nothing is left to explain why the answer lacks these keys. The read would be blamed for
+        // Nothing is left to explain why the result lacks these keys. The query would be blamed for
         // that if one of their remaining values matches.
         let mut unexplained_keys = self
             .absence_causes_of(reader, select)
-            .filter(|cause| !cause.is_among(writes))
+            .filter(|cause| !cause.is_among(&kept.by_key))
             .map(|cause| &cause.key)
             .chain(dropped_rows.iter().map(|(key, _)| key));
-        let would_be_blamed = unexplained_keys.any(|key| {
-            writes
-                .get(key)
-                .into_iter()
-                .flatten()
-                .map(|&(_, value)| value)
-                .chain(first_values.get(key))
-                .any(|value| select.selects(key, value))
-        });
+        let would_be_blamed = unexplained_keys.any(|key| kept.has_match(select, key, first_values));
 
         if !dropped_rows.is_empty() {
-            *select = select.with_rows(rows);
+            *select = select.with_rows(kept_rows);
         }
         !would_be_blamed
     }
@@ -188,5 +167,41 @@ impl Eraser {
         }
         let first = |key: Value| Some((key.clone(), self.first_values.get(&key)?.clone()));
         keys.into_iter().filter_map(first).collect()
+    }
+}
+
+/// The writes that remain in a part of a history.
+#[derive(Default)]
+struct KeptWrites<'a> {
+    by_key: PartWrites<'a>,
+    /// The pairs of key and value that reads may still show.
+    values: FxHashSet<(&'a Value, &'a Value)>,
+}
+
+impl<'a> KeptWrites<'a> {
+    fn of(part: &'a [Transaction]) -> Self {
+        let mut kept = Self::default();
+        for transaction in part {
+            for write in transaction.input.iter().filter(|micro| !micro.verb.reads()) {
+                kept.values.insert((&write.key, &write.value));
+                let of_key = kept.by_key.entry(&write.key).or_default();
+                of_key.push((transaction.call.index, &write.value));
+            }
+        }
+        kept
+    }
+
+    /// Whether a read of `key` may still show `value`.
+    fn contains(&self, key: &Value, value: &Value) -> bool {
+        self.values.contains(&(key, value))
+    }
+
+    /// Whether the predicate of `select` matches a remaining write of `key`, or its first value.
+    fn has_match(&self, select: &Micro, key: &Value, first_values: &FirstValues) -> bool {
+        let writes = self.by_key.get(key).into_iter().flatten();
+        writes
+            .map(|&(_, value)| value)
+            .chain(first_values.get(key))
+            .any(|value| select.selects(key, value))
     }
 }

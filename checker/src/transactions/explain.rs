@@ -7,7 +7,7 @@ mod flaws;
 mod shrink;
 mod words;
 
-use testimony_core::{History, Level, RecordedHistory, Transaction, Transactions};
+use testimony_core::{FirstValues, History, Level, RecordedHistory, Transaction, Transactions};
 
 use super::assessment::{Contradiction, Dependency};
 use super::decide::LevelDecider;
@@ -21,78 +21,100 @@ use words::ViolationText;
 /// cycle.
 const STEPS_MAX: usize = 200;
 
-const AS_IN_SQL: &str = "This takes each delete for a write that conflicts with all other writes of \
-                         its key. In SQL that need not be so.";
+const SQL_DELETES_WARNING: &str = "This takes each delete for a write that conflicts with all \
+                                   other writes of its key. In SQL that need not be so.";
 
-/// Shrinks, confirms and explains a violation of `level`. Returns it with the transactions that
-/// remain.
+/// Builds the failure report for a violated isolation `level`. Returns it together with the few
+/// transactions that show the violation.
 ///
 /// # Errors
-/// Says that the evidence did not hold.
+/// Fails if those transactions turn out to show no violation, which is a bug in the checker.
 pub(super) fn contradiction(
     decider: &LevelDecider<'_>,
     level: Level,
     suspects: &[Vec<u32>],
     budget: &Budget,
 ) -> Result<(Contradiction, Vec<Transaction>), String> {
-    let (part, first_values) =
-        shrink::shrink(decider.versions(level.rule()), level, suspects, budget);
+    // Shrink the history, so that it is small enough for a person to read.
+    let versions = decider.versions(level.rule());
+    let (transactions, initial_values) = shrink::shrink(versions, level, suspects, budget);
 
-    // Brute force shares no code with the algorithms. If it gives up, their result stands.
-    let confirmed_by = match oracle::holds_from(&first_values, &part, level) {
-        Some(true) => return Err(format!("brute force finds that {level} holds")),
-        Some(false) => ConfirmedBy::Oracle,
-        None => ConfirmedBy::Finder,
-    };
+    // Check the result independently, so that a bug of ours is not blamed on the database.
+    let confirmed_by = confirm_by_brute_force(&initial_values, &transactions, level)?;
 
-    let columns =
-        Transactions::starting_as(&first_values, &part).map_err(|error| error.to_string())?;
-    let ViolationText {
-        name,
-        anomalies,
-        summary,
-        mut sentences,
-        dependencies,
-    } = describe_violation(&columns, level);
-    sentences.extend(words::circumstances(&columns));
-    // In SQL a delete that finds no row writes nothing. Say so if the level would then hold.
-    let rests_on_deletes =
-        oracle::minds_deletes(level) && oracle::holds_as_in_sql(&first_values, &part, level);
+    // Write the text for the user.
+    let small_history = Transactions::starting_as(&initial_values, &transactions)
+        .map_err(|error| error.to_string())?;
+    let mut text = describe_violation(&small_history, level);
+    text.sentences.extend(words::circumstances(&small_history));
+
+    // We treat each delete as a write, but in SQL it may write nothing. Warn if that matters here.
+    let rests_on_deletes = is_legal_with_sql_deletes(&initial_values, &transactions, level);
     if rests_on_deletes {
-        sentences.push(AS_IN_SQL.to_owned());
+        text.sentences.push(SQL_DELETES_WARNING.to_owned());
     }
-
-    let known_as = other_names_in_brackets(name, &anomalies);
-
-    let cycle = as_cycle(&dependencies, &columns);
 
     let evidence = Counterexample {
         key: None,
-        operations: as_recorded(&part),
+        operations: as_recorded(&transactions),
         notes: Vec::new(),
         confirmed_by,
-        explanation: Explanation {
-            headline: format!("{name}{known_as}: {summary}."),
-            sentences,
-            marked: part
-                .iter()
-                .map(|transaction| transaction.call.index)
-                .collect(),
-            cycle,
-            accusations: Vec::new(),
-        },
+        explanation: build_explanation(&text, &transactions, &small_history),
         original_operations: decider.history.spans().len(),
     };
-    let contradiction = Contradiction {
+    let report = Contradiction {
         levels: vec![level],
-        name,
-        anomalies,
-        dependencies,
+        name: text.name,
+        anomalies: text.anomalies,
+        dependencies: text.dependencies,
         evidence,
-        first_values,
+        first_values: initial_values,
         rests_on_deletes,
     };
-    Ok((contradiction, part))
+    Ok((report, transactions))
+}
+
+/// Checks that `transactions` violate `level` by brute force, which shares no code with the
+/// algorithms. If it gives up, their result stands.
+fn confirm_by_brute_force(
+    initial_values: &FirstValues,
+    transactions: &[Transaction],
+    level: Level,
+) -> Result<ConfirmedBy, String> {
+    match oracle::holds_from(initial_values, transactions, level) {
+        Some(true) => Err(format!("brute force finds that {level} holds")),
+        Some(false) => Ok(ConfirmedBy::Oracle),
+        None => Ok(ConfirmedBy::Finder),
+    }
+}
+
+/// Whether `level` would hold if deletes worked as in SQL, where one that finds no row writes
+/// nothing.
+fn is_legal_with_sql_deletes(
+    initial_values: &FirstValues,
+    transactions: &[Transaction],
+    level: Level,
+) -> bool {
+    oracle::minds_deletes(level) && oracle::holds_as_in_sql(initial_values, transactions, level)
+}
+
+/// Gives `text` a headline, and marks the `transactions`, of which `history` consists.
+fn build_explanation(
+    text: &ViolationText,
+    transactions: &[Transaction],
+    history: &Transactions,
+) -> Explanation {
+    let known_as = other_names_in_brackets(text.name, &text.anomalies);
+    Explanation {
+        headline: format!("{}{known_as}: {}.", text.name, text.summary),
+        sentences: text.sentences.clone(),
+        marked: transactions
+            .iter()
+            .map(|transaction| transaction.call.index)
+            .collect(),
+        cycle: as_cycle(&text.dependencies, history),
+        accusations: Vec::new(),
+    }
 }
 
 /// Formats Elle's names for an anomaly, as in " (G2-item)", without those that only repeat `name`.

@@ -61,12 +61,11 @@ struct AttributionSearch<'a, 'b> {
     meter: &'a mut Meter<'b>,
 }
 
-/// Finds an order that also explains the open reads: those that found nothing, and may have seen
-/// any of several versions, as after two deletes of a key. `order_without_open_reads` is an order
-/// that explains all other reads.
+/// Finds an order of commits for a history with ambiguous ("open") reads. For example, a read that
+/// found nothing may have seen either of two deletes of its key.
 ///
-/// The search chooses a version for each open read, lets `decide` judge the history with those
-/// choices, and changes a choice whenever that is refuted.
+/// The search guesses the version that each such read saw, checks the history with `decide`, and
+/// changes a guess whenever that fails.
 pub(super) fn order(
     history: &Transactions,
     level: Level,
@@ -76,9 +75,8 @@ pub(super) fn order(
 ) -> Result<Vec<u32>, Setback> {
     meter.note(Algorithm::VersionSearch);
 
-    // The ranks let each read try the nearest writers first.
+    // Rank the transactions, so that each read can try the nearest writers first.
     let StartOrder { starts, ranks } = rank_by_start(history, order_without_open_reads);
-
     let mut search = AttributionSearch {
         history,
         causes: Causes::at(history, level),
@@ -91,23 +89,9 @@ pub(super) fn order(
     };
     search.make_first_choices(&starts)?;
 
-    // Most conflicts are local, so windows are settled first, short ones before long ones.
-    let mut length = WINDOW;
-    while 2 * length < starts.len() {
-        for start in (0..starts.len()).step_by(length / 2) {
-            search.solve_window(&starts[start..starts.len().min(start + length)])?;
-        }
-        length *= GROWTH;
-    }
-
-    // Each refutation of the whole history changes a choice, until there is an order or a proof.
-    loop {
-        let reads = search.open_reads(history.numbers());
-        match search.decide_with_choices(None, &reads) {
-            Err(Setback::Broken(suspects)) => search.learn(&suspects, None)?,
-            decided => return decided,
-        }
-    }
+    // Solve short stretches of the history first, because most conflicts are local.
+    search.solve_growing_windows(&starts)?;
+    search.solve_whole_history()
 }
 
 /// The transactions in the order in which they start.
@@ -331,54 +315,83 @@ impl AttributionSearch<'_, '_> {
         conflicts.find(|conflict| conflict.choices.iter().rev().all(is_made))
     }
 
-    /// Records a conflict, which is a set of choices that cannot all be right. Then it changes the
-    /// versions chosen for reads until no known conflict applies. Fails if that is impossible,
-    /// which proves the level broken.
-    ///
-    /// Each conflict is filed under its last read. So the reads are mended in ascending order, and
-    /// a read with no version left sends the search back to an earlier one.
+    /// Records a set of guesses that cannot all be right, and changes the versions guessed for
+    /// reads until no known conflict applies. Fails if that is impossible, which proves the
+    /// isolation level broken.
     fn resolve_conflict(&mut self, conflict: ChoiceConflict) -> Result<(), Setback> {
+        // Each conflict is stored under its last read, so repair the reads in ascending order.
         let mut next_read = self.store_conflict(conflict)?;
         while let Some((&read, conflicts)) = self.conflicts.range(next_read..).next() {
             let conflict_count = conflicts.len();
             self.meter.spend(conflict_count);
             next_read = read + 1;
-            if self
-                .conflict_forbidding(read, self.chosen_versions[read])
-                .is_none()
-            {
+            if self.is_allowed(read, self.chosen_versions[read]) {
                 continue;
             }
 
-            // A conflict forbids this read's version, so take the nearest one that none forbids.
-            let causes = self.nearest_causes(read)?;
-            self.meter
-                .spend(conflict_count * conflict_count.min(causes.len()));
-            if let Some(&allowed) = causes
-                .iter()
-                .find(|&&version| self.conflict_forbidding(read, version).is_none())
-            {
-                self.chosen_versions[read] = allowed;
-                continue;
+            let candidates = self.nearest_causes(read)?;
+            let search_cost = conflict_count * conflict_count.min(candidates.len());
+            self.meter.spend(search_cost);
+            if let Some(version) = self.first_allowed(read, &candidates) {
+                self.chosen_versions[read] = version;
+            } else {
+                // No version is left for this read, so backtrack to an earlier one.
+                let earlier_conflict = self.merge_conflicts(read, &candidates);
+                next_read = self.store_conflict(earlier_conflict)?;
             }
-
-            // Every version that this read could have seen is ruled out. So the earlier choices
-            // that rule them out form a new conflict.
-            let overwriter = self.causes.overwriter(&self.history.absences()[read]);
-            let mut choices = Vec::new();
-            let mut suspects: Vec<u32> = overwriter.into_iter().collect();
-            for &version in &causes {
-                let Some(reason) = self.conflict_forbidding(read, version) else {
-                    continue;
-                };
-                choices.extend(reason.choices.iter().filter(|choice| choice.read != read));
-                suspects.extend(&reason.suspects);
-            }
-            next_read = self.store_conflict(ChoiceConflict {
-                choices: sorted_once(choices),
-                suspects: sorted_once(suspects),
-            })?;
         }
         Ok(())
+    }
+
+    /// Whether `read` can have seen `version`, as far as the known conflicts tell.
+    fn is_allowed(&self, read: usize, version: u32) -> bool {
+        self.conflict_forbidding(read, version).is_none()
+    }
+
+    /// The first of the `candidates` that `read` can have seen.
+    fn first_allowed(&self, read: usize, candidates: &[u32]) -> Option<u32> {
+        let mut versions = candidates.iter().copied();
+        versions.find(|&version| self.is_allowed(read, version))
+    }
+
+    /// Forms a new conflict from the earlier choices that rule out all `candidates` of `read`.
+    fn merge_conflicts(&self, read: usize, candidates: &[u32]) -> ChoiceConflict {
+        let overwriter = self.causes.overwriter(&self.history.absences()[read]);
+        let mut choices: Vec<ReadChoice> = Vec::new();
+        let mut suspects: Vec<u32> = overwriter.into_iter().collect();
+        for &version in candidates {
+            if let Some(conflict) = self.conflict_forbidding(read, version) {
+                choices.extend(conflict.choices.iter().filter(|choice| choice.read != read));
+                suspects.extend(&conflict.suspects);
+            }
+        }
+        ChoiceConflict {
+            choices: sorted_once(choices),
+            suspects: sorted_once(suspects),
+        }
+    }
+
+    /// Solves half-overlapping windows of `transactions`, short ones before long ones.
+    fn solve_growing_windows(&mut self, transactions: &[u32]) -> Result<(), Setback> {
+        let mut length = WINDOW;
+        while 2 * length < transactions.len() {
+            for start in (0..transactions.len()).step_by(length / 2) {
+                let end = transactions.len().min(start + length);
+                self.solve_window(&transactions[start..end])?;
+            }
+            length *= GROWTH;
+        }
+        Ok(())
+    }
+
+    /// Changes choices until the whole history has an order, or is proved to have none.
+    fn solve_whole_history(&mut self) -> Result<Vec<u32>, Setback> {
+        loop {
+            let reads = self.open_reads(self.history.numbers());
+            match self.decide_with_choices(None, &reads) {
+                Err(Setback::Broken(suspects)) => self.learn(&suspects, None)?,
+                decided => return decided,
+            }
+        }
     }
 }

@@ -48,66 +48,101 @@ pub(super) fn topological(graph: &Graph, times: &[u32]) -> Option<Vec<u32>> {
     (order.len() == in_degree.len()).then_some(order)
 }
 
-/// The edges of up to [`CYCLES_MAX`] cycles, those with the fewest transactions first, as
-/// candidates for a small counterexample. A breadth-first search from each commit looks for a way
-/// back to it that is no longer than the best so far.
+/// Finds up to [`CYCLES_MAX`] cycles as candidates for a small counterexample. Each is a list of
+/// edges, and those with the fewest transactions come first.
 pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
     let components = components(graph);
-    let mut walk = BreadthFirst::of(graph);
-    let mut cycles = Vec::new();
-    // The length of a cycle counts its transactions other than the start.
-    let mut best_length = u32::MAX;
-    let mut ties = 0;
+    let mut search = BreadthFirst::of(graph);
+    let mut shortest = ShortestCycles::new();
 
     let commits = graph
         .nodes()
         .take_while(|&node| graph.transaction_of(node) == Some(node));
     for start in commits {
-        // A cycle stays within one strongly connected component.
-        let is_in_component = |node: u32| components[node as usize] == components[start as usize];
-        if !graph
-            .edges_at(start, FROM)
-            .any(|(_, next)| is_in_component(next))
-        {
+        if !is_on_a_cycle(graph, &components, start) {
             continue;
         }
-
-        // Each cycle is found from its lowest commit. A helper node, which no transaction owns,
-        // adds nothing to its length.
-        let found = walk.path(graph, start, FROM, |_, node, length_so_far| {
-            if node == start {
-                EdgeAction::Arrive
-            } else if node < start || !is_in_component(node) {
-                EdgeAction::Skip
-            } else if graph.transaction_of(node).is_none() {
-                EdgeAction::Free
-            } else if length_so_far < best_length {
-                EdgeAction::Paid
-            } else {
-                EdgeAction::Skip
-            }
-        });
-        if let Some(cycle) = found {
-            // Each transaction is listed twice, as the end of one edge and the start of the next.
-            let length = number(graph.transactions_along(&cycle).len() / 2 - 1);
-            // The cycle goes behind those of the same length, and before all longer ones.
-            if length < best_length {
-                ties = 0;
-            } else {
-                ties += 1;
-            }
-            cycles.insert(ties.min(cycles.len()), cycle);
-            cycles.truncate(CYCLES_MAX);
-            best_length = length;
+        let max_length = shortest.best_length;
+        if let Some(cycle) = cycle_through(start, max_length, graph, &components, &mut search) {
+            shortest.insert(graph, cycle);
         }
-
-        // No cycle is shorter than one of two transactions.
-        let cannot_improve = best_length == 1 && ties >= CYCLES_MAX;
-        if cannot_improve || walk.steps > STEPS_MAX {
+        if shortest.is_optimal() || search.steps > STEPS_MAX {
             break;
         }
     }
-    cycles
+    shortest.cycles
+}
+
+/// Whether an edge leads from `node` into its own strongly connected component.
+fn is_on_a_cycle(graph: &Graph, components: &[u32], node: u32) -> bool {
+    graph
+        .edges_at(node, FROM)
+        .any(|(_, next)| components[next as usize] == components[node as usize])
+}
+
+/// Finds a short cycle whose lowest node is `start`, through at most `max_length` other
+/// transactions. Lower nodes are skipped, so that each cycle is found only once.
+fn cycle_through(
+    start: u32,
+    max_length: u32,
+    graph: &Graph,
+    components: &[u32],
+    search: &mut BreadthFirst,
+) -> Option<Vec<u32>> {
+    // A cycle stays within one strongly connected component.
+    let component = components[start as usize];
+    search.path(graph, start, FROM, |_, node, length_so_far| {
+        if node == start {
+            EdgeAction::Arrive
+        } else if node < start || components[node as usize] != component {
+            EdgeAction::Skip
+        } else if graph.transaction_of(node).is_none() {
+            // A helper node, which no transaction owns, adds nothing to the length.
+            EdgeAction::Free
+        } else if length_so_far < max_length {
+            EdgeAction::Paid
+        } else {
+            EdgeAction::Skip
+        }
+    })
+}
+
+/// The shortest cycles found so far, by ascending length.
+struct ShortestCycles {
+    cycles: Vec<Vec<u32>>,
+    /// The number of transactions in the shortest cycle, other than its start.
+    best_length: u32,
+    /// How many further cycles of that length were found.
+    ties: usize,
+}
+
+impl ShortestCycles {
+    fn new() -> Self {
+        ShortestCycles {
+            cycles: Vec::new(),
+            best_length: u32::MAX,
+            ties: 0,
+        }
+    }
+
+    /// Adds a cycle that is no longer than the best so far, behind those of the same length.
+    fn insert(&mut self, graph: &Graph, cycle: Vec<u32>) {
+        // Each transaction is listed twice, as the end of one edge and the start of the next.
+        let length = number(graph.transactions_along(&cycle).len() / 2 - 1);
+        if length < self.best_length {
+            self.ties = 0;
+        } else {
+            self.ties += 1;
+        }
+        self.cycles.insert(self.ties.min(self.cycles.len()), cycle);
+        self.cycles.truncate(CYCLES_MAX);
+        self.best_length = length;
+    }
+
+    /// Whether the list is full of cycles of two transactions, which are the shortest possible.
+    fn is_optimal(&self) -> bool {
+        self.best_length == 1 && self.ties >= CYCLES_MAX
+    }
 }
 
 /// The strongly connected component of each node, by Kosaraju's algorithm.

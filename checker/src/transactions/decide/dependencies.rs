@@ -12,56 +12,70 @@ use super::graph::Graph;
 use super::spines::reads;
 use super::versions::Versions;
 
-/// Builds the graph of the dependencies that are certain at `level`. The history must have no
-/// single-key anomaly that already breaks the level.
+/// Builds the graph of which transaction certainly comes before which at the isolation `level`.
+/// The history must have no single-key anomaly that already breaks the level.
 pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
     let history = versions.history;
     let rule = level.rule();
     let has_start_nodes = rule == Rule::Snapshot;
     let mut graph = Graph::new(history.numbers().end, has_start_nodes);
-    let members: Vec<u32> = history
+    let committed: Vec<u32> = history
         .numbers()
         .filter(|&transaction| versions.counts_as_committed(transaction, rule))
         .collect();
 
-    // Add the order of sessions and of real time, as far as the level heeds them.
-    if level.precedence().implies(Precedence::Session) {
-        link_sessions(&mut graph, history, &members);
-    }
-    match level.precedence() {
-        Precedence::Free | Precedence::Session => {}
-        Precedence::RealTime => link_in_real_time(&mut graph, history, &members),
-        Precedence::PerKey => {
-            let mut by_key = vec![Vec::new(); history.keys().len()];
-            for access in &versions.accesses {
-                by_key[access.key as usize].push(access.transaction);
-            }
-            for members in &by_key {
-                link_in_real_time(&mut graph, history, members);
-                link_sessions(&mut graph, history, members);
-            }
-        }
-    }
+    link_sessions_and_real_time(&mut graph, versions, level.precedence(), &committed);
 
-    // From read committed on, a reader starts after the commit of what it read.
+    // Only read uncommitted lets a transaction see a write before its commit.
     if rule != Rule::ReadUncommitted {
-        for (reader, read) in reads(history) {
-            let writer = history.writer(read.version);
-            if writer != reader {
-                graph.link(writer, graph.start(reader));
-            }
-        }
+        link_writers_to_readers(&mut graph, history);
     }
 
-    // Add the order of the writes, and for the strongest rules the anti-dependencies.
     match rule {
         Rule::ConsistentView | Rule::Snapshot | Rule::RepeatableRead | Rule::Serializable => {
-            let with_anti_dependencies = rule != Rule::ConsistentView;
-            link_versions(&mut graph, versions, with_anti_dependencies);
+            link_overwrites(&mut graph, versions, rule);
+            link_unordered_writes(&mut graph, versions, rule);
         }
-        _ => link_list_appends(&mut graph, versions, rule, &members),
+        _ => link_list_appends(&mut graph, versions, rule, &committed),
     }
     graph
+}
+
+/// Adds the order of sessions and of real time, as far as `precedence` requires them.
+fn link_sessions_and_real_time(
+    graph: &mut Graph,
+    versions: &Versions<'_>,
+    precedence: Precedence,
+    committed: &[u32],
+) {
+    let history = versions.history;
+    if precedence.implies(Precedence::Session) {
+        link_sessions(graph, history, committed);
+    }
+    match precedence {
+        Precedence::Free | Precedence::Session => {}
+        Precedence::RealTime => link_in_real_time(graph, history, committed),
+        Precedence::PerKey => {
+            let mut transactions_by_key = vec![Vec::new(); history.keys().len()];
+            for access in &versions.accesses {
+                transactions_by_key[access.key as usize].push(access.transaction);
+            }
+            for transactions in &transactions_by_key {
+                link_in_real_time(graph, history, transactions);
+                link_sessions(graph, history, transactions);
+            }
+        }
+    }
+}
+
+/// Makes each reader start after the commit of what it read.
+fn link_writers_to_readers(graph: &mut Graph, history: &Transactions) {
+    for (reader, read) in reads(history) {
+        let writer = history.writer(read.version);
+        if writer != reader {
+            graph.link(writer, graph.start(reader));
+        }
+    }
 }
 
 /// Adds session order: an edge to each member from the last completed transaction of its client.
@@ -94,86 +108,111 @@ fn link_in_real_time(graph: &mut Graph, history: &Transactions, members: &[u32])
 }
 
 /// Adds the write dependencies that lists show: a read of `[1, 2]` puts the writer of 1 before the
-/// writer of 2. A forked key, whose reads disagree about the order, shows none. `members` are the
-/// transactions that count as committed.
-fn link_list_appends(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members: &[u32]) {
+/// writer of 2. A forked key, whose reads disagree about the order, shows none.
+fn link_list_appends(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, committed: &[u32]) {
     let history = versions.history;
-    let spines = &versions.spines;
+    let is_forked = &versions.spines.is_forked;
 
-    // Walk each key's longest list from its end, and link each writer to the one after it.
-    let mut last_writers = vec![NONE; spines.last_versions.len()];
-    for key in (0..spines.last_versions.len()).filter(|&key| !spines.is_forked[key]) {
-        let mut version = spines.last_versions[key];
-        let mut next_writer = NONE;
-        while history.writer(version) != NONE {
-            let writer = history.writer(version);
-            if versions.counts_as_committed(writer, rule) {
-                if next_writer == NONE {
-                    last_writers[key] = writer;
-                } else {
-                    graph.link(writer, next_writer);
-                }
-                next_writer = writer;
-            }
-            version = history.previous(version);
-        }
+    let mut last_writers = vec![NONE; is_forked.len()];
+    for key in (0..is_forked.len()).filter(|&key| !is_forked[key]) {
+        last_writers[key] = link_writers_of_list(graph, versions, rule, key).unwrap_or(NONE);
     }
 
     // A database that loses elements may have lost an unread one long before the last read.
-    if spines.is_forked.contains(&true) {
+    if is_forked.contains(&true) {
         return;
     }
 
-    // An append that no read shows comes after all that were read.
-    for &member in members {
-        for step in history.steps(member) {
+    // Otherwise, an append that no read shows comes after all that were read.
+    for &transaction in committed {
+        for step in history.steps(transaction) {
             if step.verb() == Verb::Append && history.previous(step.version) == NONE {
-                graph.link(last_writers[step.key()], member);
+                graph.link(last_writers[step.key()], transaction);
             }
         }
     }
 }
 
-/// Adds an edge from the writer of each version to the transaction that replaced it.
-/// `with_anti_dependencies` also adds the anti-dependencies: each reader of a version comes before
-/// the one that replaced it.
-fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti_dependencies: bool) {
+/// Links each committed writer in the longest list read from `key` to the next. Returns the last.
+fn link_writers_of_list(
+    graph: &mut Graph,
+    versions: &Versions<'_>,
+    rule: Rule,
+    key: usize,
+) -> Option<u32> {
     let history = versions.history;
+    let last_version = versions.spines.last_versions[key];
+    let mut writers_backwards = std::iter::successors(Some(last_version), |&version| {
+        Some(history.previous(version))
+    })
+    .map(|version| history.writer(version))
+    .take_while(|&writer| writer != NONE)
+    .filter(|&writer| versions.counts_as_committed(writer, rule));
 
-    // A write follows the writer and the readers of the version that it replaced.
+    let last_writer = writers_backwards.next()?;
+    let mut next_writer = last_writer;
+    for writer in writers_backwards {
+        graph.link(writer, next_writer);
+        next_writer = writer;
+    }
+    Some(last_writer)
+}
+
+/// Puts each write after the version that it is known to have replaced.
+fn link_overwrites(graph: &mut Graph, versions: &Versions<'_>, rule: Rule) {
     for access in &versions.accesses {
-        if access.replaced == NONE {
-            continue;
-        }
-        let writer = access.transaction;
-        graph.link(history.writer(access.replaced), graph.start(writer));
-        if with_anti_dependencies {
-            for reader in versions.readers(access.replaced) {
-                graph.link(graph.start(reader), writer);
-            }
+        if access.replaced != NONE {
+            let previous_writer = versions.history.writer(access.replaced);
+            graph.link(previous_writer, graph.start(access.transaction));
+            link_anti_dependencies(graph, versions, rule, access.replaced, access.transaction);
         }
     }
+}
 
-    // Each key has a chain of versions from its initial one, each known to replace the one before.
-    // A write whose position no answer shows cannot be inside that chain, so it follows its end.
-    let mut chain_ends = vec![None; history.keys().len()];
-    for access in versions.unordered_writes() {
-        let key = access.key as usize;
-        let (last_version, after_readers) = *chain_ends[key].get_or_insert_with(|| {
-            let last_version = versions.last_of_chain(history.keys()[key].initial);
-            // One helper node saves an edge from each reader to each of these writes.
-            let after_readers = graph.add_junction();
-            if with_anti_dependencies {
-                for reader in versions.readers(last_version) {
-                    graph.link(graph.start(reader), after_readers);
-                }
-            }
-            (last_version, after_readers)
-        });
-        graph.link(
-            history.writer(last_version),
-            graph.start(access.transaction),
-        );
-        graph.link(after_readers, access.transaction);
+/// Places the writes whose position no read shows. Each key has a chain of versions from its
+/// initial one, each known to replace the one before. Such a write cannot be inside that chain, so
+/// it follows its end.
+fn link_unordered_writes(graph: &mut Graph, versions: &Versions<'_>, rule: Rule) {
+    let mut chain_ends = vec![None; versions.history.keys().len()];
+    for write in versions.unordered_writes() {
+        let key = write.key as usize;
+        let end = *chain_ends[key].get_or_insert_with(|| add_chain_end(graph, versions, rule, key));
+        graph.link(end.writer, graph.start(write.transaction));
+        graph.link(end.after_readers, write.transaction);
+    }
+}
+
+/// The nodes for the last version of a key whose position is known.
+#[derive(Clone, Copy)]
+struct ChainEnd {
+    writer: u32,
+    /// A helper node, which saves an edge from each reader of the version to each later write.
+    after_readers: u32,
+}
+
+/// Finds the end of the chain of versions of `key`, and adds its helper node to the graph.
+fn add_chain_end(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, key: usize) -> ChainEnd {
+    let history = versions.history;
+    let last_version = versions.last_of_chain(history.keys()[key].initial);
+    let after_readers = graph.add_junction();
+    link_anti_dependencies(graph, versions, rule, last_version, after_readers);
+    ChainEnd {
+        writer: history.writer(last_version),
+        after_readers,
+    }
+}
+
+/// Puts each reader of `version` before `later_node`, except under consistent view.
+fn link_anti_dependencies(
+    graph: &mut Graph,
+    versions: &Versions<'_>,
+    rule: Rule,
+    version: u32,
+    later_node: u32,
+) {
+    if rule != Rule::ConsistentView {
+        for reader in versions.readers(version) {
+            graph.link(graph.start(reader), later_node);
+        }
     }
 }

@@ -159,47 +159,59 @@ impl BreadthFirst {
         }
     }
 
-    /// Searches from `start` until `choose` says that an edge arrives, and returns the edges of
-    /// that path, last first. `None` if no edge arrives. The search follows edges forwards if
-    /// `direction` is [`FROM`], and backwards if it is [`TO`].
+    /// Finds a cheap path from `start` to a goal by 0-1 breadth-first search, and returns its edges
+    /// in reverse order. Edges are followed forwards if `direction` is [`FROM`], and backwards if
+    /// it is [`TO`].
     ///
-    /// `choose` gets an edge, the node behind it, and the cost so far, which is the number of paid
-    /// edges. Cheaper paths are tried first.
+    /// `classify(edge, neighbor, cost_so_far)` says what an edge costs, or that it reaches a goal.
     pub(super) fn path(
         &mut self,
         graph: &Graph,
         start: u32,
         direction: usize,
-        choose: impl Fn(u32, u32, u32) -> EdgeAction,
+        classify: impl Fn(u32, u32, u32) -> EdgeAction,
     ) -> Option<Vec<u32>> {
-        // Forget the last search.
+        self.restart_at(start);
+
+        while let Some((node, cost)) = self.queue.pop_front() {
+            for (edge, neighbor) in graph.edges_at(node, direction) {
+                self.steps += 1;
+                if self.has_reached(neighbor) {
+                    continue;
+                }
+
+                // Free edges go to the front, which keeps the queue sorted by cost.
+                match classify(edge, neighbor, cost) {
+                    EdgeAction::Skip => continue,
+                    EdgeAction::Free => self.queue.push_front((neighbor, cost)),
+                    EdgeAction::Paid => self.queue.push_back((neighbor, cost + 1)),
+                    EdgeAction::Arrive => {
+                        return Some(self.trace_back(graph, edge, start, direction));
+                    }
+                }
+
+                // Remember the edge, so that the path can be traced back from the goal.
+                self.reached_by[neighbor as usize] = edge;
+                self.reached.push(neighbor);
+            }
+        }
+        None
+    }
+
+    /// Forgets the last search, and queues `start` at no cost.
+    fn restart_at(&mut self, start: u32) {
         for node in self.reached.drain(..) {
             self.reached_by[node as usize] = NONE;
         }
         self.reached.push(start);
         self.queue.clear();
         self.queue.push_back((start, 0));
+    }
 
-        // Free edges go to the front of the queue, so nodes leave it in the order of their costs.
-        while let Some((node, cost)) = self.queue.pop_front() {
-            for (edge, next) in graph.edges_at(node, direction) {
-                self.steps += 1;
-                if self.reached_by[next as usize] != NONE {
-                    continue;
-                }
-                match choose(edge, next, cost) {
-                    EdgeAction::Skip => continue,
-                    EdgeAction::Free => self.queue.push_front((next, cost)),
-                    EdgeAction::Paid => self.queue.push_back((next, cost + 1)),
-                    EdgeAction::Arrive => {
-                        return Some(self.trace_back(graph, edge, start, direction));
-                    }
-                }
-                self.reached_by[next as usize] = edge;
-                self.reached.push(next);
-            }
-        }
-        None
+    /// Whether the current search has followed an edge to `node`.
+    #[inline]
+    fn has_reached(&self, node: u32) -> bool {
+        self.reached_by[node as usize] != NONE
     }
 
     /// The edges by which the search came from `start` through the edge `last`, last first.

@@ -11,7 +11,7 @@ use std::collections::BinaryHeap;
 use rustc_hash::FxHashMap;
 use testimony_core::compact::transactions::{NONE, Step};
 use testimony_core::compact::{Fate, NEVER};
-use testimony_core::{Precedence, Transactions, Verb};
+use testimony_core::{Position, Precedence, Transactions, Verb};
 
 /// The replay gives up after this many attempts per read or write, on average. Many unread appends
 /// that wait for many readers would take quadratic time here, but linear time in the graph.
@@ -44,104 +44,113 @@ struct TransactionReplay<'a> {
     undo: Vec<u32>,
     tries_left: usize,
     order: Vec<u32>,
+    /// By client: its last completed transaction.
+    last_of_client: Vec<u32>,
+    /// The time of return of each transaction that had to wait, with its number, earliest first.
+    deadlines: BinaryHeap<Reverse<(Position, u32)>>,
 }
 
-/// Looks for a serial order that explains every answer, in linear time. It executes the
-/// transactions in the order of their calls, and lets one wait while its keys are not as it found
-/// them. `None` if that stalls, which leaves the decision to the dependency graph.
+/// Tries to prove a history serializable in linear time, and returns the serial order.
+///
+/// It executes the transactions in the order of their calls, and postpones each until its keys hold
+/// the values that it saw. Returns `None` if it gets stuck; a slower algorithm must then decide.
 pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<Vec<u32>> {
-    // Reads that disagree about the order of a list have no serial order.
-    if history.has_odd_answers() {
+    // No serial order can explain two reads such as `[1, 2]` and `[2, 1]`.
+    let reads_disagree = history.has_odd_answers();
+    if reads_disagree {
         return None;
     }
 
     let mut replay = TransactionReplay::new(history);
-    // By client: its last completed transaction.
-    let mut last_of_client = vec![NONE; history.sessions()];
-    // The transactions that had to wait, the earliest return first.
-    let mut waiters = BinaryHeap::new();
-    let mut committed = 0;
-
-    for (transaction, span) in (0..).zip(history.spans()) {
+    let mut committed_count = 0;
+    for (transaction, span) in history.numbers().zip(history.spans()) {
         if !replay.is_committed(transaction) {
             continue;
         }
-        committed += 1;
+        committed_count += 1;
 
-        while let Some(&Reverse((returned, waiter))) = waiters.peek()
-            && returned < span.called
-        {
-            waiters.pop();
-            // Real time puts the waiter before this transaction.
-            if !replay.is_executed[waiter as usize] {
-                return None;
-            }
+        if replay.missed_a_deadline_before(span.called) {
+            return None;
         }
+        replay.enqueue(transaction, precedence);
+        replay.execute_ready_transactions()?;
 
-        // If the level heeds sessions, a transaction waits for its client's previous one.
-        let previous = last_of_client[history.client(transaction)];
-        if span.returned != NEVER {
-            last_of_client[history.client(transaction)] = transaction;
-        }
-        let previous_waits = previous != NONE && !replay.is_executed[previous as usize];
-        if previous_waits && precedence != Precedence::Free {
-            replay
-                .session_waiters
-                .entry(previous)
-                .or_default()
-                .push(transaction);
-        } else {
-            replay.ready.push(transaction);
-        }
-
-        // Each transaction that happens may wake others.
-        while let Some(ready) = replay.ready.pop() {
-            replay.execute_or_wait(ready)?;
-        }
-        if precedence == Precedence::RealTime && !replay.is_executed[transaction as usize] {
-            waiters.push(Reverse((span.returned, transaction)));
+        // If real time matters, a transaction must not be postponed past its return.
+        let was_postponed = !replay.is_executed[transaction as usize];
+        if was_postponed && precedence == Precedence::RealTime {
+            replay.set_deadline(transaction, span.returned);
         }
     }
 
-    // The replay has stalled if a transaction still waits.
-    (replay.order.len() == committed).then_some(replay.order)
+    let all_executed = replay.order.len() == committed_count;
+    all_executed.then_some(replay.order)
 }
 
 impl<'a> TransactionReplay<'a> {
     /// The replay before any transaction has happened, with each key at its initial version.
     fn new(history: &'a Transactions) -> Self {
-        let count = history.spans().len();
-        let versions = history.versions();
-
-        // A version may be replaced only after all its reads, so they are counted.
-        let unread = VersionSlot {
-            pending_reads: 0,
-            first_waiter: NONE,
-        };
-        let mut slots = vec![unread; versions.len()];
-        for step in history.all_steps() {
-            slots[step.version as usize].pending_reads += u32::from(step.reads());
-        }
-
-        // An append that no read shows must not slip in between two elements that a read shows.
-        let mut is_followed = vec![false; versions.len()];
-        for version in versions.iter().filter(|version| version.previous != NONE) {
-            is_followed[version.previous as usize] = true;
-        }
-
+        let transaction_count = history.spans().len();
         TransactionReplay {
             history,
-            slots,
-            is_followed,
+            slots: count_reads_by_version(history),
+            is_followed: mark_followed_versions(history),
             current: history.keys().iter().map(|key| key.initial).collect(),
-            next_waiter: vec![0; count],
-            is_executed: vec![false; count],
+            next_waiter: vec![0; transaction_count],
+            is_executed: vec![false; transaction_count],
             session_waiters: FxHashMap::default(),
             ready: Vec::new(),
             undo: Vec::new(),
             tries_left: TRIES * history.all_steps().len(),
-            order: Vec::with_capacity(count),
+            order: Vec::with_capacity(transaction_count),
+            last_of_client: vec![NONE; history.sessions()],
+            deadlines: BinaryHeap::new(),
         }
+    }
+
+    /// Requires that `transaction` is executed before any that is called after `deadline`.
+    fn set_deadline(&mut self, transaction: u32, deadline: Position) {
+        self.deadlines.push(Reverse((deadline, transaction)));
+    }
+
+    /// Removes the deadlines before `now`. Returns whether one of their transactions still waits.
+    fn missed_a_deadline_before(&mut self, now: Position) -> bool {
+        while let Some(&Reverse((deadline, transaction))) = self.deadlines.peek()
+            && deadline < now
+        {
+            self.deadlines.pop();
+            if !self.is_executed[transaction as usize] {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Marks `transaction` as ready, unless session order makes it wait for its client's previous
+    /// one.
+    fn enqueue(&mut self, transaction: u32, precedence: Precedence) {
+        let client = self.history.client(transaction);
+        let previous = self.last_of_client[client];
+        if self.history.spans()[transaction as usize].returned != NEVER {
+            self.last_of_client[client] = transaction;
+        }
+
+        let previous_waits = previous != NONE && !self.is_executed[previous as usize];
+        if previous_waits && precedence != Precedence::Free {
+            self.session_waiters
+                .entry(previous)
+                .or_default()
+                .push(transaction);
+        } else {
+            self.ready.push(transaction);
+        }
+    }
+
+    /// Tries the ready transactions and all that they wake. `None` if the tries are used up.
+    fn execute_ready_transactions(&mut self) -> Option<()> {
+        while let Some(transaction) = self.ready.pop() {
+            self.execute_or_wait(transaction)?;
+        }
+        Some(())
     }
 
     /// A transaction of unknown outcome has committed if an answer shows one of its writes.
@@ -162,42 +171,60 @@ impl<'a> TransactionReplay<'a> {
         let steps = self.history.steps(transaction);
         self.tries_left = self.tries_left.checked_sub(steps.len())?;
 
-        // If a step has to wait for a version, roll back the earlier steps and join its waiters.
         self.undo.clear();
-        if let Err(awaited) = steps.iter().try_for_each(|step| self.execute_step(*step)) {
-            for (step, &version_before) in steps.iter().zip(&self.undo).rev() {
-                self.current[step.key()] = version_before;
-                if step.reads() {
-                    self.slots[version_before as usize].pending_reads += 1;
-                }
+        match steps.iter().try_for_each(|step| self.execute_step(*step)) {
+            Ok(()) => {
+                self.is_executed[transaction as usize] = true;
+                self.order.push(transaction);
+                self.wake_version_waiters(steps);
+                self.wake_session_waiters(transaction);
             }
-            let slot = &mut self.slots[awaited as usize];
-            self.next_waiter[transaction as usize] = slot.first_waiter;
-            slot.first_waiter = transaction;
-            return Some(());
+            Err(awaited_version) => {
+                self.roll_back(steps);
+                self.wait_for_version(transaction, awaited_version);
+            }
         }
+        Some(())
+    }
 
-        self.is_executed[transaction as usize] = true;
-        self.order.push(transaction);
+    /// Undoes those of the current transaction's `steps` that were executed.
+    fn roll_back(&mut self, steps: &[Step]) {
+        for (step, &version_before) in steps.iter().zip(&self.undo).rev() {
+            self.current[step.key()] = version_before;
+            if step.reads() {
+                self.slots[version_before as usize].pending_reads += 1;
+            }
+        }
+    }
 
-        // Wake the waiters of each version that the transaction touched, and its client's next
-        // transactions.
+    /// Puts `transaction` at the head of the linked list of those that wait for `version`.
+    fn wait_for_version(&mut self, transaction: u32, version: u32) {
+        let slot = &mut self.slots[version as usize];
+        self.next_waiter[transaction as usize] = slot.first_waiter;
+        slot.first_waiter = transaction;
+    }
+
+    /// Wakes the waiters of each version that the executed `steps` read, wrote or replaced.
+    fn wake_version_waiters(&mut self, steps: &[Step]) {
         for (step, &version_before) in steps.iter().zip(&self.undo) {
             for version in [version_before, step.version] {
-                let mut waiter =
-                    std::mem::replace(&mut self.slots[version as usize].first_waiter, NONE);
+                let slot = &mut self.slots[version as usize];
+                let mut waiter = std::mem::replace(&mut slot.first_waiter, NONE);
                 while waiter != NONE {
                     self.ready.push(waiter);
                     waiter = self.next_waiter[waiter as usize];
                 }
             }
         }
+    }
+
+    /// Wakes the transactions of the same client that wait for `transaction`.
+    fn wake_session_waiters(&mut self, transaction: u32) {
         if !self.session_waiters.is_empty()
-            && let Some(session_waiters) = self.session_waiters.remove(&transaction)
+            && let Some(waiters) = self.session_waiters.remove(&transaction)
         {
-            self.ready.extend(session_waiters);
+            self.ready.extend(waiters);
         }
-        Some(())
     }
 
     /// Carries a step out, or names the version that it waits for.
@@ -221,4 +248,28 @@ impl<'a> TransactionReplay<'a> {
         self.undo.push(current);
         Ok(())
     }
+}
+
+/// Counts the reads of each version, because it may be replaced only after all of them.
+fn count_reads_by_version(history: &Transactions) -> Vec<VersionSlot> {
+    let unread = VersionSlot {
+        pending_reads: 0,
+        first_waiter: NONE,
+    };
+    let mut slots = vec![unread; history.versions().len()];
+    for step in history.all_steps() {
+        slots[step.version as usize].pending_reads += u32::from(step.reads());
+    }
+    slots
+}
+
+/// Marks each version of a list whose next element some read shows. An append that no read shows
+/// must not slip in between the two.
+fn mark_followed_versions(history: &Transactions) -> Vec<bool> {
+    let versions = history.versions();
+    let mut is_followed = vec![false; versions.len()];
+    for version in versions.iter().filter(|version| version.previous != NONE) {
+        is_followed[version.previous as usize] = true;
+    }
+    is_followed
 }

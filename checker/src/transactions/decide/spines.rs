@@ -30,10 +30,33 @@ pub(crate) fn reads(history: &Transactions) -> impl Iterator<Item = (u32, Step)>
 }
 
 impl Spines {
-    /// Finds the spine of each key: the longest list that was read, of which all other answers must
-    /// be prefixes. A key is forked if they are not, as with `[1, 2]` and `[1, 3]`. Anomalies that
-    /// show on the way go to `flaws`. O(n) in the number of steps and versions.
+    /// Finds the longest list that was read from each key. All other reads must be prefixes of it;
+    /// if they are not, as with `[1, 2]` and `[1, 3]`, the key is forked. Anomalies that show on
+    /// the way go to `flaws`. O(n) in the number of steps and versions.
     pub(super) fn find(history: &Transactions, flaws: &mut Flaws) -> Self {
+        /// Few forks are reported, because each takes a pass over the history.
+        const REPORTED_FORKS_MAX: usize = 2;
+
+        let mut spines = Spines::before_any_read(history);
+        let mut buffer = Vec::new();
+        for (reader, read) in reads(history) {
+            // A number beyond all versions stands for a list whose order contradicts another read.
+            if read.version as usize >= history.versions().len() {
+                spines.record_conflicting_read(history, reader, read, flaws);
+            } else {
+                spines.record_read(history, reader, read, &mut buffer, flaws);
+            }
+        }
+
+        let forked_keys = (0..history.keys().len()).filter(|&key| spines.is_forked[key]);
+        for key in forked_keys.take(REPORTED_FORKS_MAX) {
+            note_fork(history, key, flaws);
+        }
+        spines
+    }
+
+    /// The state in which only the initial version of each key is known.
+    fn before_any_read(history: &Transactions) -> Self {
         let version_count = history.versions().len();
         let mut spines = Spines {
             is_committed: history
@@ -48,29 +71,11 @@ impl Spines {
         for key in history.keys() {
             spines.list_lengths[key.initial as usize] = 0;
         }
-
-        let mut new_elements = Vec::new();
-        for (reader, read) in reads(history) {
-            // A number beyond all versions stands for a list whose order contradicts another read.
-            if read.version as usize >= version_count {
-                spines.record_conflicting_read(history, reader, read, flaws);
-            } else {
-                spines.record_read(history, reader, read, &mut new_elements, flaws);
-            }
-        }
-
-        // Report at most two keys whose reads disagree, because each takes a pass over the history.
-        for key in (0..spines.last_versions.len())
-            .filter(|key| spines.is_forked[*key])
-            .take(2)
-        {
-            note_fork(history, key, flaws);
-        }
         spines
     }
 
-    /// Records the elements that `read` is the first to show. Each version is one element, and
-    /// links to the one before it. `new_elements` is an empty buffer, which saves allocations.
+    /// Records the elements that `read` is the first to show: after a read of `[1]`, a read of
+    /// `[1, 2, 3]` adds 2 and 3. `new_elements` is an empty buffer, which saves allocations.
     fn record_read(
         &mut self,
         history: &Transactions,
@@ -79,31 +84,38 @@ impl Spines {
         new_elements: &mut Vec<u32>,
         flaws: &mut Flaws,
     ) {
-        let key = read.key();
-
-        // Go back to the prefix that earlier reads have shown.
+        // Walk back from the last element to the prefix that earlier reads have shown.
         let mut prefix_end = read.version;
         while self.is_unread(prefix_end) {
             new_elements.push(prefix_end);
             prefix_end = history.previous(prefix_end);
         }
-
-        // The list has forked unless the new elements continue its longest answer.
-        if !new_elements.is_empty() && history.keys()[key].is_list {
-            self.is_forked[key] |= self.last_versions[key] != prefix_end;
-            self.last_versions[key] = read.version;
+        if !new_elements.is_empty() && history.keys()[read.key()].is_list {
+            self.extend_longest_list(read, prefix_end);
         }
 
-        let mut length = self
-            .list_lengths
-            .get(prefix_end as usize)
-            .copied()
-            .unwrap_or(0);
-        while let Some(version) = new_elements.pop() {
+        let mut length = self.length_up_to(prefix_end);
+        while let Some(element) = new_elements.pop() {
             length += 1;
-            self.list_lengths[version as usize] = length;
-            self.record_seen(history, reader, key, version, flaws);
+            self.list_lengths[element as usize] = length;
+            self.record_seen(history, reader, read.key(), element, flaws);
         }
+    }
+
+    /// Makes `read` the longest list of its key. The key has forked unless the new elements, which
+    /// follow `prefix_end`, continue the list that was longest so far.
+    fn extend_longest_list(&mut self, read: Step, prefix_end: u32) {
+        let key = read.key();
+        self.is_forked[key] |= self.last_versions[key] != prefix_end;
+        self.last_versions[key] = read.version;
+    }
+
+    /// The length of the list that ends with `version`, or 0 if there is no such version.
+    fn length_up_to(&self, version: u32) -> u32 {
+        self.list_lengths
+            .get(version as usize)
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Whether a version exists, and no read has shown it yet.

@@ -25,6 +25,18 @@ pub(crate) struct Access {
     next_reader: u32,
 }
 
+impl Access {
+    /// Whether the transaction is known to have read a version other than its own.
+    pub(super) fn has_read(&self) -> bool {
+        self.read_version != NONE
+    }
+
+    /// Whether the transaction wrote the key.
+    fn has_written(&self) -> bool {
+        self.written_version != NONE
+    }
+}
+
 /// The versions of a history, as far as their order is certain.
 pub(crate) struct Versions<'a> {
     pub(crate) history: &'a Transactions,
@@ -53,160 +65,186 @@ impl<'a> Versions<'a> {
     /// and notes the anomalies that show on a single key. With `allows_phantoms`, the rows that a
     /// query left out do not count as read. O(n log m) for n steps in transactions of m steps.
     pub(super) fn recover(history: &'a Transactions, allows_phantoms: bool) -> Self {
-        let mut flaws = Flaws::default();
-        let count = history.versions().len();
-        let mut versions = Versions {
-            history,
-            spines: Spines::find(history, &mut flaws),
-            flaws,
-            accesses: Vec::new(),
-            access_starts: vec![0],
-            replaced_by: vec![NONE; count],
-            first_reader: vec![NONE; count],
-            stages: vec![WriteStage::Unwritten; count],
-        };
+        let mut versions = Versions::without_accesses(history);
 
-        // Sum up the steps of each committed transaction as one access for each key.
         let mut steps: Vec<Step> = Vec::new();
         for transaction in history.numbers() {
             steps.clear();
             if versions.spines.is_committed[transaction as usize] {
                 steps.extend(history.steps(transaction));
             }
-            // A key whose reads disagree has no order of versions.
+            // Skip the keys whose reads disagree, because their versions have no order.
             steps.retain(|step| {
                 let is_phantom = allows_phantoms && step.is_left_out();
                 !is_phantom && !versions.spines.is_forked[step.key()]
             });
-
-            // The sort is stable, so the steps on one key keep their order.
-            steps.sort_by_key(|step| step.key());
-            for on_key in steps.chunk_by(|a, b| a.key() == b.key()) {
-                let access = versions.summarize_steps(transaction, on_key);
-                versions.record_access(access);
-            }
-            versions.access_starts.push(number(versions.accesses.len()));
+            versions.record_transaction(transaction, &mut steps);
         }
 
         versions.note_intermediates();
         versions
     }
 
-    /// Sums up a transaction's `steps` on one key: the version that it read, the last one that it
-    /// wrote, and the one that its first write replaced. Each is `NONE` if the steps do not show
-    /// it. Notes a flaw where the steps contradict each other.
+    /// Starts with what the reads alone show, before any transaction is recorded.
+    fn without_accesses(history: &'a Transactions) -> Self {
+        let mut flaws = Flaws::default();
+        let version_count = history.versions().len();
+        Versions {
+            history,
+            spines: Spines::find(history, &mut flaws),
+            flaws,
+            accesses: Vec::new(),
+            access_starts: vec![0],
+            replaced_by: vec![NONE; version_count],
+            first_reader: vec![NONE; version_count],
+            stages: vec![WriteStage::Unwritten; version_count],
+        }
+    }
+
+    /// Records the `steps` of the next transaction as one access for each key.
+    fn record_transaction(&mut self, transaction: u32, steps: &mut [Step]) {
+        // The sort is stable, so the steps on one key keep their order.
+        steps.sort_by_key(|step| step.key());
+        for on_key in steps.chunk_by(|a, b| a.key() == b.key()) {
+            let access = self.summarize_steps(transaction, on_key);
+            self.record_access(access);
+        }
+        self.access_starts.push(number(self.accesses.len()));
+    }
+
+    /// Sums up a transaction's reads and writes of one key, and notes a flaw where they contradict
+    /// each other.
     fn summarize_steps(&mut self, transaction: u32, steps: &[Step]) -> Access {
-        let history = self.history;
-        let key = steps[0].key();
-        let mut read_version = NONE;
-        let mut written_version = NONE;
-        let mut replaced = NONE;
-
-        for step in steps {
-            let version = step.version;
-
-            // Each write after the first must directly follow the transaction's previous one.
-            if !step.reads() {
-                let previous = history.previous(version);
-                if written_version == NONE {
-                    replaced = previous;
-                } else {
-                    self.stages[written_version as usize] = WriteStage::Intermediate;
-                    if previous != NONE && previous != written_version {
-                        let suspects = [transaction, history.writer(previous)];
-                        self.flaws.note(Kind::Torn, key, version, &suspects);
-                    }
-                }
-                self.stages[version as usize] = WriteStage::Final;
-                written_version = version;
-                continue;
-            }
-
-            // A read must show the transaction's last write, and none that it has yet to make.
-            let is_own_write = history.writer(version) == transaction;
-            if is_own_write && self.stages[version as usize] == WriteStage::Unwritten {
-                self.flaws.note(Kind::Future, key, version, &[transaction]);
-            } else if written_version != NONE && version != written_version {
-                self.flaws
-                    .note(Kind::OwnUnseen, key, written_version, &[transaction]);
-            }
-
-            // Apart from the transaction's own writes, all its reads must show the same version.
-            let external_version = if is_own_write { replaced } else { version };
-            if read_version == NONE {
-                read_version = external_version;
-            } else if external_version != NONE && external_version != read_version {
-                let suspects = [
-                    transaction,
-                    history.writer(read_version),
-                    history.writer(external_version),
-                ];
-                self.flaws
-                    .note(Kind::Unrepeatable, key, read_version, &suspects);
+        let mut access = Access {
+            transaction,
+            key: number(steps[0].key()),
+            read_version: NONE,
+            written_version: NONE,
+            replaced: NONE,
+            next_reader: NONE,
+        };
+        for &step in steps {
+            if step.reads() {
+                self.check_read_against_own_writes(&access, step);
+                self.add_read(&mut access, step);
+            } else {
+                self.add_write(&mut access, step);
             }
         }
+        access
+    }
 
-        Access {
-            transaction,
-            key: number(key),
-            read_version,
-            written_version,
-            replaced,
-            next_reader: NONE,
+    /// Adds a write to `access`. Each write after the first must directly follow the previous one.
+    fn add_write(&mut self, access: &mut Access, write: Step) {
+        let previous = self.history.previous(write.version);
+        if access.has_written() {
+            self.stages[access.written_version as usize] = WriteStage::Intermediate;
+            if previous != NONE && previous != access.written_version {
+                let suspects = [access.transaction, self.history.writer(previous)];
+                self.flaws
+                    .note(Kind::Torn, write.key(), write.version, &suspects);
+            }
+        } else {
+            access.replaced = previous;
+        }
+        self.stages[write.version as usize] = WriteStage::Final;
+        access.written_version = write.version;
+    }
+
+    /// Notes a flaw if `read` misses its transaction's last write, or shows one yet to be made.
+    fn check_read_against_own_writes(&mut self, access: &Access, read: Step) {
+        let key = read.key();
+        let suspects = [access.transaction];
+        let is_own_write = self.history.writer(read.version) == access.transaction;
+        if is_own_write && self.stages[read.version as usize] == WriteStage::Unwritten {
+            self.flaws.note(Kind::Future, key, read.version, &suspects);
+        } else if access.has_written() && read.version != access.written_version {
+            self.flaws
+                .note(Kind::OwnUnseen, key, access.written_version, &suspects);
+        }
+    }
+
+    /// Adds a read to `access`. Apart from the transaction's own writes, all its reads must show
+    /// the same version.
+    fn add_read(&mut self, access: &mut Access, read: Step) {
+        let history = self.history;
+        let key = read.key();
+        let is_own_write = history.writer(read.version) == access.transaction;
+        let external_version = if is_own_write {
+            access.replaced
+        } else {
+            read.version
+        };
+
+        if !access.has_read() {
+            access.read_version = external_version;
+        } else if external_version != NONE && external_version != access.read_version {
+            let suspects = [
+                access.transaction,
+                history.writer(access.read_version),
+                history.writer(external_version),
+            ];
+            self.flaws
+                .note(Kind::Unrepeatable, key, access.read_version, &suspects);
         }
     }
 
     /// Stores what one transaction did with one key. Notes a flaw if another writer has read or
     /// replaced the same version.
     fn record_access(&mut self, mut access: Access) {
-        let Access {
-            transaction,
-            read_version,
-            written_version,
-            ..
-        } = access;
-        let history = self.history;
-        let key = access.key as usize;
-        let has_read = read_version != NONE;
-        let has_written = written_version != NONE;
-
-        // A transaction that reads a key and writes it replaces the version that it read.
-        if has_written && access.replaced == NONE {
-            access.replaced = read_version;
-        }
-
-        // If two writers have read the same version, one update is lost.
-        if has_written && has_read && self.flaws.wants(Kind::LostUpdate) {
-            let rival = self
-                .reading_accesses(read_version)
-                .find(|other| other.written_version != NONE);
-            if let Some(rival) = rival.map(|other| other.transaction) {
-                self.flaws
-                    .note(Kind::LostUpdate, key, read_version, &[rival, transaction]);
+        if access.has_read() && access.has_written() {
+            // Unless a list shows otherwise, the write replaces the version that was read.
+            if access.replaced == NONE {
+                access.replaced = access.read_version;
             }
+            self.check_for_lost_update(&access);
         }
-
         if access.replaced != NONE {
-            let rival_version = self.replaced_by[access.replaced as usize];
-            self.replaced_by[access.replaced as usize] = written_version;
-            if rival_version != NONE {
-                // Two writers have replaced the same version.
-                let suspects = [transaction, history.writer(rival_version)];
-                self.flaws
-                    .note(Kind::Overtaken, key, written_version, &suspects);
-            } else if has_read && read_version != access.replaced {
-                // The key changed between the read and the write.
-                let suspects = [transaction, history.writer(access.replaced)];
-                self.flaws
-                    .note(Kind::Overtaken, key, written_version, &suspects);
-            }
+            self.record_replacement(&access);
         }
 
-        // Put the access at the head of the list of those that found its version.
-        if let Some(first) = self.first_reader.get_mut(read_version as usize) {
-            access.next_reader = std::mem::replace(first, number(self.accesses.len()));
+        // Put the access at the head of the linked list of its version's readers.
+        if let Some(head) = self.first_reader.get_mut(access.read_version as usize) {
+            access.next_reader = std::mem::replace(head, number(self.accesses.len()));
         }
         self.accesses.push(access);
+    }
+
+    /// Notes a lost update if another writer has read the same version as `update`.
+    fn check_for_lost_update(&mut self, update: &Access) {
+        if !self.flaws.wants(Kind::LostUpdate) {
+            return;
+        }
+        let other_writer = self
+            .reading_accesses(update.read_version)
+            .find(|other| other.has_written())
+            .map(|other| other.transaction);
+        if let Some(other_writer) = other_writer {
+            let key = update.key as usize;
+            let suspects = [other_writer, update.transaction];
+            self.flaws
+                .note(Kind::LostUpdate, key, update.read_version, &suspects);
+        }
+    }
+
+    /// Records which version `write` replaced, and notes a flaw if another write got in between.
+    fn record_replacement(&mut self, write: &Access) {
+        let other_replacement = self.replaced_by[write.replaced as usize];
+        self.replaced_by[write.replaced as usize] = write.written_version;
+
+        let conflicting_version = if other_replacement != NONE {
+            // Two writers have replaced the same version.
+            other_replacement
+        } else if write.has_read() && write.read_version != write.replaced {
+            // The key changed between the read and the write.
+            write.replaced
+        } else {
+            return;
+        };
+        let key = write.key as usize;
+        let suspects = [write.transaction, self.history.writer(conflicting_version)];
+        self.flaws
+            .note(Kind::Overtaken, key, write.written_version, &suspects);
     }
 
     fn note_intermediates(&mut self) {

@@ -25,10 +25,10 @@ struct VisibilityEdges<'a> {
     causal_graph: Option<&'a Graph>,
 }
 
-/// Decides a level that says which writers a read must see: monotonic view, read atomic or causal
-/// consistency. If such a writer wrote the key, it must precede the version that was read. These
-/// edges are added to `graph`, which has those of read committed. Returns an order of its nodes, or
-/// the suspects of a violation.
+/// Checks an isolation level that says which writes a read must see: monotonic view, read atomic or
+/// causal consistency. `graph` starts with the dependencies of read committed.
+///
+/// Returns a valid order of the graph's nodes, or the transactions suspected of a violation.
 pub(super) fn order(
     versions: &Versions<'_>,
     level: Level,
@@ -41,36 +41,10 @@ pub(super) fn order(
         graph,
         causal_graph: causal_graph.as_ref(),
     };
+    visibility.require_visible_writes(level, meter)?;
 
-    // Add an edge for each write that a read must not have missed.
-    match &causal_graph {
-        Some(causal_graph) => visibility.require_causal_writes(causal_graph, meter)?,
-        None => {
-            for reader in versions.history.numbers() {
-                meter.check()?;
-                meter.spend(visibility.require_whole_transactions(reader, level.rule())?);
-            }
-        }
-    }
-    if level.rule() == Rule::ReadAtomic && level.precedence() == Precedence::Session {
-        visibility.require_session_writes()?;
-    }
-
-    if let Some(order) = topological(visibility.graph, &[]) {
-        return Ok(order);
-    }
-
-    // The suspects of a cycle include the readers that required its edges.
-    let mut suspects = Vec::new();
-    for cycle in short_cycles(visibility.graph) {
-        let of_cycle = cycle
-            .iter()
-            .map(|&edge| visibility.graph.edges[edge as usize])
-            .flat_map(|edge| visibility.transactions_between(edge.ends[FROM], edge.cause))
-            .collect();
-        suspects.push(of_cycle);
-    }
-    Err(Setback::Broken(suspects))
+    // The level holds unless the new edges have closed a cycle.
+    topological(visibility.graph, &[]).ok_or_else(|| Setback::Broken(visibility.cycle_suspects()))
 }
 
 /// The graph of causal dependencies, from sessions and reads. A junction for each version passes on
@@ -224,58 +198,96 @@ impl VisibilityEdges<'_> {
         path.unwrap_or_else(|| vec![writer, reader])
     }
 
+    /// Orders each write that a read must see at `level` before the version that was read.
+    fn require_visible_writes(
+        &mut self,
+        level: Level,
+        meter: &mut Meter<'_>,
+    ) -> Result<(), Setback> {
+        if let Some(causal_graph) = self.causal_graph {
+            self.require_causal_writes(causal_graph, meter)?;
+        } else {
+            for reader in self.versions.history.numbers() {
+                meter.check()?;
+                meter.spend(self.require_whole_transactions(reader, level.rule())?);
+            }
+        }
+        if level.rule() == Rule::ReadAtomic && level.precedence() == Precedence::Session {
+            self.require_session_writes()?;
+        }
+        Ok(())
+    }
+
+    /// Lists the transactions of each short cycle, with the readers that required its edges.
+    fn cycle_suspects(&self) -> Vec<Vec<u32>> {
+        let mut suspects = Vec::new();
+        for cycle in short_cycles(self.graph) {
+            let transactions = cycle
+                .iter()
+                .map(|&edge| self.graph.edges[edge as usize])
+                .flat_map(|edge| self.transactions_between(edge.ends[FROM], edge.cause));
+            suspects.push(transactions.collect());
+        }
+        suspects
+    }
+
     /// Requires that `reader` sees other transactions whole: if it read x from a writer that also
     /// wrote y, its read of y must not be older than that write. Read atomic demands this of all
     /// its reads, and a monotonic view only of the later ones. Returns the steps to charge to the
     /// budget.
     fn require_whole_transactions(&mut self, reader: u32, rule: Rule) -> Result<usize, Setback> {
-        let versions = self.versions;
         let history = self.versions.history;
 
+        // It takes two reads to see one write of a transaction and miss another.
         let reads = external_reads(history, reader, rule);
         if reads.len() < 2 {
             return Ok(1);
         }
+        let reads = IndexedReads::new(reader, reads);
 
-        let mut reads_by_key: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
-        for (at, read) in reads.iter().enumerate() {
-            reads_by_key.entry(read.key).or_default().push(at);
-        }
-
-        // Hold each writer that a read saw against the reads that must see it too.
         let mut seen_writers = FxHashSet::default();
         let mut steps = 0;
-        for read in &reads {
+        for read in &reads.all {
+            // A read of a list has seen the writer of each element, so walk back through them all.
             let mut version = read.version;
-            // A read of a list has seen the writer of each element.
             while let Some(element) = history.versions().get(version as usize) {
+                if element.writer != NONE && seen_writers.insert(element.writer) {
+                    self.require_all_writes_seen(element.writer, &reads, read.first_constrained)?;
+                }
                 version = element.previous;
                 steps += 1;
-                if element.writer == NONE || !seen_writers.insert(element.writer) {
-                    continue;
-                }
-
-                // Going through the shorter of the two transactions keeps the work at O(n^1.5).
-                let writes = versions.of_transaction(element.writer);
-                if writes.len() < reads.len() {
-                    for write in writes {
-                        let same_key = reads_by_key.get(&(write.key as usize));
-                        for &other in same_key.into_iter().flatten() {
-                            if other >= read.first_constrained {
-                                self.require_seen(write, reader, reads[other].version)?;
-                            }
-                        }
-                    }
-                } else {
-                    for other in &reads[read.first_constrained..] {
-                        if let Some(write) = versions.access(element.writer, other.key) {
-                            self.require_seen(write, reader, other.version)?;
-                        }
-                    }
-                }
             }
         }
         Ok(steps)
+    }
+
+    /// Requires that the `reads` from index `first_read` on miss no write of `writer`.
+    fn require_all_writes_seen(
+        &mut self,
+        writer: u32,
+        reads: &IndexedReads,
+        first_read: usize,
+    ) -> Result<(), Setback> {
+        let versions = self.versions;
+        let writes = versions.of_transaction(writer);
+
+        // Going through the shorter of the two transactions keeps the work at O(n^1.5).
+        if writes.len() < reads.all.len() {
+            for write in writes {
+                for &index in reads.indices_of(write.key as usize) {
+                    if index >= first_read {
+                        self.require_seen(write, reads.reader, reads.all[index].version)?;
+                    }
+                }
+            }
+        } else {
+            for read in &reads.all[first_read..] {
+                if let Some(write) = versions.access(writer, read.key) {
+                    self.require_seen(write, reads.reader, read.version)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Each read sees the last completed write of its own client.
@@ -299,24 +311,24 @@ impl VisibilityEdges<'_> {
     }
 
     /// Requires that no read misses a write that causally precedes it, which means that a path in
-    /// `causal_graph` leads from the writer to the reader. It is enough to require the last such
-    /// write of each session. Taking one session at a time needs no vector clocks, which thousands
-    /// of crashed clients would make huge.
+    /// `causal_graph` leads from the writer to the reader.
     fn require_causal_writes(
         &mut self,
         causal_graph: &Graph,
         meter: &mut Meter<'_>,
     ) -> Result<(), Setback> {
         let versions = self.versions;
-        let history = self.versions.history;
+        let history = versions.history;
         let sorted = topological(causal_graph, &[]).ok_or(Setback::Broken(Vec::new()))?;
+        let sessions = writes_by_session(versions);
 
-        let writes = writes_by_session(versions);
-
-        // For each node its horizon: the current session's transactions with lower numbers causally
-        // precede the node.
+        // Thousands of crashed clients would make vector clocks huge. So take one session at a
+        // time, and compute only its entry of each node's clock: the node's horizon.
         let mut horizons = vec![0; sorted.len()];
-        for (session, writes) in (0..).zip(&writes).filter(|(_, writes)| !writes.is_empty()) {
+        for (session, writes) in (0..).zip(&sessions) {
+            if writes.is_empty() {
+                continue;
+            }
             meter.spend(sorted.len());
             meter.check()?;
             if !meter.has_room(self.graph.edges.len() * size_of::<Edge>()) {
@@ -324,25 +336,61 @@ impl VisibilityEdges<'_> {
             }
 
             fill_horizons(&mut horizons, history, causal_graph, &sorted, session);
+            self.require_last_preceding_writes(writes, &horizons)?;
+        }
+        Ok(())
+    }
 
-            // The last write below a reader's horizon needs no edge if it is already a cause of the
-            // version that was read.
-            for read in &versions.accesses {
-                if read.read_version == NONE {
-                    continue;
-                }
-                let horizon = |node: u32| horizons.get(node as usize).copied().unwrap_or(0);
-                let writes = writes.get(&read.key).map_or(&[][..], Vec::as_slice);
-                let preceding =
-                    writes.partition_point(|write| write.transaction < horizon(read.transaction));
-                let writer_horizon = horizon(history.writer(read.read_version));
-                if let Some(write) = writes[..preceding].last()
-                    && write.transaction >= writer_horizon
-                {
-                    self.require_seen(write, read.transaction, read.read_version)?;
-                }
+    /// Requires that each read sees the last of one session's writes that causally precedes it,
+    /// which covers the earlier ones too. `horizons` comes from [`fill_horizons`].
+    fn require_last_preceding_writes(
+        &mut self,
+        writes_by_key: &FxHashMap<u32, Vec<&Access>>,
+        horizons: &[u32],
+    ) -> Result<(), Setback> {
+        let versions = self.versions;
+        let precedes = |write: &Access, node: u32| {
+            write.transaction < horizons.get(node as usize).copied().unwrap_or(0)
+        };
+
+        for read in versions.accesses.iter().filter(|access| access.has_read()) {
+            let writes = writes_by_key.get(&read.key).map_or(&[][..], Vec::as_slice);
+            let preceding = writes.partition_point(|write| precedes(write, read.transaction));
+
+            // The write needs no edge if it already precedes the version that was read.
+            let seen_writer = versions.history.writer(read.read_version);
+            if let Some(&write) = writes[..preceding].last()
+                && !precedes(write, seen_writer)
+            {
+                self.require_seen(write, read.transaction, read.read_version)?;
             }
         }
         Ok(())
+    }
+}
+
+/// The reads of one transaction, which can be looked up by key.
+struct IndexedReads {
+    reader: u32,
+    all: Vec<ExternalRead>,
+    by_key: FxHashMap<usize, Vec<usize>>,
+}
+
+impl IndexedReads {
+    fn new(reader: u32, all: Vec<ExternalRead>) -> Self {
+        let mut by_key: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
+        for (index, read) in all.iter().enumerate() {
+            by_key.entry(read.key).or_default().push(index);
+        }
+        IndexedReads {
+            reader,
+            all,
+            by_key,
+        }
+    }
+
+    /// The indices of the reads of `key`.
+    fn indices_of(&self, key: usize) -> &[usize] {
+        self.by_key.get(&key).map_or(&[][..], Vec::as_slice)
     }
 }

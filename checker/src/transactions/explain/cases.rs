@@ -1,6 +1,7 @@
 //! Explains a violation that depends on reads which found nothing, with a case for each version
 //! that they may have seen.
 
+use testimony_core::compact::absences::Absence;
 use testimony_core::compact::transactions::NONE;
 use testimony_core::{Level, Transactions};
 
@@ -19,81 +20,119 @@ struct CauseCase {
     premises: Vec<String>,
 }
 
-/// Explains a violation that depends on open reads: those that found nothing, and may have seen any
-/// of several versions. Each choice of versions is a case, which `explain_case` explains. The
-/// result has the sentences of all cases, and the name and the dependencies of the last.
+impl CauseCase {
+    /// The case in which no version has been chosen yet.
+    fn without_assumptions(history: &Transactions) -> Self {
+        CauseCase {
+            chosen_versions: vec![NONE; history.absences().len()],
+            premises: Vec::new(),
+        }
+    }
+}
+
+/// Explains an isolation violation by case analysis: "If T3 saw this delete, ... If it saw that
+/// one, ...". This is needed when a read found nothing, and several writes may be the reason.
 ///
-/// `None` if there is no open read, there are too many cases, or `explain_case` cannot explain one.
+/// Returns `None` if there is no such read, there are too many cases, or `explain_case` fails.
 pub(super) fn describe_violation(
     history: &Transactions,
     level: Level,
     explain_case: &dyn Fn(&Transactions) -> Option<ViolationText>,
 ) -> Option<ViolationText> {
-    let open_reads: Vec<_> = history
-        .absences()
-        .iter()
-        .enumerate()
-        .filter(|(_, absence)| absence.step.version == NONE)
-        .collect();
-    if open_reads.is_empty() {
+    let empty_reads = history.absences();
+    if !empty_reads.iter().any(is_ambiguous) {
         return None;
     }
 
-    // Each open read splits every case so far, by the versions that it may have seen.
+    // List every combination of versions that the ambiguous reads may have seen.
     let causes = Causes::at(history, level);
-    let mut sentences = Vec::new();
-    let mut cases = vec![CauseCase {
-        chosen_versions: vec![NONE; history.absences().len()],
-        premises: Vec::new(),
-    }];
-    for &(read, absence) in &open_reads {
-        let reader = transaction_name(absence.transaction);
-        let key = absence.step.key();
-        let possible_versions = causes.of(absence);
+    let mut introduction = Vec::new();
+    let mut cases = vec![CauseCase::without_assumptions(history)];
+    for (read_index, read) in empty_reads.iter().enumerate() {
+        if !is_ambiguous(read) {
+            continue;
+        }
+        let possible_versions = causes.of(read);
+
+        // The cases multiply, so give up before there are too many for a person to read.
         if cases.len() * possible_versions.len() > CASES_MAX {
             return None;
         }
-
-        let read_text = describe_empty_read(history, absence.transaction, absence.step);
-        sentences.push(
-            if possible_versions.len() < history.causes(absence).count() {
-                format!("{read_text}. Its other causes were overwritten before, or came later.")
-            } else {
-                format!("{read_text}.")
-            },
-        );
-
-        let mut split_cases = Vec::new();
-        for case in &cases {
-            for &version in &possible_versions {
-                let mut case = case.clone();
-                case.chosen_versions[read] = version;
-                case.premises.push(match history.writer(version) {
-                    NONE => format!("{reader} saw the key as it was at first"),
-                    _ => format!(
-                        "{reader} saw that {}",
-                        describe_write_of(history, key, version)
-                    ),
-                });
-                split_cases.push(case);
-            }
-        }
-        cases = split_cases;
+        introduction.push(describe_ambiguous_read(history, read, &possible_versions));
+        cases = split_cases(history, &cases, read_index, &possible_versions);
     }
 
-    // Every case must lead to a contradiction. A single case needs no premises.
+    // The violation is proved only if every case leads to a contradiction.
+    refute_all_cases(history, &cases, introduction, explain_case)
+}
+
+/// Whether it is unknown which version a read that found nothing saw.
+fn is_ambiguous(read: &Absence) -> bool {
+    read.step.version == NONE
+}
+
+/// Says that `read` found nothing, and why it can have seen only the `possible_versions`.
+fn describe_ambiguous_read(
+    history: &Transactions,
+    read: &Absence,
+    possible_versions: &[u32],
+) -> String {
+    let read_text = describe_empty_read(history, read.transaction, read.step);
+    if possible_versions.len() < history.causes(read).count() {
+        format!("{read_text}. Its other causes were overwritten before, or came later.")
+    } else {
+        format!("{read_text}.")
+    }
+}
+
+/// Splits each case into one for every version that the read at `read_index` may have seen.
+fn split_cases(
+    history: &Transactions,
+    cases: &[CauseCase],
+    read_index: usize,
+    possible_versions: &[u32],
+) -> Vec<CauseCase> {
+    let read = &history.absences()[read_index];
+    let mut subcases = Vec::new();
+    for case in cases {
+        for &version in possible_versions {
+            let mut subcase = case.clone();
+            subcase.chosen_versions[read_index] = version;
+            subcase
+                .premises
+                .push(describe_premise(history, read, version));
+            subcases.push(subcase);
+        }
+    }
+    subcases
+}
+
+/// Says that `read` saw `version`.
+fn describe_premise(history: &Transactions, read: &Absence, version: u32) -> String {
+    let reader = transaction_name(read.transaction);
+    if history.writer(version) == NONE {
+        return format!("{reader} saw the key as it was at first");
+    }
+    let write = describe_write_of(history, read.step.key(), version);
+    format!("{reader} saw that {write}")
+}
+
+/// Continues `sentences` with the contradiction of each case. The result has the name and the
+/// dependencies of the last case. `None` if a case cannot be explained.
+fn refute_all_cases(
+    history: &Transactions,
+    cases: &[CauseCase],
+    mut sentences: Vec<String>,
+    explain_case: &dyn Fn(&Transactions) -> Option<ViolationText>,
+) -> Option<ViolationText> {
     let mut last = None;
-    let is_single_case = cases.len() == 1;
-    for CauseCase {
-        chosen_versions,
-        premises,
-    } in cases
-    {
-        let mut explanation = explain_case(&history.seeing(&chosen_versions))?;
-        if is_single_case {
+    for case in cases {
+        let mut explanation = explain_case(&history.seeing(&case.chosen_versions))?;
+        if cases.len() == 1 {
+            // A single case needs no premises.
             sentences.append(&mut explanation.sentences);
         } else {
-            let premises = premises.join(" and ");
+            let premises = case.premises.join(" and ");
             let reasons = explanation.sentences.join(" ");
             sentences.push(format!("If {premises}, {}. {reasons}", explanation.summary));
             explanation.summary =

@@ -15,58 +15,71 @@ use crate::transactions::decide::versions::Versions;
 /// The most pairs of unordered writes that an explanation argues about.
 const PAIRS_MAX: usize = 60;
 
-/// Explains a violation by a cycle of dependencies that the level forbids; `None` if it finds none.
-/// The cycle may rely on lemmas, which are told first. A lemma orders two writes whose order no
-/// answer shows, because the other order would close a cycle too.
+/// Explains a violation by a cycle of dependencies that `level` forbids, for example: "T1 and T2
+/// must each come before the other". Returns `None` if it finds no such cycle.
 pub(super) fn describe_violation(versions: &Versions<'_>, level: Level) -> Option<ViolationText> {
     let facts = Facts::of(versions, level);
     let rule = level.rule();
-    let mut lemmas = forced_orders(&facts, rule)?;
 
-    // Drop the lemmas that the argument can do without.
-    for at in (0..lemmas.len()).rev() {
-        let lemma = lemmas.remove(at);
-        if derive_cycle(&facts, &lemmas, rule).is_none() {
-            lemmas.insert(at, lemma);
-        }
-    }
+    // The cycle may rely on an order of two writes that no read shows. Prove each such order first,
+    // as a lemma: the other order would close a cycle too.
+    let mut lemmas = forced_orders(&facts, rule)?;
+    remove_unneeded_lemmas(&mut lemmas, &facts, rule);
 
     let (mut sentences, cycle) = derive_cycle(&facts, &lemmas, rule)?;
-    let mut dependencies = Vec::new();
-    for fact in &cycle {
-        sentences.push(format!(
-            "{}; so {} came before {}.",
-            fact.text,
-            transaction_name(fact.from),
-            transaction_name(fact.to)
-        ));
-        dependencies.push(Dependency {
-            from: fact.from,
-            to: fact.to,
-            why: fact.why,
-            key: fact.step.map(|step| versions.history.name(step.key())),
-        });
-    }
+    sentences.extend(cycle.iter().map(describe_edge));
 
     let (name, anomaly) = anomaly_names(&cycle, rule);
-    let members: Vec<String> = cycle
-        .iter()
-        .map(|fact| transaction_name(fact.from))
-        .collect();
-    let summary = match &members[..] {
-        [one, other] => format!("{one} and {other} must each come before the other"),
-        _ => format!(
-            "each of {} must come before the next, and the last before the first",
-            members.join(", ")
-        ),
-    };
     Some(ViolationText {
         name,
         anomalies: vec![anomaly],
-        summary,
+        summary: summarize_cycle(&cycle),
         sentences,
-        dependencies,
+        dependencies: to_dependencies(&cycle, versions),
     })
+}
+
+/// Removes each lemma without which a cycle can still be derived.
+fn remove_unneeded_lemmas(lemmas: &mut Vec<[Step; 2]>, facts: &Facts<'_>, rule: Rule) {
+    for index in (0..lemmas.len()).rev() {
+        let lemma = lemmas.remove(index);
+        if derive_cycle(facts, lemmas, rule).is_none() {
+            lemmas.insert(index, lemma);
+        }
+    }
+}
+
+/// Says why one transaction of a cycle came before the next.
+fn describe_edge(fact: &Fact) -> String {
+    let earlier = transaction_name(fact.from);
+    let later = transaction_name(fact.to);
+    format!("{}; so {earlier} came before {later}.", fact.text)
+}
+
+/// Says in one clause which transactions form `cycle`.
+fn summarize_cycle(cycle: &[Fact]) -> String {
+    let names: Vec<String> = cycle
+        .iter()
+        .map(|fact| transaction_name(fact.from))
+        .collect();
+    match &names[..] {
+        [one, other] => format!("{one} and {other} must each come before the other"),
+        _ => format!(
+            "each of {} must come before the next, and the last before the first",
+            names.join(", ")
+        ),
+    }
+}
+
+/// Converts the edges of `cycle` to the form that reports use.
+fn to_dependencies(cycle: &[Fact], versions: &Versions<'_>) -> Vec<Dependency> {
+    let dependencies = cycle.iter().map(|fact| Dependency {
+        from: fact.from,
+        to: fact.to,
+        why: fact.why,
+        key: fact.step.map(|step| versions.history.name(step.key())),
+    });
+    dependencies.collect()
 }
 
 /// Settles pairs of writes whose other order is forbidden, the plainest first, until a cycle shows.

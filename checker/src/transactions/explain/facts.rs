@@ -58,8 +58,8 @@ impl<'a> Facts<'a> {
     pub(super) fn certain(&self) -> Vec<Fact> {
         let history = self.versions.history;
         let mut facts = Vec::new();
-        for (read_index, &(reader, read)) in self.reads.iter().enumerate() {
-            self.add_facts_of_read(reader, read, read_index, &mut facts);
+        for read in self.numbered_reads() {
+            self.add_facts_of_read(read, &mut facts);
         }
         let members = || {
             history.numbers().filter(|&transaction| {
@@ -78,92 +78,88 @@ impl<'a> Facts<'a> {
         facts
     }
 
-    /// Adds to `facts` the dependencies that one read of the transaction `reader` shows, each with
-    /// its sentence. `read_index` is the read's index among all reads.
-    fn add_facts_of_read(&self, reader: u32, read: Step, read_index: usize, facts: &mut Vec<Fact>) {
+    /// Adds to `facts` the dependencies that one read shows, each with its sentence.
+    fn add_facts_of_read(&self, read: NumberedRead, facts: &mut Vec<Fact>) {
         let history = self.versions.history;
-        let answer = history.elements(read);
-        let is_list = history.keys()[read.key()].is_list;
+        let key = read.step.key();
+        let answer = history.elements(read.step);
+        let writes = self.writes.iter().filter(|write| write.key() == key);
 
-        // A write that the read does not show has its place after all that it shows.
-        let index_in_answer = |write: Step| {
-            answer
-                .iter()
-                .take_while(|version| **version != write.version)
-                .count()
-        };
-        let writes = self
-            .writes
-            .iter()
-            .copied()
-            .filter(|write| write.key() == read.key());
-
-        // Where the level allows phantoms, a row that a query missed orders nothing.
-        let mut add_fact = |from, to, why, text| {
-            if why != Why::Missed || self.is_binding(read) {
-                facts.push(Fact {
-                    from,
-                    to,
-                    why,
-                    step: Some(read),
-                    read_index,
-                    text,
-                });
-            }
-        };
-        let query = if read.verb() == Verb::Select {
-            "'s query"
-        } else {
-            ""
-        };
-        let reader_name = transaction_name(reader) + query;
-
-        for write in writes.clone() {
-            let writer = self.writer(write);
-            let write_text = describe_write(history, write);
-            let replaced = self
-                .versions
-                .access(writer, read.key())
-                .map_or(NONE, |access| access.read_version);
-
-            // The read comes after a write that it shows. It comes before one that is certainly
-            // newer than its answer.
-            let is_shown = index_in_answer(write) < answer.len();
-            if is_shown {
-                let text = if read.is_left_out() {
-                    format!(
-                        "{}, so it saw that {write_text}",
-                        describe_step(history, reader, read)
-                    )
-                } else {
-                    format!("{reader_name} saw that {write_text}")
-                };
-                add_fact(writer, reader, Why::ReadsFrom, text);
-            } else if is_list || answer.is_empty() {
-                let text = format!("{reader_name} did not see that {write_text}");
-                add_fact(reader, writer, Why::Missed, text);
-            } else if replaced == read.version {
-                let text = self.describe_overwrite(reader, read, write);
-                add_fact(reader, writer, Why::Missed, text);
+        for &write in writes.clone() {
+            let position = position_in_answer(write, &answer);
+            if position < answer.len() {
+                facts.push(self.seen_write_fact(read, write));
+            } else if self.is_binding(read.step) {
+                facts.extend(self.missed_write_fact(read, write, &answer));
             }
 
             // Only a list also shows the order of its writes.
-            if !is_list {
-                continue;
-            }
-            for later in writes
-                .clone()
-                .filter(|later| index_in_answer(write) < index_in_answer(*later))
-            {
-                let text = format!(
-                    "{write_text} before {} appended {}, as {reader_name}'s read of {} shows",
-                    transaction_name(self.writer(later)),
-                    value(&history.value(later.version)),
-                    value(&history.micro(read).value)
-                );
-                add_fact(writer, self.writer(later), Why::WriteOrder, text);
+            if history.keys()[key].is_list {
+                for &other in writes.clone() {
+                    if position < position_in_answer(other, &answer) {
+                        facts.push(self.append_order_fact(read, write, other));
+                    }
+                }
             }
         }
+    }
+
+    /// The fact that `read` came after `write`, which it shows.
+    fn seen_write_fact(&self, read: NumberedRead, write: Step) -> Fact {
+        let history = self.versions.history;
+        let write_text = describe_write(history, write);
+        let text = if read.step.is_left_out() {
+            let read_text = describe_step(history, read.reader, read.step);
+            format!("{read_text}, so it saw that {write_text}")
+        } else {
+            format!("{} saw that {write_text}", read.reader_name())
+        };
+        read.fact(self.writer(write), read.reader, Why::ReadsFrom, text)
+    }
+
+    /// The fact that `read` came before `write`, which its `answer` lacks. `None` unless the write
+    /// is certainly newer than the answer.
+    fn missed_write_fact(&self, read: NumberedRead, write: Step, answer: &[u32]) -> Option<Fact> {
+        let history = self.versions.history;
+        let key = read.step.key();
+        let writer = self.writer(write);
+        let writer_access = self.versions.access(writer, key);
+        let replaced = writer_access.map_or(NONE, |access| access.read_version);
+
+        let text = if history.keys()[key].is_list || answer.is_empty() {
+            let write_text = describe_write(history, write);
+            format!("{} did not see that {write_text}", read.reader_name())
+        } else if replaced == read.step.version {
+            self.describe_overwrite(read.reader, read.step, write)
+        } else {
+            return None;
+        };
+        Some(read.fact(read.reader, writer, Why::Missed, text))
+    }
+
+    /// The fact that one append came before another, as `read` shows.
+    fn append_order_fact(&self, read: NumberedRead, earlier: Step, later: Step) -> Fact {
+        let history = self.versions.history;
+        let later_writer = self.writer(later);
+        let text = format!(
+            "{} before {} appended {}, as {}'s read of {} shows",
+            describe_write(history, earlier),
+            transaction_name(later_writer),
+            value(&history.value(later.version)),
+            read.reader_name(),
+            value(&history.micro(read.step).value)
+        );
+        read.fact(self.writer(earlier), later_writer, Why::WriteOrder, text)
+    }
+
+    /// Every read that matters, with its index.
+    fn numbered_reads(&self) -> impl Iterator<Item = NumberedRead> {
+        let reads = self.reads.iter().enumerate();
+        reads.map(|(index, &(reader, step))| NumberedRead {
+            index,
+            reader,
+            step,
+        })
     }
 
     fn describe_overwrite(&self, reader: u32, read: Step, write: Step) -> String {
@@ -185,40 +181,18 @@ impl<'a> Facts<'a> {
     /// The fact that the level orders two transactions by their session or by real time, or `None`
     /// if it does not. `from` must have been called before `to`.
     fn precedes(&self, from: u32, to: u32) -> Option<Fact> {
-        let history = self.versions.history;
-        let precedence = self.level.precedence();
-        let spans = history.spans();
-        let is_earlier = spans[from as usize].returned < spans[to as usize].called;
-        let is_same_session =
-            history.client(from) == history.client(to) && history.fate(from).happened();
-        let why = match precedence {
-            Precedence::Session | Precedence::RealTime if is_same_session => Why::Session,
-            Precedence::RealTime | Precedence::PerKey if is_earlier => Why::RealTime,
-            Precedence::PerKey if is_same_session => Why::Session,
-            _ => return None,
-        };
-        let mut text = if why == Why::Session {
-            format!(
-                "One process ran {} and then {}",
-                transaction_name(from),
-                transaction_name(to)
-            )
-        } else {
-            format!(
-                "{} returned before {} was called",
-                transaction_name(from),
-                transaction_name(to)
-            )
+        let why = self.reason_for_precedence(from, to)?;
+        let earlier = transaction_name(from);
+        let later = transaction_name(to);
+        let mut text = match why {
+            Why::Session => format!("One process ran {earlier} and then {later}"),
+            _ => format!("{earlier} returned before {later} was called"),
         };
 
         // A level that holds per key orders only the transactions that share one.
-        if precedence == Precedence::PerKey {
-            let shared_key = history
-                .steps(from)
-                .iter()
-                .map(|step| step.key())
-                .find(|&key| self.versions.access(to, key).is_some())?;
-            text = format!("{text}, and both use {}", key(history, shared_key));
+        if self.level.precedence() == Precedence::PerKey {
+            let shared_key = key(self.versions.history, self.shared_key(from, to)?);
+            text = format!("{text}, and both use {shared_key}");
         }
 
         Some(Fact {
@@ -229,6 +203,28 @@ impl<'a> Facts<'a> {
             read_index: 0,
             text,
         })
+    }
+
+    /// Which of session order and real time puts `from` before `to` at this level, if either does.
+    fn reason_for_precedence(&self, from: u32, to: u32) -> Option<Why> {
+        let history = self.versions.history;
+        let spans = history.spans();
+        let is_earlier = spans[from as usize].returned < spans[to as usize].called;
+        let is_same_session =
+            history.client(from) == history.client(to) && history.fate(from).happened();
+        match self.level.precedence() {
+            Precedence::Session | Precedence::RealTime if is_same_session => Some(Why::Session),
+            Precedence::RealTime | Precedence::PerKey if is_earlier => Some(Why::RealTime),
+            Precedence::PerKey if is_same_session => Some(Why::Session),
+            _ => None,
+        }
+    }
+
+    /// The first key of the transaction `one` that `other` uses too.
+    fn shared_key(&self, one: u32, other: u32) -> Option<usize> {
+        let steps = self.versions.history.steps(one);
+        let mut keys = steps.iter().map(|step| step.key());
+        keys.find(|&key| self.versions.access(other, key).is_some())
     }
 
     /// The pairs of writes to one key whose order no answer shows, in both orders.
@@ -247,6 +243,22 @@ impl<'a> Facts<'a> {
 
     /// The facts that follow if one write came before another; the first says just that.
     pub(super) fn assuming(&self, [earlier, later]: [Step; 2]) -> Vec<Fact> {
+        let mut facts = vec![self.write_order_fact(earlier, later)];
+
+        // A transaction that read the earlier value must have run before it was overwritten.
+        let overwriter = self.writer(later);
+        for read in self.numbered_reads() {
+            let saw_earlier = read.step.version == earlier.version;
+            if saw_earlier && read.reader != overwriter && self.is_binding(read.step) {
+                let text = self.describe_overwrite(read.reader, read.step, later);
+                facts.push(read.fact(read.reader, overwriter, Why::Missed, text));
+            }
+        }
+        facts
+    }
+
+    /// The fact that one write of a key came before another.
+    fn write_order_fact(&self, earlier: Step, later: Step) -> Fact {
         let from = self.writer(earlier);
         let to = self.writer(later);
         let key = key(self.versions.history, later.key());
@@ -255,27 +267,50 @@ impl<'a> Facts<'a> {
             transaction_name(from),
             transaction_name(to)
         );
-        let mut facts = vec![Fact {
+        Fact {
             from,
             to,
             why: Why::WriteOrder,
             step: Some(later),
             read_index: 0,
             text,
-        }];
-        for (read_index, &(from, read)) in self.reads.iter().enumerate() {
-            if read.version == earlier.version && from != to && self.is_binding(read) {
-                let text = self.describe_overwrite(from, read, later);
-                facts.push(Fact {
-                    from,
-                    to,
-                    why: Why::Missed,
-                    step: Some(read),
-                    read_index,
-                    text,
-                });
-            }
         }
-        facts
     }
+}
+
+/// A read, with its transaction and its index among all reads.
+#[derive(Clone, Copy)]
+struct NumberedRead {
+    index: usize,
+    reader: u32,
+    step: Step,
+}
+
+impl NumberedRead {
+    /// How a sentence names the reader: "T1", or "T1's query".
+    fn reader_name(self) -> String {
+        let name = transaction_name(self.reader);
+        match self.step.verb() {
+            Verb::Select => format!("{name}'s query"),
+            _ => name,
+        }
+    }
+
+    /// The fact that `from` came before `to`, with this read as its evidence.
+    fn fact(self, from: u32, to: u32, why: Why, text: String) -> Fact {
+        Fact {
+            from,
+            to,
+            why,
+            step: Some(self.step),
+            read_index: self.index,
+            text,
+        }
+    }
+}
+
+/// The index of `write` among the versions that a read shows. An absent write follows them all.
+fn position_in_answer(write: Step, answer: &[u32]) -> usize {
+    let position = answer.iter().position(|&version| version == write.version);
+    position.unwrap_or(answer.len())
 }

@@ -4,7 +4,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::compact::Fate;
 use testimony_core::compact::absences::Absence;
-use testimony_core::compact::transactions::NONE;
+use testimony_core::compact::transactions::{NONE, Step};
 use testimony_core::{FirstValues, Level, Transaction, Transactions, Value};
 
 use crate::spec::budget::Budget;
@@ -69,116 +69,117 @@ const EXTRAS_TO_TRY: [ExtraWriters; 4] = [
     },
 ];
 
-/// Finds a small history that still breaks the level, and returns it with its keys' first values.
-/// Each list of `suspects` is completed by the transactions that its answers depend on, and then
-/// reduced. The smallest result wins.
+/// Finds a small history that still violates `level`, and returns it with its keys' first values.
+/// Each list of `suspects` is a group of transactions that is likely to show the violation.
 pub(super) fn shrink(
     versions: &Versions<'_>,
     level: Level,
     suspects: &[Vec<u32>],
     budget: &Budget,
 ) -> (Vec<Transaction>, FirstValues) {
-    let history = versions.history;
+    let mut shrinker = TransactionShrinker::new(versions, level, budget);
+    let part = shrinker
+        .shrink_from_suspects(suspects)
+        .unwrap_or_else(|| shrinker.shrink_whole_history());
 
-    // Shrinking must keep the gravest flaw, and must not erase a garbage value that shows it.
-    let gravest = versions.flaws.against(level.rule()).next();
-    let kind = gravest
-        .map(|flaw| flaw.kind)
-        .filter(|kind| !kind.is_cycle());
-    let garbage = gravest
-        .filter(|flaw| flaw.kind == Kind::Garbage)
-        .map(|flaw| (history.name(flaw.key), history.value(flaw.version)));
-    let eraser = Eraser {
-        garbage,
-        first_values: history.first_values().clone(),
-        ..Eraser::default()
-    };
-    let mut shrinker = TransactionShrinker {
-        versions,
-        causes: Causes::at(history, level),
-        level,
-        kind,
-        eraser,
-        budget,
-        spent: 0,
-    };
-
-    // Add as little to the suspects as will do, since the proof is then far shorter.
-    let mut best: Option<Vec<Transaction>> = None;
-    for extras in EXTRAS_TO_TRY {
-        if extras.absence_causes && !history.has_open_reads() {
-            break;
-        }
-        for suspects in suspects {
-            let members = shrinker.with_witnesses(suspects, extras);
-            let part = shrinker.extract(&members);
-            if let Some(refuted) = shrinker.erase_if_still_broken(&part) {
-                let reduced = shrinker.reduce(refuted);
-                if best.as_ref().is_none_or(|best| reduced.len() < best.len()) {
-                    best = Some(reduced);
-                }
-            }
-            if best.as_ref().is_some_and(|part| part.len() <= SMALL_ENOUGH) {
-                break;
-            }
-        }
-        if best.is_some() {
-            break;
-        }
-    }
-
-    // If no suspects break the level on their own, start from the whole history.
-    let part = best.unwrap_or_else(|| {
-        let whole = shrinker.extract(&history.numbers().collect::<Vec<_>>());
-        shrinker.reduce(whole)
-    });
     let with_rows = true;
     let first_values = shrinker.eraser.first_values_of(&part, with_rows);
     (part, first_values)
 }
 
-impl TransactionShrinker<'_> {
+impl<'a> TransactionShrinker<'a> {
+    fn new(versions: &'a Versions<'a>, level: Level, budget: &'a Budget) -> Self {
+        let history = versions.history;
+
+        // Shrinking must keep the gravest flaw, and must not erase a garbage value that shows it.
+        let gravest = versions.flaws.against(level.rule()).next();
+        let kind = gravest
+            .map(|flaw| flaw.kind)
+            .filter(|kind| !kind.is_cycle());
+        let garbage = gravest
+            .filter(|flaw| flaw.kind == Kind::Garbage)
+            .map(|flaw| (history.name(flaw.key), history.value(flaw.version)));
+        let eraser = Eraser {
+            garbage,
+            first_values: history.first_values().clone(),
+            ..Eraser::default()
+        };
+        TransactionShrinker {
+            versions,
+            causes: Causes::at(history, level),
+            level,
+            kind,
+            eraser,
+            budget,
+            spent: 0,
+        }
+    }
+
+    /// Builds a counterexample around one of the `groups` of suspects, if any breaks the level.
+    fn shrink_from_suspects(&mut self, groups: &[Vec<u32>]) -> Option<Vec<Transaction>> {
+        // Add as little to the suspects as will do, since the proof is then far shorter.
+        for extras in EXTRAS_TO_TRY {
+            if extras.absence_causes && !self.versions.history.has_open_reads() {
+                break;
+            }
+            if let Some(part) = self.smallest_counterexample(groups, extras) {
+                return Some(part);
+            }
+        }
+        None
+    }
+
+    /// Reduces each group of suspects that breaks the level, and returns the smallest result.
+    fn smallest_counterexample(
+        &mut self,
+        groups: &[Vec<u32>],
+        extras: ExtraWriters,
+    ) -> Option<Vec<Transaction>> {
+        let mut best: Option<Vec<Transaction>> = None;
+        for suspects in groups {
+            let members = self.with_witnesses(suspects, extras);
+            let part = self.extract(&members);
+            let Some(broken) = self.erase_if_still_broken(&part) else {
+                continue;
+            };
+            let reduced = self.reduce(broken);
+            if reduced.len() <= SMALL_ENOUGH {
+                return Some(reduced);
+            }
+            if best.as_ref().is_none_or(|best| reduced.len() < best.len()) {
+                best = Some(reduced);
+            }
+        }
+        best
+    }
+
+    /// Reduces the whole history, for when no suspects break the level on their own.
+    fn shrink_whole_history(&mut self) -> Vec<Transaction> {
+        let all: Vec<u32> = self.versions.history.numbers().collect();
+        let whole = self.extract(&all);
+        self.reduce(whole)
+    }
+
     /// Returns the suspects and the transactions needed to show their violation, sorted: the
     /// writers of what they read, a reader of what they wrote, and the `extras`.
     fn with_witnesses(&self, suspects: &[u32], extras: ExtraWriters) -> Vec<u32> {
-        let versions = self.versions;
         let history = self.versions.history;
         let mut members = suspects.to_vec();
         let mut visited_versions = FxHashSet::default();
 
         for &suspect in suspects.iter().filter(|&&suspect| suspect != NONE) {
             if extras.absence_causes {
-                for (_, absence) in history.open_reads(suspect) {
-                    let causes = self.causes.of(absence).into_iter().take(CAUSES_MAX);
-                    members.extend(causes.map(|version| history.writer(version)));
-                    members.extend(self.causes.overwriter(absence));
-                }
+                self.add_writers_behind_empty_reads(suspect, &mut members);
             }
-
-            for step in history.steps(suspect) {
-                let is_list = history.keys()[step.key()].is_list;
-                let mut version = step.version;
-                if !step.reads() {
+            for &step in history.steps(suspect) {
+                if step.reads() {
+                    self.add_writers_behind(step, extras, &mut visited_versions, &mut members);
+                } else if history.keys()[step.key()].is_list
+                    || history.fate(suspect) == Fate::Unknown
+                {
                     // Only a reader shows where an append stands, or that a transaction of unknown
                     // outcome has committed.
-                    if is_list || history.fate(suspect) == Fate::Unknown {
-                        members.push(versions.spines.witnesses[version as usize]);
-                    }
-                    continue;
-                }
-
-                // A read brings its writer, and a chain goes on with the version that this writer
-                // found.
-                while let Some(read) = history.versions().get(version as usize)
-                    && read.writer != NONE
-                    && visited_versions.insert(version)
-                {
-                    members.push(read.writer);
-                    let access = versions.access(read.writer, step.key());
-                    version = match access {
-                        Some(access) if extras.version_chains && !is_list => access.read_version,
-                        _ => NONE,
-                    };
+                    members.push(self.versions.spines.witnesses[step.version as usize]);
                 }
             }
         }
@@ -189,51 +190,89 @@ impl TransactionShrinker<'_> {
         members
     }
 
-    /// Copies the transactions `members` out of the history, for shrinking. On the way it tells the
-    /// eraser what that cannot see in a part alone: which keys are registers, and which writes may
-    /// explain each read that found nothing.
-    fn extract(&mut self, members: &[u32]) -> Vec<Transaction> {
+    /// Adds to `members` the writers that bear on why reads of `reader` found nothing.
+    fn add_writers_behind_empty_reads(&self, reader: u32, members: &mut Vec<u32>) {
         let history = self.versions.history;
-        let spines = &self.versions.spines;
+        for (_, absence) in history.open_reads(reader) {
+            let causes = self.causes.of(absence).into_iter().take(CAUSES_MAX);
+            members.extend(causes.map(|version| history.writer(version)));
+            members.extend(self.causes.overwriter(absence));
+        }
+    }
+
+    /// Adds to `members` the writer of what `read` saw. If `extras` asks for a register's chain of
+    /// versions, it goes on with the version that this writer had read, and so on.
+    fn add_writers_behind(
+        &self,
+        read: Step,
+        extras: ExtraWriters,
+        visited_versions: &mut FxHashSet<u32>,
+        members: &mut Vec<u32>,
+    ) {
+        let history = self.versions.history;
+        let follows_chain = extras.version_chains && !history.keys()[read.key()].is_list;
+
+        let mut version = read.version;
+        while let Some(written) = history.versions().get(version as usize)
+            && written.writer != NONE
+            && visited_versions.insert(version)
+        {
+            members.push(written.writer);
+            match self.versions.access(written.writer, read.key()) {
+                Some(access) if follows_chain => version = access.read_version,
+                _ => break,
+            }
+        }
+    }
+
+    /// Copies the transactions `members` out of the history, for shrinking. On the way it tells the
+    /// eraser what the copies alone do not show.
+    fn extract(&mut self, members: &[u32]) -> Vec<Transaction> {
+        let versions = self.versions;
+        let history = versions.history;
 
         // Unless an anomaly is already known, drop the keys whose reads disagree. Removing elements
         // could make those reads agree on an order that nothing proves.
-        let rule = self.level.rule();
-        let skips_forks = self.versions.flaws.against(rule).next().is_none();
+        let skips_forks = versions.flaws.against(self.level.rule()).next().is_none();
 
         let mut part = Vec::with_capacity(members.len());
         for &member in members {
             let mut transaction = history.transaction(member);
-
-            let mut absence_causes = FxHashMap::<_, Vec<_>>::default();
-            for (_, absence) in history.absences_of(member) {
-                let read = (transaction.call.index, history.asked(absence));
-                let causes = writes_to_keep(history, absence, &self.causes.of(absence));
-                absence_causes.entry(read).or_default().extend(causes);
-            }
-            self.eraser.absence_causes.extend(absence_causes);
+            self.record_absence_causes(member, transaction.call.index);
 
             for &step in history.steps(member) {
-                if !history.keys()[step.key()].is_list {
-                    self.eraser.registers.insert(history.name(step.key()));
-                }
-                // A failed write may share its value with a retry, which then counts as the writer.
-                // In a part without the retry, the failed write would be blamed for that value.
-                let is_retried = !step.reads() && history.writer(step.version) != member;
-                if is_retried {
-                    let name = history.name(step.key());
-                    let value = history.value(step.version);
-                    transaction
-                        .input
-                        .retain(|micro| micro.key != name || micro.value != value);
-                } else if skips_forks && spines.is_forked[step.key()] {
-                    let name = history.name(step.key());
-                    transaction.input.retain(|micro| micro.key != name);
+                self.record_if_register(step.key());
+                if is_retried_write(history, member, step) {
+                    // Without its retry, the failed write would be blamed for their shared value.
+                    remove_uses_of_value(&mut transaction, history, step);
+                } else if skips_forks && versions.spines.is_forked[step.key()] {
+                    let key = history.name(step.key());
+                    transaction.input.retain(|micro| micro.key != key);
                 }
             }
             part.push(transaction);
         }
         part
+    }
+
+    /// Tells the eraser which writes may explain each read of `reader` that found nothing.
+    fn record_absence_causes(&mut self, reader: u32, call_index: u64) {
+        let history = self.versions.history;
+        let mut absence_causes = FxHashMap::<_, Vec<_>>::default();
+        for (_, absence) in history.absences_of(reader) {
+            let read = (call_index, history.asked(absence));
+            let causes = writes_to_keep(history, absence, &self.causes.of(absence));
+            absence_causes.entry(read).or_default().extend(causes);
+        }
+        self.eraser.absence_causes.extend(absence_causes);
+    }
+
+    /// Tells the eraser if `key` is a register, whose values must stay whole.
+    fn record_if_register(&mut self, key: usize) {
+        let history = self.versions.history;
+        if !history.keys()[key].is_list {
+            self.eraser.registers.insert(history.name(key));
+        }
     }
 
     /// The part with its answers erased, if it still breaks the level.
@@ -312,6 +351,20 @@ impl TransactionShrinker<'_> {
             }
         }
     }
+}
+
+/// Whether `step` is a failed write that shares its value with a retry, which counts as the writer.
+fn is_retried_write(history: &Transactions, transaction: u32, step: Step) -> bool {
+    !step.reads() && history.writer(step.version) != transaction
+}
+
+/// Removes from `transaction` every micro-operation with the key and the value of `write`.
+fn remove_uses_of_value(transaction: &mut Transaction, history: &Transactions, write: Step) {
+    let key = history.name(write.key());
+    let value = history.value(write.version);
+    transaction
+        .input
+        .retain(|micro| micro.key != key || micro.value != value);
 }
 
 /// The writes that must stay for a read that found nothing to stay.
