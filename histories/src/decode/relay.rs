@@ -5,6 +5,7 @@
 //! depend on the number of threads. A thread takes the part that it scanned itself, which keeps the
 //! values in its own cache.
 
+use std::ops::ControlFlow;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
@@ -17,64 +18,50 @@ pub(crate) fn scanners<S>(threads: usize, make: impl FnMut() -> S) -> Vec<S> {
     all.take(threads.clamp(1, THREADS_MAX)).collect()
 }
 
-/// Runs `scan` on the parts in parallel, and hands the results to `take` one at a time and in
-/// order, until it fails. The first scanner runs on the calling thread, and each further one on a
-/// thread of its own.
-pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
+/// A parallel map with ordered output: calls `scan` on the parts in parallel, and passes the
+/// results to `consume` one at a time, in their original order. Stops at the first error.
+///
+/// `scanners` holds the private state of each worker thread.
+pub(crate) fn run<S: Send, Part, Output, Error: Send>(
     scanners: &mut [S],
     parts: impl Iterator<Item = Part> + Send,
-    scan: impl Fn(&mut S, Part) -> Found + Sync,
-    take: impl FnMut(&mut S, Found) -> Result<(), Stop> + Send,
-) -> Result<(), Stop> {
-    let parts = Mutex::new(parts.fuse().enumerate());
-    let turn = Turn {
-        state: Mutex::new(TurnState {
-            next: Some(0),
-            take,
-            result: Ok(()),
-        }),
-        has_moved: Condvar::new(),
-    };
+    scan: impl Fn(&mut S, Part) -> Output + Sync,
+    consume: impl FnMut(&mut S, Output) -> Result<(), Error> + Send,
+) -> Result<(), Error> {
+    let queue = Mutex::new(parts.fuse().enumerate());
+    let turn = Turn::new(consume);
 
-    // Every thread runs this loop.
-    let work = |scanner: &mut S| {
+    for_each_in_parallel(scanners, |scanner| {
         let _guard = EndOnPanic(&turn);
-        loop {
-            let Some((part_number, part)) = lock(&parts).next() else {
-                return;
-            };
-            let scanned = scan(scanner, part);
-
-            // Parts are taken in their order, so that the result does not depend on the threads.
-            let Some(mut state) = turn.wait_for(part_number) else {
-                return;
-            };
-
-            state.result = (state.take)(scanner, scanned);
-            let has_succeeded = state.result.is_ok();
-            state.next = has_succeeded.then_some(part_number + 1);
-            drop(state);
-            turn.has_moved.notify_all();
-            if !has_succeeded {
-                return;
+        while let Some((part_number, part)) = pop(&queue) {
+            let output = scan(scanner, part);
+            if turn.take_in_order(part_number, scanner, output).is_break() {
+                break;
             }
-        }
-    };
-
-    thread::scope(|scope| {
-        let mut scanners = scanners.iter_mut();
-        let first = scanners.next();
-        for scanner in scanners {
-            // If the system refuses a thread, the others do its work.
-            drop(thread::Builder::new().spawn_scoped(scope, || work(scanner)));
-        }
-        if let Some(scanner) = first {
-            work(scanner);
         }
     });
 
-    let state = turn.state.into_inner();
-    state.unwrap_or_else(PoisonError::into_inner).result
+    turn.into_result()
+}
+
+/// Calls `work` on the first scanner in this thread, and on each further one in a new thread.
+fn for_each_in_parallel<S: Send>(scanners: &mut [S], work: impl Fn(&mut S) + Sync) {
+    let Some((first, others)) = scanners.split_first_mut() else {
+        return;
+    };
+    let work = &work;
+    thread::scope(move |scope| {
+        for scanner in others {
+            // If the system refuses a thread, the others do its work.
+            drop(thread::Builder::new().spawn_scoped(scope, move || work(scanner)));
+        }
+        work(first);
+    });
+}
+
+/// Takes the next item from a shared iterator, and releases the lock at once.
+fn pop<I: Iterator>(queue: &Mutex<I>) -> Option<I::Item> {
+    lock(queue).next()
 }
 
 /// The state that threads use in turn, in the order of their parts.
@@ -91,6 +78,45 @@ struct Turn<Take, Stop> {
 }
 
 impl<Take, Stop> Turn<Take, Stop> {
+    /// Gives the turn to the first part.
+    fn new(take: Take) -> Self {
+        Turn {
+            state: Mutex::new(TurnState {
+                next: Some(0),
+                take,
+                result: Ok(()),
+            }),
+            has_moved: Condvar::new(),
+        }
+    }
+
+    /// Passes a part's output to the callback after those of all earlier parts, so that the result
+    /// does not depend on the threads. Returns `Break` if the work has stopped.
+    fn take_in_order<S, Output>(
+        &self,
+        part_number: usize,
+        scanner: &mut S,
+        output: Output,
+    ) -> ControlFlow<()>
+    where
+        Take: FnMut(&mut S, Output) -> Result<(), Stop>,
+    {
+        let Some(mut state) = self.wait_for(part_number) else {
+            return ControlFlow::Break(());
+        };
+        state.result = (state.take)(scanner, output);
+        let has_succeeded = state.result.is_ok();
+        state.next = has_succeeded.then_some(part_number + 1);
+        drop(state);
+
+        self.has_moved.notify_all();
+        if has_succeeded {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
+    }
+
     /// Blocks until all earlier parts have been taken. Returns `None` if the work has stopped.
     fn wait_for(&self, part_number: usize) -> Option<MutexGuard<'_, TurnState<Take, Stop>>> {
         let mut state = lock(&self.state);
@@ -101,6 +127,12 @@ impl<Take, Stop> Turn<Take, Stop> {
                 .unwrap_or_else(PoisonError::into_inner);
         }
         Some(state)
+    }
+
+    /// Returns the error that stopped the work, if any.
+    fn into_result(self) -> Result<(), Stop> {
+        let state = self.state.into_inner();
+        state.unwrap_or_else(PoisonError::into_inner).result
     }
 }
 

@@ -104,9 +104,10 @@ impl<'a> Window<'a> {
         Ok(())
     }
 
-    /// Refills the window if fewer than [`AHEAD`] bytes follow `at`, and drops the bytes before it.
-    /// Returns the new offset of the byte at `at`. An error makes the caller read the file as a
-    /// whole instead.
+    /// Slides this read buffer forward to the offset `at` and refills it, if it is running low.
+    /// Returns the new offset of the byte that was at `at`.
+    ///
+    /// On unusual input, the error tells the caller to fall back to reading the whole file at once.
     pub(crate) fn advance(&mut self, at: usize) -> Result<usize, ReadError> {
         if self.source.is_none() || self.text.len() - at >= AHEAD {
             return Ok(at);
@@ -115,42 +116,57 @@ impl<'a> Window<'a> {
             self.check_not_cut_off(at)?;
         }
 
+        let mut bytes = self.take_bytes_from(at);
+        self.read_next_chunk(&mut bytes)?;
+        self.hold_back_incomplete_char(&mut bytes);
+        let text = String::from_utf8(bytes).map_err(|_| fall_back_error())?;
+        self.text = Cow::Owned(text);
+
+        // A power loss can leave zeros at the end of a file. Leave such a file to the fallback.
+        let is_end_of_file = self.source.is_none();
+        if is_end_of_file && self.text.ends_with('\0') {
+            return Err(fall_back_error());
+        }
+        Ok(0)
+    }
+
+    /// Empties the window, and returns its bytes from `at` on, including any that were held back.
+    fn take_bytes_from(&mut self, at: usize) -> Vec<u8> {
         // Count the lines up to `at` before their bytes are dropped.
         self.place(at);
-
-        // The source is read straight into the text, since no other thread works meanwhile.
-        let mut bytes = std::mem::take(&mut self.text).into_owned().into_bytes();
-        bytes.drain(..at);
-        bytes.append(&mut self.incomplete_char);
         self.lines.dropped += at;
         self.lines.counted = 0;
 
-        let wanted = 4 * AHEAD;
+        // Reuse the text's own buffer, since no other thread works meanwhile.
+        let mut bytes = std::mem::take(&mut self.text).into_owned().into_bytes();
+        bytes.drain(..at);
+        bytes.append(&mut self.incomplete_char);
+        bytes
+    }
+
+    /// Appends the next chunk of the source to `bytes`, and forgets the source if it has ended.
+    fn read_next_chunk(&mut self, bytes: &mut Vec<u8>) -> Result<(), ReadError> {
+        const CHUNK_BYTES: usize = 4 * AHEAD;
+
         if let Some(source) = &mut self.source {
-            bytes.reserve(wanted + 1);
-            let read = source.take(wanted as u64).read_to_end(&mut bytes);
-            if read.map_err(|_| fall_back_error())? < wanted {
+            bytes.reserve(CHUNK_BYTES + 1);
+            let read = source.take(CHUNK_BYTES as u64).read_to_end(bytes);
+            if read.map_err(|_| fall_back_error())? < CHUNK_BYTES {
                 self.source = None;
             }
         }
+        Ok(())
+    }
 
-        // The last character may lack some of its bytes, so it waits for the next refill. It starts
-        // at the last byte that is no UTF-8 continuation byte.
+    /// Saves a final multi-byte character for the next refill, since it may lack some of its bytes.
+    fn hold_back_incomplete_char(&mut self, bytes: &mut Vec<u8>) {
+        let starts_utf8_char = |byte: &u8| byte & 0xc0 != 0x80;
         if self.source.is_some()
-            && let Some(last_char_start) = bytes.iter().rposition(|byte| byte & 0xc0 != 0x80)
+            && let Some(last_char_start) = bytes.iter().rposition(starts_utf8_char)
             && !bytes[last_char_start].is_ascii()
         {
             self.incomplete_char = bytes.split_off(last_char_start);
         }
-        self.text = String::from_utf8(bytes)
-            .map_err(|_| fall_back_error())?
-            .into();
-
-        // Zeros at the end are what a loss of power leaves.
-        if self.source.is_none() && self.text.ends_with('\0') {
-            return Err(fall_back_error());
-        }
-        Ok(0)
     }
 
     /// Fails if `at` is at the end of the window while the source has more, since the parser may
@@ -173,55 +189,50 @@ impl<'a> Window<'a> {
         self.lines.dropped + at >= self.sequential_until && self.text.len() - at > 2 * size
     }
 
-    /// Scans the records from `at` on in parallel, in parts of about `size` bytes, and calls `take`
-    /// on each part's scanner in file order. Returns the offset of the first record that was not
-    /// read.
-    ///
-    /// The start of each part is a guess, and the part counts only if the one before it ended
-    /// exactly there. So a wrong guess, as inside a quoted text, costs time and changes nothing.
+    /// Parses the records from the offset `start` on in parallel, and calls `consume` on each
+    /// part's results in file order. Returns the offset at which the caller must go on parsing.
     pub(crate) fn read_in_parts<S: PartScanner>(
         &mut self,
-        at: usize,
-        size: usize,
-        starts: Starts,
+        start: usize,
+        part_size: usize,
+        record_starts: Starts,
         scanners: &mut [S],
-        mut take: impl FnMut(&mut S) -> Result<(), ReadError> + Send,
+        mut consume: impl FnMut(&mut S) -> Result<(), ReadError> + Send,
     ) -> Result<usize, ReadError> {
+        // Split the text where records seem to start. A guess can be wrong, as inside a string.
         let text = &*self.text;
-        let parts = split_into_parts(text, at, size, starts, self.lines);
+        let parts = split_into_parts(text, start, part_size, record_starts, self.lines);
 
-        let mut reached = at;
-        let mut last_part_end = at + size;
-        let mut lines_reached = self.lines;
+        // To make a wrong guess harmless, stop after the first part that does not end as guessed.
+        let mut progress = PartRange {
+            at: start,
+            end: start + part_size,
+            lines: self.lines,
+        };
         let outcome = relay::run(
             scanners,
             parts,
             |scanner, part| scan_part(scanner, text, &part),
-            |scanner, unscanned| {
-                let PartRange { at, end, lines } = unscanned;
-                take(scanner).map_err(PartStop::Failed)?;
-                reached = at;
-                last_part_end = end;
-                // A scanner that stopped may have counted lines behind the start of its last
-                // record.
-                if lines.counted <= at {
-                    lines_reached = lines;
-                }
-                if at == end {
-                    Ok(())
-                } else {
-                    Err(PartStop::Misaligned)
-                }
+            |scanner, rest_of_part| {
+                consume(scanner).map_err(PartStop::Failed)?;
+                progress.advance_to(&rest_of_part);
+                progress.check_at_end_of_part()
             },
         );
+        self.save_progress(&progress);
 
-        self.lines = lines_reached;
-        // Starting again after each unusual record would scan the following parts many times.
-        self.sequential_until = lines_reached.dropped + last_part_end;
         match outcome {
             Err(PartStop::Failed(error)) => Err(error),
-            Ok(()) | Err(PartStop::Misaligned) => Ok(reached),
+            Ok(()) | Err(PartStop::Misaligned) => Ok(progress.at),
         }
+    }
+
+    /// Adopts the line count of a parallel scan, and leaves the rest of its last part to the
+    /// sequential reader.
+    fn save_progress(&mut self, progress: &PartRange) {
+        self.lines = progress.lines;
+        // Starting again after each unusual record would scan the following parts many times.
+        self.sequential_until = progress.lines.dropped + progress.end;
     }
 
     /// Gives the column of each byte of a record that stands at `start..end` and at `place`. A byte
@@ -240,6 +251,27 @@ impl<'a> Window<'a> {
             } else {
                 0
             }
+        }
+    }
+}
+
+impl PartRange {
+    /// Moves this range to what a scanner has left of its part.
+    fn advance_to(&mut self, rest: &PartRange) {
+        self.at = rest.at;
+        self.end = rest.end;
+        // A scanner that stopped may have counted lines behind the start of its last record.
+        if rest.lines.counted <= rest.at {
+            self.lines = rest.lines;
+        }
+    }
+
+    /// Fails unless the scan ended exactly where the next part starts.
+    fn check_at_end_of_part(&self) -> Result<(), PartStop> {
+        if self.at == self.end {
+            Ok(())
+        } else {
+            Err(PartStop::Misaligned)
         }
     }
 }

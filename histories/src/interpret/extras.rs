@@ -51,58 +51,68 @@ pub(super) struct Extras {
 }
 
 impl Extras {
-    /// Returns the entry for a field that is no standard part of an event, and adds it on first
-    /// use. Returns `None` for a new field beyond [`FIELDS_MAX`], unless the user has named it.
+    /// Returns the entry for a non-standard field of a log record, and adds it on first use.
+    /// Returns `None` if too many fields are tracked already.
     fn get_or_add_field(
         &mut self,
         name: &Arc<str>,
         line: u32,
         ledger: &mut Ledger,
     ) -> Option<&mut ExtraField> {
-        if let Some(number) = self.index_by_name.get(name) {
-            return self.fields.get_mut(*number);
+        if let Some(index) = self.index_by_name.get(name) {
+            return self.fields.get_mut(*index);
         }
-
-        // A mark is a field value that stands for an outcome, such as `timeout=true`.
-        let mark_prefix = format!("{name}=");
-        let is_named_by_user =
-            self.key.contains(name) || ledger.user_reading.clause_of(name).is_some();
-        if self.fields.len() >= FIELDS_MAX
-            && !is_named_by_user
-            && outcome_marks(&mark_prefix, ledger).is_empty()
-        {
+        if self.fields.len() >= FIELDS_MAX && !self.is_named_by_user(name, ledger) {
             return None;
         }
 
+        let new_field = self.new_field(name, line, ledger);
+        self.index_by_name
+            .insert(Arc::clone(name), self.fields.len());
+        self.fields.push(new_field);
+        self.fields.last_mut()
+    }
+
+    /// Whether the user has given a field a meaning for keys, updates or outcomes.
+    fn is_named_by_user(&self, name: &Arc<str>, ledger: &Ledger) -> bool {
+        self.key.contains(name)
+            || ledger.user_reading.clause_of(name).is_some()
+            || !outcome_marks(name, ledger).is_empty()
+    }
+
+    /// Creates the entry for a field that first appears on `line`.
+    fn new_field(&mut self, name: &Arc<str>, line: u32, ledger: &mut Ledger) -> ExtraField {
         let is_ignored = ledger.user_reading.ignores(name);
-        if !is_ignored && !self.key.contains(name) {
+        let is_part_of_key = self.key.contains(name);
+        if !is_ignored && !is_part_of_key {
             self.infer_from_name(name, ledger);
         }
 
-        // Statistics serve to find out what a field holds, so only an unread field needs them.
-        let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
-        let is_unread = !is_ignored && !is_kept;
-        let mut usage = None;
-        if is_unread {
-            let holds_answers = *name == self.answer_field();
-            let role = Role::from_name(name, holds_answers, &ledger.user_reading);
-            let new_usage = Usage::new(name, role);
-            self.has_versions |= new_usage.is_version;
-            self.keeps_fields_for_inference |= new_usage.is_needed_for_inference();
-            usage = Some(new_usage);
-        }
-
-        self.index_by_name
-            .insert(Arc::clone(name), self.fields.len());
-        self.fields.push(ExtraField {
+        let mut new_field = ExtraField {
             name: Arc::clone(name),
-            marks: outcome_marks(&mark_prefix, ledger),
+            marks: outcome_marks(name, ledger),
             tells_outcomes: familiar_mark(name).is_some(),
-            is_kept,
-            profile: is_unread.then(|| Profile::at(line)),
-            usage,
-        });
-        self.fields.last_mut()
+            is_kept: is_part_of_key || self.transaction.as_ref() == Some(name),
+            profile: None,
+            usage: None,
+        };
+
+        // Statistics serve to find out what a field holds, so only an unknown field needs them.
+        if !is_ignored && !new_field.is_kept {
+            new_field.usage = Some(self.start_tracking_usage(name, ledger));
+            new_field.profile = Some(Profile::at(line));
+        }
+        new_field
+    }
+
+    /// Guesses a field's role in updates, and notes whether events must keep it for inference.
+    fn start_tracking_usage(&mut self, name: &Arc<str>, ledger: &Ledger) -> Usage {
+        let holds_answers = *name == self.answer_field();
+        let role = Role::from_name(name, holds_answers, &ledger.user_reading);
+        let usage = Usage::new(name, role);
+        self.has_versions |= usage.is_version;
+        self.keeps_fields_for_inference |= usage.is_needed_for_inference();
+        usage
     }
 
     /// Notes if a field's name alone shows that it marks an outcome or identifies a transaction.
@@ -166,9 +176,9 @@ impl Extras {
         })
     }
 
-    /// Adds the extra fields of an event to the statistics from which their meaning is inferred
-    /// later. `completion_class` is given for a completion. A record of a whole operation is both a
-    /// call and a completion.
+    /// Collects statistics on the non-standard fields of an event, to guess their meaning later.
+    ///
+    /// The event can be a call (`is_call`), a completion (`completion_class`), or both in one.
     pub(super) fn observe(
         &mut self,
         event: &Event,
@@ -179,33 +189,12 @@ impl Extras {
         ledger: &mut Ledger,
     ) {
         for (name, value) in event.extra.iter().flatten() {
-            // A null matters only on a write, where it may mean "only if absent".
+            // Skip nulls, except on a write, where one may mean "only if the key is absent".
             if *value == Value::Null && !writes(&event.f) {
                 continue;
             }
-
-            // A field that is read or ignored has no statistics.
-            let Some(ExtraField {
-                profile: Some(profile),
-                usage: Some(usage),
-                ..
-            }) = self.get_or_add_field(name, line, ledger)
-            else {
-                continue;
-            };
-            if *value == Value::Null {
-                usage.note_null(operation);
-                continue;
-            }
-
-            usage.note(operation, &event.f, value);
-            profile.note_event(value, event, is_call);
-            if is_call {
-                let is_update = !is_read(&event.f);
-                profile.note_call(value, &event.process, is_update);
-            }
-            if let Some(completion_class) = completion_class {
-                profile.note_end(value, completion_class, line);
+            if let Some(field) = self.get_or_add_field(name, line, ledger) {
+                field.count_value(value, event, operation, line, is_call, completion_class);
             }
         }
     }
@@ -260,15 +249,48 @@ impl Extras {
     }
 }
 
-/// The marks of outcomes in the reading that begin with `prefix`, which is `FIELD=`.
-fn outcome_marks(prefix: &str, ledger: &Ledger) -> Vec<(Arc<str>, Meaning)> {
+/// The values of the field `name` that stand for an outcome, spelt as in `timeout=true`.
+fn outcome_marks(name: &str, ledger: &Ledger) -> Vec<(Arc<str>, Meaning)> {
+    let prefix = format!("{name}=");
     let mut marks = Vec::new();
     for entry in ledger.account.reading.entries() {
         if let Entry::Outcome(word, meaning) = entry
-            && word.starts_with(prefix)
+            && word.starts_with(&prefix)
         {
             marks.push((Arc::clone(word), *meaning));
         }
     }
     marks
+}
+
+impl ExtraField {
+    /// Adds one value to this field's statistics. A field that is read or ignored has none.
+    #[inline]
+    fn count_value(
+        &mut self,
+        value: &Value,
+        event: &Event,
+        operation: u32,
+        line: u32,
+        is_call: bool,
+        completion_class: Option<RecordClass>,
+    ) {
+        let (Some(profile), Some(usage)) = (&mut self.profile, &mut self.usage) else {
+            return;
+        };
+        if *value == Value::Null {
+            usage.note_null(operation);
+            return;
+        }
+
+        usage.note(operation, &event.f, value);
+        profile.note_event(value, event, is_call);
+        if is_call {
+            let is_update = !is_read(&event.f);
+            profile.note_call(value, &event.process, is_update);
+        }
+        if let Some(completion_class) = completion_class {
+            profile.note_end(value, completion_class, line);
+        }
+    }
 }

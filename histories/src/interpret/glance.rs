@@ -78,49 +78,67 @@ fn whole_and_unkeyed(value: &Value) -> [&Value; 2] {
 }
 
 impl FileStatistics {
-    /// Adds one operation to the facts from which the file's model, keys and value shapes are
-    /// inferred.
+    /// Adds one operation to the file's statistics. They later serve to guess what was tested (a
+    /// register, a lock and so on), and how the file writes keys and values.
     pub(super) fn observe(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
         self.observe_any_process(pair);
-
         if !is_of_client {
             return;
         }
-        // A completion without a call is an error later, for which the model has to be known.
-        let Some(placed) = pair.events().next() else {
+
+        // If the call is missing, use the completion: reporting that error needs the guess too.
+        let Some(call) = pair.events().next() else {
             return;
         };
-        let call = &placed.event;
-        if let Process::Named(name) = &call.process
+        let success = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok);
+
+        self.observe_client_name(number, &call.event.process);
+        self.count_call(number, call, success);
+        self.observe_key(number, call, success);
+        if matches!(call.event.f, Function::Acquire | Function::Release) {
+            self.locks.observe(pair);
+        }
+        self.observe_values(&call.event, success);
+    }
+
+    /// Remembers the first operation of each client that has a name.
+    #[inline]
+    fn observe_client_name(&mut self, number: u32, client: &Process) {
+        if let Process::Named(name) = client
             && !self.named_clients.contains_key(name)
         {
             self.named_clients.insert(Arc::clone(name), number);
         }
+    }
 
-        let success = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok);
-        self.count_call(number, placed, success);
-
-        if let Some(Value::List(_)) = call.key {
-            self.observe_list_key(placed, success);
+    /// Notes how an operation names its key.
+    #[inline]
+    fn observe_key(&mut self, number: u32, call: &Placed, success: Option<&Placed>) {
+        if let Some(Value::List(_)) = call.event.key {
+            self.observe_list_key(call, success);
         }
-
         self.keys
-            .observe(number, call, success.map(|success| &success.event));
-        if matches!(call.f, Function::Acquire | Function::Release) {
-            self.locks.observe(pair);
-        }
-        if let (Function::Read, Some(argument), Some(success)) = (&call.f, &call.value, success) {
-            self.observe_read_argument(argument, success);
+            .observe(number, &call.event, success.map(|end| &end.event));
+    }
+
+    /// Notes the shapes of an operation's argument and answer.
+    #[inline]
+    fn observe_values(&mut self, call: &Event, success: Option<&Placed>) {
+        if call.f == Function::Read
+            && let Some(argument) = &call.value
+            && let Some(end) = success
+        {
+            self.observe_read_argument(argument, end);
         }
 
-        // The value beside the key of a removal is a default of the recorder.
+        // Skip an empty value beside the key of a removal, since it is a default of the recorder.
         if removes(&call.f) && call.key.is_some() && call.value.as_ref().is_none_or(is_zero) {
             return;
         }
         if !returns_value_or_null(&call.f) {
-            self.observe_update(call, success.map(|success| &success.event));
-        } else if let Some(success) = success {
-            self.observe_read(&success.event, success.line);
+            self.observe_update(call, success.map(|end| &end.event));
+        } else if let Some(end) = success {
+            self.observe_read(&end.event, end.line);
         }
     }
 

@@ -21,56 +21,68 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    /// Converts a Kafka or echo event to the fields of our format. Returns false if the event is to
-    /// be dropped.
+    /// Converts an event of Jepsen's Kafka test or Maelstrom's echo test to our format, in place.
+    /// Returns whether to keep the event.
     pub(super) fn unwrap(
         &mut self,
         placed: &mut Placed,
         ledger: &mut Ledger,
     ) -> Result<bool, ReadError> {
         let event = &mut placed.event;
-        match &event.f {
-            Function::Send | Function::Poll | Function::Txn => match kafka_steps(event) {
-                [] => {}
-                // A single send or poll is a plain call. Anything more is a transaction.
-                [Value::List(step)] if event.f != Function::Txn => {
-                    self.is_kafka = true;
-                    unwrap_step(&step.clone(), event);
-                }
-                _ => {
-                    let problem = ReadProblem::CannotObey(TRANSACTIONS.into());
-                    let place = placed.place(|columns| columns.value);
-                    return Err(ReadError { place, problem });
-                }
-            },
-
-            // An assign without a value rewinds the consumer. One with an empty list only forgets
-            // the consumer's positions.
-            Function::Assign => {
-                if remove_seek_flag(event, "seek-to-beginning") {
-                    event.value = None;
-                } else if remove_seek_flag(event, "seek") {
-                    event.value = Some(Value::list([]));
-                }
-            }
-            Function::Subscribe => {}
-
-            // Half of Maelstrom's histories have a crash before their first send or poll.
-            Function::Other(word)
-                if matches!(&**word, "crash" | "debug-topic-partitions")
-                    && (self.is_kafka || !self.has_non_kafka_calls)
-                    && event.is_of_client() =>
-            {
-                // These calls send no request, and a crashed client continues as a new process.
-                let why = Why::Skipped(event.f.name().into());
-                ledger.count(Counted::LeftOut, why, placed.line);
-                return Ok(false);
-            }
-            Function::Echo if event.kind == Kind::Ok => unwrap_echo(event),
-            _ => self.has_non_kafka_calls = self.has_non_kafka_calls || event.is_of_client(),
+        if self.is_kafka_housekeeping(event) {
+            let why = Why::Skipped(event.f.name().into());
+            ledger.count(Counted::LeftOut, why, placed.line);
+            return Ok(false);
         }
 
+        match event.f {
+            Function::Send | Function::Poll | Function::Txn => self.unwrap_send_or_poll(placed)?,
+            Function::Assign => unwrap_assign(event),
+            Function::Subscribe => {}
+            Function::Echo if event.kind == Kind::Ok => unwrap_echo(event),
+            _ => self.has_non_kafka_calls |= event.is_of_client(),
+        }
         Ok(true)
+    }
+
+    /// Whether an event is a Kafka client's crash or debug call. Neither matters to the check: they
+    /// send no request, and a crashed client continues as a new process.
+    fn is_kafka_housekeeping(&self, event: &Event) -> bool {
+        let Function::Other(name) = &event.f else {
+            return false;
+        };
+        // Half of Maelstrom's histories have a crash before their first send or poll.
+        let may_be_kafka = self.is_kafka || !self.has_non_kafka_calls;
+        matches!(&**name, "crash" | "debug-topic-partitions")
+            && may_be_kafka
+            && event.is_of_client()
+    }
+
+    /// Turns a list with one send or poll into a plain call. Fails on a Kafka transaction.
+    fn unwrap_send_or_poll(&mut self, placed: &mut Placed) -> Result<(), ReadError> {
+        let event = &mut placed.event;
+        match kafka_steps(event) {
+            [] => Ok(()),
+            [Value::List(step)] if event.f != Function::Txn => {
+                self.is_kafka = true;
+                unwrap_step(&step.clone(), event);
+                Ok(())
+            }
+            _ => Err(ReadError {
+                place: placed.place(|columns| columns.value),
+                problem: ReadProblem::CannotObey(TRANSACTIONS.into()),
+            }),
+        }
+    }
+}
+
+/// Turns the seek flag of an assign into its value. In our format, an assign without a value
+/// rewinds the consumer, and one with an empty list only forgets the consumer's positions.
+fn unwrap_assign(event: &mut Event) {
+    if remove_seek_flag(event, "seek-to-beginning") {
+        event.value = None;
+    } else if remove_seek_flag(event, "seek") {
+        event.value = Some(Value::list([]));
     }
 }
 

@@ -146,71 +146,86 @@ fn note_error(end: &Event, line: u32, ledger: &mut Ledger) {
 }
 
 impl Outcomes {
-    /// Decides whether the completion `end` is `ok`, `fail` or `info`, and sets its kind.
+    /// Decides whether a logged operation succeeded, failed or has an unknown outcome, and stores
+    /// that in `end.kind`.
     ///
-    /// `suggested` is the outcome that the record's status suggests, and is `None` if the event has
-    /// an explicit type such as `:ok`. `mark` is an outcome that another field suggests, as
-    /// `timeout=true` does.
+    /// `status` comes from a field such as `status=404`, and `flag` from one like `timeout=true`.
     pub(super) fn decide_outcome(
         &mut self,
         call: &Event,
         end: &mut Event,
         line: u32,
-        suggested: SuggestedOutcome,
-        mark: Option<(Arc<str>, Meaning)>,
+        status: SuggestedOutcome,
+        flag: Option<(Arc<str>, Meaning)>,
         ledger: &mut Ledger,
     ) {
-        let has_explicit_type = suggested.is_none();
-        let has_succeeded = has_succeeded(end, &suggested);
+        let has_status = status.is_some();
 
-        // A mark for "no such key" counts only on a successful read without a real answer.
-        let mark = mark
-            .filter(|(_, meaning)| match meaning {
-                Meaning::Absent => {
-                    has_succeeded && returns_value_or_null(&end.f) && !is_answered(end)
-                }
-                _ => true,
-            })
-            .or_else(|| self.indeterminate_mark(call, end, ledger));
-        let is_marked = mark.is_some();
-
-        // A mark, the answer of a lock or an error overrules what the status said.
-        let overruling = if let Some((mark, meaning)) = mark {
-            Some((meaning, Why::Word(mark)))
-        } else if has_succeeded {
-            match self.outcome_from_lock_answer(call, end, line, ledger) {
-                None if has_explicit_type => self.outcome_from_error_beside_ok(end, line, ledger),
-                outcome => outcome,
-            }
-        } else if has_explicit_type {
-            self.outcome_from_error(end, line, ledger)
-        } else {
-            None
-        };
-        let Some((meaning, why)) = overruling.or(suggested) else {
+        // Look at flags first, because a record may say both `status=ok` and `timeout=true`.
+        let outcome = self
+            .outcome_from_flag(call, end, &status, flag, ledger)
+            .or_else(|| self.outcome_from_response(call, end, line, status, ledger));
+        let Some((meaning, reason)) = outcome else {
+            // Nothing overrides the kind that the event already has.
             note_error(end, line, ledger);
             return;
         };
 
-        // Remember the word, so that its meaning can be doubted when the file has ended.
-        if !is_marked && let Why::Word(word) = &why {
-            ledger.note_familiar_word(word, meaning, line);
-            if meaning == Meaning::Absent && !is_surely_absent(word, &end.f) {
-                self.absent_words.note(word, line);
-            }
-        }
-
-        let incomplete = self.try_mark_ok(call, end, line, meaning, why, ledger);
-        if let Some((counted, why)) = incomplete {
-            self.mark_incomplete(end, line, counted, why, ledger);
-            if !has_explicit_type {
+        if let Err(no_success) = self.try_mark_ok(call, end, line, meaning, reason, ledger) {
+            self.mark_failed_or_unknown(end, line, no_success, ledger);
+            // Drop a value beside a bad status, since it is no real answer.
+            if has_status {
                 end.value = None;
             }
         }
     }
 
-    /// Marks a completion `ok` and returns `None` if its outcome amounts to an answer, as "no such
-    /// key" does for a read. Otherwise returns whether it counts as failed or unknown, and why.
+    /// The outcome that a flag such as `timeout=true` or `{"indeterminate":true}` implies.
+    #[inline]
+    fn outcome_from_flag(
+        &self,
+        call: &Event,
+        end: &Event,
+        status: &SuggestedOutcome,
+        flag: Option<(Arc<str>, Meaning)>,
+        ledger: &Ledger,
+    ) -> SuggestedOutcome {
+        // A flag for "no such key" counts only on a read that has found nothing.
+        let (word, meaning) = flag
+            .filter(|(_, meaning)| *meaning != Meaning::Absent || is_empty_read(end, status))
+            .or_else(|| self.indeterminate_mark(call, end, ledger))?;
+        Some((meaning, Why::Word(word)))
+    }
+
+    /// The outcome that a lock's answer implies, or else the status, or else the error.
+    #[inline]
+    fn outcome_from_response(
+        &mut self,
+        call: &Event,
+        end: &Event,
+        line: u32,
+        status: SuggestedOutcome,
+        ledger: &mut Ledger,
+    ) -> SuggestedOutcome {
+        let outcome = if has_succeeded(end, &status) {
+            self.outcome_from_lock_answer(call, end, line, ledger)
+                .or(status)
+                .or_else(|| self.outcome_from_error_beside_ok(end, line, ledger))
+        } else {
+            status.or_else(|| self.outcome_from_error(end, line, ledger))
+        };
+
+        // Remember the word, so that its meaning can be doubted when the file has ended.
+        if let Some((meaning, Why::Word(word))) = &outcome {
+            ledger.note_familiar_word(word, *meaning, line);
+            if *meaning == Meaning::Absent && !is_surely_absent(word, &end.f) {
+                self.absent_words.note(word, line);
+            }
+        }
+        outcome
+    }
+
+    /// Marks a completion `ok` if its outcome is a valid answer, as "no such key" is for a read.
     #[inline]
     fn try_mark_ok(
         &mut self,
@@ -220,92 +235,110 @@ impl Outcomes {
         meaning: Meaning,
         why: Why,
         ledger: &Ledger,
-    ) -> Option<(Counted, Why)> {
-        let lacks_answer = (is_read(&end.f) || end.f == Function::Dequeue) && end.value.is_none();
-
+    ) -> Result<(), NoSuccess> {
         match meaning {
-            Meaning::Completed if lacks_answer && end.result.is_none() => {
-                if !self.missing_answer_is_null(line, ledger) {
-                    return Some((Counted::Unknown, Why::NoAnswer));
-                }
-                succeed_with(call, end, Value::Null);
-            }
-            Meaning::Completed => end.kind = Kind::Ok,
-
-            // "No such key" is the answer null to a read.
-            Meaning::Absent if returns_value_or_null(&end.f) => {
-                succeed_with(call, end, Value::Null);
-            }
-            // The comparison found null. Whether that is a mismatch depends on what it expected.
-            Meaning::Absent if end.f == Function::Cas && !self.starts_filled => {
-                end.actual = Some(Value::Null);
-                if let Why::Word(word) = &why {
-                    self.cas_words.note(word, line);
-                }
-                return Some((Counted::Failed, Why::Stated));
-            }
-
-            Meaning::Refused if end.f == Function::Acquire => {
-                succeed_with(call, end, Value::Bool(false));
-            }
-            Meaning::Refused if end.f == Function::Cas => {
-                end.kind = Kind::Ok;
-                end.swapped = Some(false);
-            }
-            // In a transaction, a delete has no answer that could say this.
-            Meaning::Absent if removes(&end.f) && self.may_be_in_transaction => {
-                return Some((Counted::Unknown, why));
-            }
-            Meaning::Absent | Meaning::Refused if is_answered_with_false(&end.f, meaning) => {
-                end.kind = Kind::Ok;
-                end.value = None;
-                end.result = Some(Value::Bool(false));
-            }
-            // A later rule turns this refused write into a compare-and-set that did not match.
-            Meaning::Refused if self.is_conditional => {
-                end.result = Some(Value::Bool(false));
-                return Some((Counted::Failed, Why::Stated));
-            }
-
-            Meaning::Unknown => return Some((Counted::Unknown, why)),
-            Meaning::Failed | Meaning::Absent | Meaning::Refused => {
-                return Some((Counted::Failed, why));
-            }
+            Meaning::Completed => self.try_accept_success(call, end, line, ledger),
+            Meaning::Absent => self.try_accept_missing_key(call, end, line, why),
+            Meaning::Refused => self.try_accept_refusal(call, end, why),
+            Meaning::Unknown => Err(NoSuccess::Unknown(why)),
+            Meaning::Failed => Err(NoSuccess::Failed(why)),
         }
-
-        None
     }
 
-    /// Marks a completion `fail` or `info`. Unless the file's format stated that outcome, counts it
-    /// for the warnings.
-    fn mark_incomplete(
+    /// Marks a reported success `ok`, unless it needs an answer and that is unknown.
+    #[inline]
+    fn try_accept_success(
+        &mut self,
+        call: &Event,
+        end: &mut Event,
+        line: u32,
+        ledger: &Ledger,
+    ) -> Result<(), NoSuccess> {
+        let needs_answer = is_read(&end.f) || end.f == Function::Dequeue;
+        let has_answer = end.value.is_some() || end.result.is_some();
+        if has_answer || !needs_answer {
+            end.kind = Kind::Ok;
+        } else if self.missing_answer_is_null(line, ledger) {
+            succeed_with(call, end, Value::Null);
+        } else {
+            return Err(NoSuccess::Unknown(Why::NoAnswer));
+        }
+        Ok(())
+    }
+
+    /// Turns "no such key" into a success with the answer null or false, if the function has one.
+    fn try_accept_missing_key(
+        &mut self,
+        call: &Event,
+        end: &mut Event,
+        line: u32,
+        why: Why,
+    ) -> Result<(), NoSuccess> {
+        if returns_value_or_null(&end.f) {
+            succeed_with(call, end, Value::Null);
+            Ok(())
+        } else if end.f == Function::Cas && !self.starts_filled {
+            // The comparison found null. Whether that is a mismatch depends on what it expected.
+            end.actual = Some(Value::Null);
+            if let Why::Word(word) = &why {
+                self.cas_words.note(word, line);
+            }
+            Err(NoSuccess::Failed(Why::Stated))
+        } else if removes(&end.f) && self.may_be_in_transaction {
+            // In a transaction, a delete has no answer that could say this.
+            Err(NoSuccess::Unknown(why))
+        } else if is_answered_with_false(&end.f, Meaning::Absent) {
+            succeed_with_false_result(end);
+            Ok(())
+        } else {
+            Err(NoSuccess::Failed(why))
+        }
+    }
+
+    /// Turns a refusal such as "lock is held" into a success with the answer false, if the function
+    /// has that answer.
+    fn try_accept_refusal(&self, call: &Event, end: &mut Event, why: Why) -> Result<(), NoSuccess> {
+        if end.f == Function::Acquire {
+            succeed_with(call, end, Value::Bool(false));
+            Ok(())
+        } else if end.f == Function::Cas {
+            end.kind = Kind::Ok;
+            end.swapped = Some(false);
+            Ok(())
+        } else if is_answered_with_false(&end.f, Meaning::Refused) {
+            succeed_with_false_result(end);
+            Ok(())
+        } else if self.is_conditional {
+            // A later rule turns this refused write into a compare-and-set that did not match.
+            end.result = Some(Value::Bool(false));
+            Err(NoSuccess::Failed(Why::Stated))
+        } else {
+            Err(NoSuccess::Failed(why))
+        }
+    }
+
+    /// Marks a completion as `fail` (it had no effect) or `info` (its effect is unknown).
+    fn mark_failed_or_unknown(
         &mut self,
         end: &mut Event,
         line: u32,
-        counted: Counted,
-        why: Why,
+        outcome: NoSuccess,
         ledger: &mut Ledger,
     ) {
+        let (kind, category, why) = match outcome {
+            NoSuccess::Failed(why) => (Kind::Fail, Counted::Failed, why),
+            // A read without its answer says nothing, so treat it as if it had not happened.
+            NoSuccess::Unknown(why) if is_read(&end.f) => (Kind::Fail, Counted::Unanswered, why),
+            NoSuccess::Unknown(why) => (Kind::Info, Counted::Unknown, why),
+        };
         if let Why::Unfamiliar(word) = &why {
             self.note_unfamiliar_word(word, end, line, ledger);
         }
+        end.kind = kind;
 
-        // Without its answer a read says nothing.
-        let reads = is_read(&end.f);
-        end.kind = if reads || counted == Counted::Failed {
-            Kind::Fail
-        } else {
-            Kind::Info
-        };
-
+        // Count an outcome that was only inferred, so that the user can be warned of it.
         if why != Why::Stated {
-            let is_left_out = reads && counted != Counted::Failed;
-            let counted = if is_left_out {
-                Counted::Unanswered
-            } else {
-                counted
-            };
-            ledger.count(counted, why, line);
+            ledger.count(category, why, line);
             self.without_success.note(line);
         }
     }
@@ -511,43 +544,52 @@ impl Outcomes {
         unclear.map(|seen| seen.line).collect()
     }
 
-    /// Raises a doubt for each error word that may or may not mean "no such key". Each doubt names
-    /// the verdict at risk, the meaning that was used, and the alternative.
+    /// Reports the error messages that may or may not mean "no such key", since a wrong guess could
+    /// change the verdict.
     ///
-    /// `unwritten_key_lines` are the lines on which a read of a key that nothing had written got an
-    /// unclear error.
+    /// `unwritten_key_lines` are the lines on which a read of a never-written key got an error.
     pub(super) fn doubt_absence(
         &self,
         unwritten_key_lines: &[u32],
         shapes: &Shapes,
         ledger: &mut Ledger,
     ) {
-        // A violation may rest on a word that was wrongly read as "no such key".
-        for word in &self.absent_words.words {
-            ledger.doubt(word.absence_doubt(Concern::Violation, Meaning::Absent, Meaning::Failed));
+        self.doubt_errors_taken_for_absence(shapes, ledger);
+        self.doubt_dequeue_errors(shapes, ledger);
+        self.doubt_read_errors(unwritten_key_lines, ledger);
+    }
+
+    /// Doubts a violation, which may rest on an error that was wrongly read as "no such key".
+    fn doubt_errors_taken_for_absence(&self, shapes: &Shapes, ledger: &mut Ledger) {
+        let may_be_plain_failure = |error: &WordAt| {
+            error.absence_doubt(Concern::Violation, Meaning::Absent, Meaning::Failed)
+        };
+        for error in &self.absent_words.words {
+            ledger.doubt(may_be_plain_failure(error));
         }
 
         // If reads show a missing key as a value such as 0, a compare-and-set that reported "no
         // such key" may have found that value.
         if shapes.may_have_stand_in() {
-            for word in &self.cas_words.words {
-                ledger.doubt(word.absence_doubt(
-                    Concern::Violation,
-                    Meaning::Absent,
-                    Meaning::Failed,
-                ));
+            for error in &self.cas_words.words {
+                ledger.doubt(may_be_plain_failure(error));
             }
         }
+    }
 
-        // Go reports an empty queue with `ok` false. If the file has null answers, those mean
-        // "empty" instead.
-        if !shapes.reads_null() {
-            for word in &self.dequeue_errors.words {
-                ledger.doubt(word.absence_doubt(Concern::Pass, Meaning::Unknown, Meaning::Absent));
-            }
+    /// Doubts a pass if the error of a dequeue may mean "empty", as `ok` false does in Go.
+    fn doubt_dequeue_errors(&self, shapes: &Shapes, ledger: &mut Ledger) {
+        // If the file has null answers, those mean "empty" instead.
+        if shapes.reads_null() {
+            return;
         }
+        for error in &self.dequeue_errors.words {
+            ledger.doubt(error.absence_doubt(Concern::Pass, Meaning::Unknown, Meaning::Absent));
+        }
+    }
 
-        // A pass may rest on leaving out a read whose error does mean "no such key".
+    /// Doubts a pass, which may rest on leaving out a read whose error does mean "no such key".
+    fn doubt_read_errors(&self, unwritten_key_lines: &[u32], ledger: &mut Ledger) {
         for error in &self.read_errors.words {
             let may_be_absent =
                 denies_data(&error.word) || unwritten_key_lines.contains(&error.line);
@@ -584,6 +626,26 @@ impl Outcomes {
             ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
         }
     }
+}
+
+/// The outcome of an operation that is not `ok`, with the reason.
+enum NoSuccess {
+    /// The operation had no effect.
+    Failed(Why),
+    /// The operation may or may not have had an effect.
+    Unknown(Why),
+}
+
+/// Whether a completion is that of a successful read without a real answer.
+fn is_empty_read(end: &Event, status: &SuggestedOutcome) -> bool {
+    has_succeeded(end, status) && returns_value_or_null(&end.f) && !is_answered(end)
+}
+
+/// Makes a completion a success with the result `false`.
+fn succeed_with_false_result(end: &mut Event) {
+    end.kind = Kind::Ok;
+    end.value = None;
+    end.result = Some(Value::Bool(false));
 }
 
 impl WordAt {

@@ -300,101 +300,118 @@ impl<'a> Raw<'a> {
         self.store(number, pair, suggested)
     }
 
-    /// Renames an event's function to the one that the models know. Returns false if the user's
-    /// options skip the event.
+    /// Gives an event's function its standard name. Returns false if the user's options skip it.
     fn rename_or_skip(&mut self, event: &mut Event, line: u32) -> bool {
-        if self.has_user_instructions {
-            let excluded = self
-                .conventions
-                .not_clients
-                .iter()
-                .find(|name| name.parse().map(Process::Client).as_ref() == Ok(&event.process));
-            if let Some(name) = excluded {
-                let why = Why::NoClient(Arc::clone(name));
-                self.ledger.count(Counted::LeftOut, why, line);
-                return false;
-            }
-
-            match self.ledger.user_reading.function(event.f.name()) {
-                // The user has mapped this function to `skip`.
-                Some(None) => {
-                    let why = Why::Skipped(event.f.name().into());
-                    self.ledger.count(Counted::LeftOut, why, line);
-                    return false;
-                }
-                // Readers of records rename earlier, since the function selects the fields.
-                Some(Some(f))
-                    if matches!(self.shape, RecordShape::Unambiguous | RecordShape::Jepsen) =>
-                {
-                    event.f = f.clone();
-                }
-                _ => {}
-            }
+        if self.has_user_instructions
+            && let Err(reason_to_skip) = self.apply_user_instructions(event)
+        {
+            self.ledger.count(Counted::LeftOut, reason_to_skip, line);
+            return false;
         }
 
         // Synonyms are guessed only for the bundled models. A user's model keeps its own words.
-        if let Function::Other(word) = &event.f
-            && self.shape == RecordShape::Jepsen
-            && self.model() != Some(Model::Own)
-            && !is_read(&event.f)
-            && !matches!(&**word, "put" | "set")
-            && let Some(known) = known(word).or_else(|| store_command_function(word))
-        {
-            event.f = known;
+        if self.shape == RecordShape::Jepsen && self.model() != Some(Model::Own) {
+            resolve_synonym(&mut event.f);
         }
         true
+    }
+
+    /// Renames an event's function as the user asked, or returns why the event is to be skipped.
+    fn apply_user_instructions(&self, event: &mut Event) -> Result<(), Why> {
+        for name in &self.conventions.not_clients {
+            if name.parse().map(Process::Client).as_ref() == Ok(&event.process) {
+                return Err(Why::NoClient(Arc::clone(name)));
+            }
+        }
+
+        let Some(mapping) = self.ledger.user_reading.function(event.f.name()) else {
+            return Ok(());
+        };
+        let Some(renamed) = mapping else {
+            return Err(Why::Skipped(event.f.name().into()));
+        };
+        // The readers of other shapes rename earlier, since the function selects the fields.
+        if matches!(self.shape, RecordShape::Unambiguous | RecordShape::Jepsen) {
+            event.f = renamed.clone();
+        }
+        Ok(())
     }
 
     pub(crate) fn model(&self) -> Option<Model> {
         self.conventions.model.or(self.header.model)
     }
 
-    /// Takes the event out of `slot`. A call becomes the open call of its process. A completion is
-    /// paired with that open call, and the two are stored as one operation.
+    /// Takes the event out of `slot`, and pairs each call with the next completion of its process.
     fn pair_event(
         &mut self,
         slot: &mut Option<Placed>,
         suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
-
         let process_code = self.packed.code(&placed.event.process);
         self.track_indices_and_times(placed, process_code);
 
-        if self.open_calls.len() <= process_code as usize {
-            self.open_calls
-                .resize_with(process_code as usize + 1, || None);
+        if placed.event.kind == Kind::Invoke {
+            self.abandon_open_call(process_code, &placed.event)?;
+            self.begin_operation(process_code, slot);
+            Ok(())
+        } else {
+            self.complete_operation(process_code, slot, suggested)
         }
-        let open_call = self.open_calls[process_code as usize].take();
+    }
 
-        // A completion closes the open call. Without one, it is stored as a pair of its own.
-        if placed.event.kind != Kind::Invoke {
-            let (number, mut pair) =
-                open_call.unwrap_or_else(|| (self.packed.reserve(process_code), self.empty_pair()));
-            pair.end = slot.take();
-            self.packed.steps.push(PairEnd::completion(number));
-            let stored = self.store(number, &mut pair, suggested);
-            // The emptied pair is kept for its memory.
-            pair.call = None;
-            pair.end = None;
-            self.spare_pairs.push(pair);
-            return stored;
+    /// The entry for the call of a process that awaits its completion.
+    #[inline]
+    fn open_call_mut(&mut self, process_code: u32) -> &mut Option<(u32, Box<Pair>)> {
+        let index = process_code as usize;
+        if self.open_calls.len() <= index {
+            self.open_calls.resize_with(index + 1, || None);
         }
+        &mut self.open_calls[index]
+    }
 
-        // Store a call that is still open without a completion. Building the history reports the
-        // error later.
-        if let Some((number, mut pair)) = open_call {
-            self.needs_ids |= !is_unnamed(&placed.event.process)
-                && is_client(&placed.event, self.model(), &self.conventions.not_clients);
-            self.store(number, &mut pair, None)?;
-        }
+    /// Stores a call that is still open when its process calls again, without a completion.
+    /// Building the history reports the error later.
+    #[inline]
+    fn abandon_open_call(&mut self, process_code: u32, next_call: &Event) -> Result<(), ReadError> {
+        let Some((number, mut pair)) = self.open_call_mut(process_code).take() else {
+            return Ok(());
+        };
+        self.needs_ids |= !is_unnamed(&next_call.process)
+            && is_client(next_call, self.model(), &self.conventions.not_clients);
+        self.store(number, &mut pair, None)
+    }
 
+    /// Takes `call`, and keeps it as the open call of its process.
+    #[inline]
+    fn begin_operation(&mut self, process_code: u32, call: &mut Option<Placed>) {
         let number = self.packed.reserve(process_code);
         self.packed.steps.push(PairEnd::call(number));
         let mut pair = self.empty_pair();
-        pair.call = slot.take();
-        self.open_calls[process_code as usize] = Some((number, pair));
-        Ok(())
+        pair.call = call.take();
+        *self.open_call_mut(process_code) = Some((number, pair));
+    }
+
+    /// Takes `completion`, and stores it with the open call of its process, or else on its own.
+    #[inline]
+    fn complete_operation(
+        &mut self,
+        process_code: u32,
+        completion: &mut Option<Placed>,
+        suggested: SuggestedOutcome,
+    ) -> Result<(), ReadError> {
+        let open_call = self.open_call_mut(process_code).take();
+        let (number, mut pair) =
+            open_call.unwrap_or_else(|| (self.packed.reserve(process_code), self.empty_pair()));
+        pair.end = completion.take();
+        self.packed.steps.push(PairEnd::completion(number));
+        let stored = self.store(number, &mut pair, suggested);
+
+        // Keep the emptied pair, to save the next call an allocation.
+        pair.call = None;
+        pair.end = None;
+        self.spare_pairs.push(pair);
+        stored
     }
 
     /// Notes whether indices keep rising, and where indices or times start again, which suggests
@@ -494,35 +511,17 @@ impl<'a> Raw<'a> {
             && is_client(event, self.model(), &self.conventions.not_clients)
     }
 
-    /// Sets aside the answer of a write or a removal, and returns its condition if it has one.
+    /// Sets aside the answer of a write or a removal. If the update is conditional, returns the
+    /// value that it expects to find.
     fn prepare_update(
         &mut self,
         pair: &mut Pair,
         suggested: &mut SuggestedOutcome,
     ) -> Option<Value> {
-        let is_whole_operation = self.shape == RecordShape::Operations;
-        let model = self.model();
-        if let (Some(Model::Watch), Some(end)) = (model, &mut pair.end)
-            && is_whole_operation
-        {
-            end.event.result = end
-                .event
-                .value
-                .take_if(|value| matches!(value, Value::Int(_)));
-        }
-        // A user's own model and the watch model judge the answers of writes.
-        if is_whole_operation || !matches!(model, Some(Model::Own | Model::Watch)) {
-            let is_judged =
-                model == Some(Model::Own) && pair.events().any(|placed| removes(&placed.event.f));
-            if !is_judged {
-                self.updates
-                    .set_answer_aside(pair, is_whole_operation, suggested, || {
-                        self.extras.answer_field()
-                    });
-            }
-        }
+        self.move_update_answer(pair, suggested);
         let expected = self.extras.condition(pair, &mut self.ledger)?;
-        // Beside a condition, `applied=false` is its answer.
+
+        // For a conditional update, `applied=false` is a regular answer and no unknown error.
         if let Some((Meaning::Unknown, Why::Unfamiliar(word))) = suggested
             && word.ends_with("=false")
         {
@@ -531,41 +530,78 @@ impl<'a> Raw<'a> {
         Some(expected)
     }
 
+    /// Sets aside the answer of a write or a removal, unless the model judges it.
+    fn move_update_answer(&mut self, pair: &mut Pair, suggested: &SuggestedOutcome) {
+        let is_whole_operation = self.shape == RecordShape::Operations;
+        if is_whole_operation
+            && self.model() == Some(Model::Watch)
+            && let Some(Placed { event, .. }) = &mut pair.end
+        {
+            event.result = event.value.take_if(|value| matches!(value, Value::Int(_)));
+        }
+
+        let model_judges_answer = match self.model() {
+            Some(Model::Own | Model::Watch) if !is_whole_operation => true,
+            Some(Model::Own) => pair.events().any(|placed| removes(&placed.event.f)),
+            _ => false,
+        };
+        if !model_judges_answer {
+            let answer_field = || self.extras.answer_field();
+            self.updates
+                .set_answer_aside(pair, is_whole_operation, suggested, answer_field);
+        }
+    }
+
     /// Decides whether an operation ended `ok`, `fail` or `info`, and adds its extra fields to
     /// their statistics.
-    fn decide_outcome(&mut self, number: u32, pair: &mut Pair, mut suggested: SuggestedOutcome) {
-        let is_foreign = self.shape != RecordShape::Unambiguous;
-        if is_foreign {
-            self.actuals
-                .read(pair, &suggested, self.options.failed_cas, &self.ledger);
-        }
-
-        // In a foreign file, the kind of function decides where the answer belongs.
-        let mut is_update_of_value = false;
-        let mut expected = None;
-        if is_foreign && let Some(first) = pair.call.as_ref().or(pair.end.as_ref()) {
-            let f = &first.event.f;
-            if writes(f) || removes(f) {
-                is_update_of_value = true;
-                expected = self.prepare_update(pair, &mut suggested);
-            } else if *f == Function::Cas {
-                is_update_of_value = true;
-                self.move_answer(number, pair);
-                suggested = self.read_cas_answer(pair, suggested);
-            } else {
-                self.move_answer(number, pair);
-            }
-        }
-
-        self.outcomes.is_conditional = expected.is_some();
-        self.set_completion_kind(pair, suggested);
-
-        if is_update_of_value {
-            let answer_field = self.extras.answer.as_deref().unwrap_or("result");
-            self.updates.observe(pair, expected.as_ref(), answer_field);
+    fn decide_outcome(&mut self, number: u32, pair: &mut Pair, suggested: SuggestedOutcome) {
+        self.outcomes.is_conditional = false;
+        if self.shape == RecordShape::Unambiguous {
+            self.set_completion_kind(pair, suggested);
+        } else {
+            self.infer_outcome(number, pair, suggested);
         }
         self.observe_extra_fields(number, pair);
         self.prune_extra_fields(pair);
+    }
+
+    /// Decides an outcome in a foreign file, where each kind of function answers in its own way.
+    #[inline]
+    fn infer_outcome(&mut self, number: u32, pair: &mut Pair, mut suggested: SuggestedOutcome) {
+        self.actuals
+            .read(pair, &suggested, self.options.failed_cas, &self.ledger);
+
+        let first_event = pair.call.as_ref().or(pair.end.as_ref());
+        match first_event.map(|placed| &placed.event.f) {
+            Some(f) if writes(f) || removes(f) => {
+                let expected = self.prepare_update(pair, &mut suggested);
+                self.finish_update(pair, suggested, expected.as_ref());
+            }
+            Some(Function::Cas) => {
+                self.move_answer(number, pair);
+                suggested = self.read_cas_answer(pair, suggested);
+                self.finish_update(pair, suggested, None);
+            }
+            Some(_) => {
+                self.move_answer(number, pair);
+                self.set_completion_kind(pair, suggested);
+            }
+            None => self.set_completion_kind(pair, suggested),
+        }
+    }
+
+    /// Sets an update's outcome, and adds it to the statistics. `expected` is a write's condition.
+    #[inline]
+    fn finish_update(
+        &mut self,
+        pair: &mut Pair,
+        suggested: SuggestedOutcome,
+        expected: Option<&Value>,
+    ) {
+        self.outcomes.is_conditional = expected.is_some();
+        self.set_completion_kind(pair, suggested);
+        let answer_field = self.extras.answer.as_deref().unwrap_or("result");
+        self.updates.observe(pair, expected, answer_field);
     }
 
     /// Moves the answer of a call other than a write or a removal to where the model expects it.
@@ -673,6 +709,18 @@ impl<'a> Raw<'a> {
             Some(taken) if taken + more <= limit.max(1 << 22) => Ok(()),
             _ => Err(ReadError::of_file(ReadProblem::OutOfMemory)),
         }
+    }
+}
+
+/// Replaces a synonym by the standard function. Reads, `put` and `set` keep their names.
+#[inline]
+fn resolve_synonym(f: &mut Function) {
+    if let Function::Other(word) = &*f
+        && !is_read(f)
+        && !matches!(&**word, "put" | "set")
+        && let Some(standard) = known(word).or_else(|| store_command_function(word))
+    {
+        *f = standard;
     }
 }
 

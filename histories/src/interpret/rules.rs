@@ -21,7 +21,7 @@ use testimony_core::{Contents, Event, Function, Kind, Model, Process, ReadError,
 
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
-use crate::interpret::packed::{Packed, Pair};
+use crate::interpret::packed::{Packed, Pair, Placed};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::options::{FailedCas, Keyed};
 use answers::AnswerFacts;
@@ -67,7 +67,7 @@ impl Rules {
         Ok(self.key_split.is_keyed)
     }
 
-    /// Infers whether values have the form `[version value]`, and how answers are wrapped.
+    /// Detects how the file wraps its values: as `[version value]`, or in a form such as `Some(5)`.
     pub(super) fn infer_values(
         &mut self,
         shapes: &[Shapes; 2],
@@ -75,68 +75,80 @@ impl Rules {
         packed: &Packed,
         ledger: &mut Ledger,
     ) -> Result<(), ReadError> {
-        let mut has_versions = false;
-        for pair in self.pairs(packed) {
-            let (_, pair) = pair?;
-            let Some((call, _)) = pair.of_client() else {
-                continue;
-            };
-            has_versions =
-                versions::has_no_version(call) && (has_versions || versions::shows_versions(call));
-            if !versions::has_no_version(call) {
-                break;
-            }
+        self.has_versions = self.are_values_versioned(packed)?;
+        if self.has_versions {
+            return Ok(());
         }
-        self.has_versions = has_versions;
-        if !has_versions {
-            // The reads of a watched store answer with lists, which wrap nothing.
-            let holds_single_value = model
-                .is_some_and(|model| model.contents() == Contents::Value && model != Model::Watch);
-            let shapes = &shapes[usize::from(self.key_split.is_keyed)];
-            shapes.infer_wrapper(holds_single_value, ledger);
-            if holds_single_value {
-                shapes.doubt_stand_ins_for_null(ledger);
-            }
+
+        let [whole, without_key] = shapes;
+        let value_shapes = if self.key_split.is_keyed {
+            without_key
+        } else {
+            whole
+        };
+
+        // The reads of a watched store answer with lists, which wrap nothing.
+        let holds_single_value =
+            model.is_some_and(|model| model.contents() == Contents::Value && model != Model::Watch);
+        value_shapes.infer_wrapper(holds_single_value, ledger);
+        if holds_single_value {
+            value_shapes.doubt_stand_ins_for_null(ledger);
         }
         Ok(())
     }
 
-    /// Adopts the reading's `Unwrap` and `Absent` entries. An entry of the user that matches no
-    /// answer is noted as idle. A word for "absent" may go unused, unless the answers have another
-    /// such word, which would then count as a value.
+    /// Whether the file's values have the form `[version value]`.
+    fn are_values_versioned(&self, packed: &Packed) -> Result<bool, ReadError> {
+        let mut has_evidence = false;
+        for numbered_pair in self.pairs(packed) {
+            let (_, pair) = numbered_pair?;
+            let Some((call, _)) = pair.of_client() else {
+                continue;
+            };
+            // A call cannot know its version yet, so each must have the form `[nil value]`.
+            let has_nil_version = versions::has_no_version(call);
+            if !has_nil_version {
+                return Ok(false);
+            }
+            has_evidence = has_evidence || versions::shows_versions(call);
+        }
+        Ok(has_evidence)
+    }
+
+    /// Adopts the settings for decoding answers: how to unwrap one such as `Some(5)`, and which
+    /// word stands for an absent key. Reports those of the user's that match nothing.
     pub(super) fn adopt_answer_wrappers(
         &mut self,
         shapes: &Shapes,
         packed: &Packed,
         ledger: &mut Ledger,
     ) {
-        // A word for "absent" is compared with unwrapped answers, so those entries come last.
-        let mut entries = ledger.account.reading.entries().to_vec();
-        entries.sort_by_key(|entry| matches!(entry, Entry::Absent(_)));
+        // A word for "absent" is compared with unwrapped answers, so those settings come last.
+        let mut settings = ledger.account.reading.entries().to_vec();
+        settings.sort_by_key(|setting| matches!(setting, Entry::Absent(_)));
 
-        for entry in entries {
-            let must_fit = match entry {
-                Entry::Unwrap(_) => true,
-                Entry::Absent(_) => shapes.has_unwritten_stand_in(),
-                _ => false,
-            };
-            if must_fit && ledger.user_reading.settles(&entry) {
-                let fits = self
-                    .pairs(packed)
-                    .flatten()
-                    .filter_map(|(_, pair)| pair.end?.event.value)
-                    .any(|answer| applies_to(&entry, &answer));
-                if !fits {
-                    ledger.account.idle.push(entry.clone());
-                }
+        for setting in settings {
+            if should_match_an_answer(&setting, shapes)
+                && ledger.user_reading.settles(&setting)
+                && !self.matches_any_answer(&setting, packed)
+            {
+                ledger.account.idle.push(setting.clone());
             }
 
-            match entry {
-                Entry::Unwrap(member) => self.wrapper_path = Some(member),
-                Entry::Absent(value) => self.absent_word = Some(value),
+            match setting {
+                Entry::Unwrap(path) => self.wrapper_path = Some(path),
+                Entry::Absent(word) => self.absent_word = Some(word),
                 _ => {}
             }
         }
+    }
+
+    /// Whether an `Unwrap` or an `Absent` entry matches any answer in the file.
+    fn matches_any_answer(&self, entry: &Entry, packed: &Packed) -> bool {
+        self.pairs(packed)
+            .flatten()
+            .filter_map(|(_, pair)| pair.end?.event.value)
+            .any(|answer| applies_to(entry, &answer))
     }
 
     /// Unwraps an update's textual answer, such as `Some(5)`, with the pattern that is used for
@@ -148,10 +160,10 @@ impl Rules {
         }
     }
 
-    /// Infers three rules from the whole file: which processes are one thread, which arguments the
-    /// calls without one had, and how answers are spelled. `functions` are those that are called,
-    /// each with whether a call lacks an argument. Returns the numbers of the operations whose
-    /// argument was never recorded.
+    /// Infers what the file leaves implicit: its threads, missing arguments, and the meaning of its
+    /// answers. Returns the numbers of the operations whose argument was never recorded.
+    ///
+    /// `functions` lists each called function, and whether any call of it lacks an argument.
     pub(super) fn infer_operations(
         &mut self,
         model: Option<Model>,
@@ -161,12 +173,9 @@ impl Rules {
         self.model = model;
 
         // A Jepsen thread keeps its locks when it goes on as a new process after a crash.
-        if model.map(Model::contents) == Some(Contents::Holder) {
-            let events = packed.kinds().filter_map(|(code, kind)| {
-                let process = self.numbers.get(&packed.processes[code as usize])?;
-                Some((process, kind))
-            });
-            self.threads = threads::count(events);
+        let has_locks = model.map(Model::contents) == Some(Contents::Holder);
+        if has_locks {
+            self.threads = self.count_threads(packed);
         }
 
         // Without a model, assume a set: it has the most functions that accept any argument.
@@ -180,16 +189,34 @@ impl Rules {
             Vec::new()
         };
 
+        self.answers = Some(self.infer_answer_facts(functions, packed)?);
+        Ok(unrecorded_arguments)
+    }
+
+    /// The number of Jepsen threads behind the file's processes, if that can be inferred.
+    fn count_threads(&self, packed: &Packed) -> Option<u64> {
+        let events = packed.kinds().filter_map(|(code, kind)| {
+            let process = self.numbers.get(&packed.processes[code as usize])?;
+            Some((process, kind))
+        });
+        threads::count(events)
+    }
+
+    /// Scans the file for what its answers mean, if any of the `functions` has ambiguous ones.
+    fn infer_answer_facts(
+        &self,
+        functions: &[(&Function, bool)],
+        packed: &Packed,
+    ) -> Result<AnswerFacts, ReadError> {
         let mut facts = AnswerFacts::default();
         if functions
             .iter()
-            .any(|(f, _)| AnswerFacts::depends_on(f, model))
+            .any(|(f, _)| AnswerFacts::depends_on(f, self.model))
         {
-            self.for_each_pair(packed, &mut |_, pair| facts.observe(pair, model))?;
+            self.for_each_pair(packed, &mut |_, pair| facts.observe(pair, self.model))?;
             facts.reject_ambiguous_lock_answers()?;
         }
-        self.answers = Some(facts);
-        Ok(unrecorded_arguments)
+        Ok(facts)
     }
 
     /// Infers the arguments that calls lack, from their completions or else by a guess. Returns the
@@ -314,7 +341,7 @@ impl Rules {
         Ok(may_be_mismatch)
     }
 
-    /// Rewrites one operation of a foreign file as our format has it, by the rules inferred so far.
+    /// Converts one operation of an imported file to our format, by the rules inferred so far.
     /// Returns whether it is a compare-and-set that stays a plain failure, although its error looks
     /// like a mismatch.
     #[inline]
@@ -327,14 +354,36 @@ impl Rules {
         };
         let mut end = pair.end.as_mut().map(|end| &mut end.event);
 
-        // The key is split off first, so that the later rules see the bare value.
-        self.key_split.apply(placed, end.as_deref_mut())?;
+        // Split off the key first, so that the later rules see the bare value.
+        self.extract_key(placed, end.as_deref_mut())?;
         let call = &mut placed.event;
-        if !self.key.is_empty() {
-            keys::compose(&self.key, call, end.as_deref_mut());
-        }
+        self.normalize_argument(number, call, end.as_deref_mut());
+        self.rewrite_conditional_update(call, end.as_deref_mut());
+        self.replace_absent_word_in_cas(call, end.as_deref_mut());
 
-        // The values of such a file have the form `[version value]`.
+        let Some(end) = end else { return Ok(false) };
+        self.normalize_answer(call, end);
+        let may_be_mismatch = match self.failed_cas {
+            Some(policy) if end.f == Function::Cas => comparisons::read(call, end, policy),
+            _ => false,
+        };
+        Ok(may_be_mismatch)
+    }
+
+    /// Sets an operation's key, from a value of the form `[key value]` or from extra fields.
+    #[inline]
+    fn extract_key(&self, call: &mut Placed, mut end: Option<&mut Event>) -> Result<(), ReadError> {
+        self.key_split.apply(call, end.as_deref_mut())?;
+        if !self.key.is_empty() {
+            keys::compose(&self.key, &mut call.event, end);
+        }
+        Ok(())
+    }
+
+    /// Drops the version from `[version value]`, turns a counter's update into an addition, and
+    /// fills in a missing argument.
+    #[inline]
+    fn normalize_argument(&self, number: u32, call: &mut Event, mut end: Option<&mut Event>) {
         if self.has_versions {
             versions::drop(call);
             if let Some(end) = end.as_deref_mut() {
@@ -347,18 +396,21 @@ impl Rules {
         if let Some(missing_arguments) = &self.missing_arguments {
             missing_arguments.complete(number, call, end.as_deref());
         }
+    }
 
-        // A write with a condition in an extra field becomes a compare-and-set.
-        if let Some(clauses) = &self.clauses {
-            if self.wrapper_path.is_some() {
-                self.unwrap_update_answer(&clauses.answer_field, call, end.as_deref_mut());
-            }
-            clauses.apply(call, end.as_deref_mut());
+    /// Turns a write with a condition in an extra field into a compare-and-set.
+    #[inline]
+    fn rewrite_conditional_update(&self, call: &mut Event, mut end: Option<&mut Event>) {
+        let Some(clauses) = &self.clauses else { return };
+        if self.wrapper_path.is_some() {
+            self.unwrap_update_answer(&clauses.answer_field, call, end.as_deref_mut());
         }
+        clauses.apply(call, end);
+    }
 
-        self.replace_absent_word_in_cas(call, end.as_deref_mut());
-
-        let Some(end) = end else { return Ok(false) };
+    /// Unwraps a completion's answer, and moves it into the field that our format has for it.
+    #[inline]
+    fn normalize_answer(&self, call: &Event, end: &mut Event) {
         if self.wrapper_path.is_some() || self.absent_word.is_some() {
             wrappers::open(end, self.wrapper_path.as_deref(), self.absent_word.as_ref());
         }
@@ -367,13 +419,6 @@ impl Rules {
         {
             answers::normalize(end, call, self.model, facts);
         }
-
-        if end.f == Function::Cas
-            && let Some(failed_cas) = self.failed_cas
-        {
-            return Ok(comparisons::read(call, end, failed_cas));
-        }
-        Ok(false)
     }
 
     /// Replaces the name of a client by its number, and a Jepsen process by its thread.
@@ -415,6 +460,17 @@ impl Rules {
                 end.value.take_if(|value| matches!(value, Value::List(_)));
             }
         }
+    }
+}
+
+/// Whether an entry is probably a mistake if it matches no answer.
+fn should_match_an_answer(entry: &Entry, shapes: &Shapes) -> bool {
+    match entry {
+        Entry::Unwrap(_) => true,
+        // A word for "absent" may go unused, unless the answers have another such word, which
+        // would then count as a value.
+        Entry::Absent(_) => shapes.has_unwritten_stand_in(),
+        _ => false,
     }
 }
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_core::{Function, Kind, Process, Value};
+use testimony_core::{Event, Function, Kind, Process, Value};
 
 use crate::account::unread::{may_name_object, names_no_object};
-use crate::interpret::packed::Pair;
+use crate::interpret::packed::{Pair, Placed};
 
 /// The limit on distinct lock names that are remembered.
 const NAMES_MAX: usize = 1_000;
@@ -28,8 +28,9 @@ pub(in crate::interpret) struct LockNames {
 }
 
 impl LockNames {
-    /// Notes whether the value of an `acquire` or a `release` may name a lock, or only its holder.
+    /// Collects evidence on whether the values of lock calls name locks, as in `acquire "orders"`.
     pub(super) fn observe(&mut self, pair: &Pair) {
+        // One call without a name has settled the question.
         if self.has_call_without_name {
             return;
         }
@@ -37,38 +38,41 @@ impl LockNames {
             return;
         };
 
-        // If one record holds both call and completion, an `acquire`'s value was put on the
-        // completion.
-        let end_in_same_record = pair.end.as_ref().filter(|end| end.line == call.line);
-        let name = call
-            .event
-            .value
-            .as_ref()
-            .or_else(|| end_in_same_record?.event.value.as_ref());
-        // The record of a call that did not complete has lost its value.
-        if name.is_none() && end_in_same_record.is_some_and(|end| end.event.kind != Kind::Ok) {
-            return;
+        // If one record holds both call and completion, the value was moved to the completion.
+        let mut value = call.event.value.as_ref();
+        if value.is_none()
+            && let Some(end) = &pair.end
+            && end.line == call.line
+        {
+            value = end.event.value.as_ref();
+            // An unsuccessful completion has lost its value, and so proves nothing.
+            if value.is_none() && end.event.kind != Kind::Ok {
+                return;
+            }
         }
 
-        // The value can name a lock only if the call has no key, and it is a text or an integer.
-        if call.event.key.is_some() {
-            self.has_call_without_name = true;
-            return;
+        match self.possible_lock_name(&call.event, value) {
+            Some(name) => self.count_name(name, call),
+            None => self.has_call_without_name = true,
         }
-        let Some(name @ (Value::Str(_) | Value::Int(_))) =
-            name.and_then(|value| self.possible_name_in(value))
-        else {
-            self.has_call_without_name = true;
-            return;
-        };
+    }
 
-        let is_holder = match (&call.event.process, name) {
-            (Process::Client(client), _) if name.to_u64() == Some(*client) => true,
-            (Process::Named(client), Value::Str(name)) if client == name => true,
-            _ => names_no_object(name),
-        };
-        self.has_non_holder_names |= !is_holder;
+    /// The text or integer in `value` that may name a lock. A call with a key has no such name.
+    fn possible_lock_name<'a>(
+        &mut self,
+        call: &Event,
+        value: Option<&'a Value>,
+    ) -> Option<&'a Value> {
+        if call.key.is_some() {
+            return None;
+        }
+        self.possible_name_in(value?)
+            .filter(|name| matches!(name, Value::Str(_) | Value::Int(_)))
+    }
 
+    /// Adds a possible lock name to the statistics.
+    fn count_name(&mut self, name: &Value, call: &Placed) {
+        self.has_non_holder_names |= !names_holder(name, &call.event.process);
         self.line.get_or_insert(call.line);
         if self.names.len() < NAMES_MAX {
             self.acquire_count += usize::from(call.event.f == Function::Acquire);
@@ -99,4 +103,13 @@ impl LockNames {
             && !are_tokens;
         if are_names { self.line } else { None }
     }
+}
+
+/// Whether `name` seems to identify the client that holds a lock, rather than the lock.
+fn names_holder(name: &Value, caller: &Process) -> bool {
+    let names_caller = match caller {
+        Process::Client(number) => name.to_u64() == Some(*number),
+        Process::Named(client) => matches!(name, Value::Str(text) if text == client),
+    };
+    names_caller || names_no_object(name)
 }

@@ -25,9 +25,10 @@ pub(crate) struct NullActuals {
 }
 
 impl NullActuals {
-    /// Decides what a null in the field `actual` means. That field holds the value that a failed
-    /// compare-and-set found. The null is kept if it says that the key was absent, and dropped if
-    /// it is only the default of an unused field.
+    /// Resolves an ambiguous `actual: null` in a logged operation.
+    ///
+    /// `actual` is the value that a failed compare-and-set found. The null is kept if it means "the
+    /// key was absent", and dropped if it is just the logger's default for an unused field.
     pub(crate) fn read(
         &mut self,
         pair: &mut Pair,
@@ -35,39 +36,55 @@ impl NullActuals {
         failed_cas: FailedCas,
         ledger: &Ledger,
     ) {
+        // A call has not found anything yet, so its null must be a default.
         if let Some(call) = &mut pair.call {
             self.has_null_as_default |= remove_null_actual(&mut call.event);
         }
-        let Some(placed) = &mut pair.end else { return };
-        let end = &mut placed.event;
-        let had_null = remove_null_actual(end);
+
+        let Some(end) = &mut pair.end else { return };
+        let had_null = remove_null_actual(&mut end.event);
         if !had_null {
             return;
         }
 
+        // Remember the line of the first guess of each kind, to point the user to it later.
+        match self.meaning_of_null(&end.event, suggested, failed_cas, ledger) {
+            NullActual::CertainDefault => self.has_null_as_default = true,
+            NullActual::LikelyDefault => {
+                self.first_dropped.get_or_insert(end.line);
+            }
+            NullActual::LikelyAbsentKey => {
+                end.event.actual = Some(Value::Null);
+                self.first_kept.get_or_insert(end.line);
+            }
+        }
+    }
+
+    /// Guesses what `actual: null` means on the completion `end`.
+    fn meaning_of_null(
+        &self,
+        end: &Event,
+        suggested: &SuggestedOutcome,
+        failed_cas: FailedCas,
+        ledger: &Ledger,
+    ) -> NullActual {
         // A table has an empty cell on every failure, so only a mismatch may mean something by it.
-        let has_failed = match suggested {
-            Some((meaning, _)) => *meaning != Meaning::Completed,
-            None => end.kind == Kind::Fail,
-        };
+        let is_explicit = !self.are_empty_cells;
         let is_mismatch = is_mismatch(end, suggested, failed_cas, ledger);
-        let may_report_found_value = is_mismatch || (has_failed && !self.are_empty_cells);
-        if end.f != Function::Cas || !may_report_found_value {
-            self.has_null_as_default = true;
-            return;
+        let may_be_found_value = is_mismatch || (is_explicit && has_failed(end, suggested));
+        if end.f != Function::Cas || !may_be_found_value {
+            return NullActual::CertainDefault;
         }
 
-        // The user's choice comes first. Without one, the null has to be written out, and the
-        // comparison has to be what failed.
+        // Unless the user has decided, trust only an explicit null after a failed comparison.
         let means_absent = match ledger.user_reading.missing_answer_is_null() {
-            Some(is_null) => is_null,
-            None => !self.are_empty_cells && (is_mismatch || has_no_other_cause(end, suggested)),
+            Some(user_choice) => user_choice,
+            None => is_explicit && (is_mismatch || has_no_other_cause(end, suggested)),
         };
         if means_absent {
-            end.actual = Some(Value::Null);
-            self.first_kept.get_or_insert(placed.line);
+            NullActual::LikelyAbsentKey
         } else {
-            self.first_dropped.get_or_insert(placed.line);
+            NullActual::LikelyDefault
         }
     }
 
@@ -83,6 +100,22 @@ impl NullActuals {
         {
             ledger.doubt(doubt_null(Concern::Violation, line));
         }
+    }
+}
+
+/// What a null in the field `actual` stands for.
+enum NullActual {
+    /// No comparison can have found the null, so it is the default of an unused field.
+    CertainDefault,
+    LikelyDefault,
+    LikelyAbsentKey,
+}
+
+/// Whether a completion has a status other than success, or else the type `fail`.
+fn has_failed(end: &Event, suggested: &SuggestedOutcome) -> bool {
+    match suggested {
+        Some((meaning, _)) => *meaning != Meaning::Completed,
+        None => end.kind == Kind::Fail,
     }
 }
 

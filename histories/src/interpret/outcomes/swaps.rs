@@ -29,48 +29,62 @@ pub(crate) struct SwapAnswers {
 }
 
 impl SwapAnswers {
-    /// Interprets an answer of a compare-and-set that is neither true nor false, and takes it out
-    /// of the completion. It may be the value that was found, or a word for the outcome.
+    /// Interprets and removes a compare-and-set's answer that is not a plain true or false. Stores
+    /// may answer with the value that they found, or with a word such as `EXISTS`.
     ///
-    /// `suggested` is the outcome that the rest of the record suggests. It is returned unchanged,
-    /// unless an apparent success is answered with such a word. `field` names the field of the
-    /// answer.
+    /// Returns the operation's outcome, which is `status` unless such a word overrides it.
     pub(in crate::interpret) fn read(
         &mut self,
         pair: &mut Pair,
-        suggested: SuggestedOutcome,
-        field: &str,
+        status: SuggestedOutcome,
+        answer_field: &str,
         ledger: &mut Ledger,
     ) -> SuggestedOutcome {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
-            return suggested;
+            return status;
         };
-        let Some(answer) = self.take_unclear_answer(&mut end.event, &suggested) else {
-            return suggested;
+        let Some(answer) = self.take_unclear_answer(&mut end.event, &status) else {
+            return status;
         };
 
-        if !has_succeeded(&end.event, &suggested) || end.event.swapped == Some(false) {
-            let user_named_field = ledger.user_reading.clause_of(field) == Some(Clause::Answer);
-            self.read_failure(answer, &call.event, end, user_named_field);
-            return suggested;
+        let seems_swapped = has_succeeded(&end.event, &status) && end.event.swapped != Some(false);
+        if seems_swapped {
+            self.read_success(&answer, &call.event, end, ledger)
+                .or(status)
+        } else {
+            self.read_failure(answer, &call.event, end, answer_field, ledger);
+            status
         }
+    }
 
+    /// Interprets the answer of an apparent success. Returns the outcome, if the answer decides it.
+    fn read_success(
+        &mut self,
+        answer: &Value,
+        call: &Event,
+        end: &mut Placed,
+        ledger: &mut Ledger,
+    ) -> SuggestedOutcome {
         // A success that answers with the value that it expected suggests that the file's answers
         // are found values. The counts decide how the answers of failures are read.
-        let is_value = (self.answers_are_values || truth(&answer).is_none())
-            && ledger.user_meaning(&word_of(&answer)).is_none();
-        if is_value && arguments(&call.event).first() == Some(&answer) {
+        if self.may_be_stored_value(answer, ledger) && arguments(call).first() == Some(answer) {
             self.successes_with_expected += 1;
-            self.has_found_zero |= answer == Value::Int(0);
-            return suggested;
+            self.has_found_zero |= *answer == Value::Int(0);
+            return None;
         }
         self.successes_with_other += 1;
 
         // The answer decides the outcome only if no flag says whether the swap happened.
         if end.event.swapped.is_some() {
-            return suggested;
+            return None;
         }
-        Some(self.read_word(&answer, end, ledger))
+        Some(self.read_word(answer, end, ledger))
+    }
+
+    /// Whether an answer may be data, rather than a yes, a no or one of the user's outcome words.
+    fn may_be_stored_value(&self, answer: &Value, ledger: &Ledger) -> bool {
+        (self.answers_are_values || truth(answer).is_none())
+            && ledger.user_meaning(&word_of(answer)).is_none()
     }
 
     /// Takes the `result` out of a completion if it needs interpreting. An empty text is dropped.
@@ -87,35 +101,54 @@ impl SwapAnswers {
         end.result.take().filter(|answer| *answer != Value::str(""))
     }
 
-    /// Keeps the answer of a comparison without success as the value that it found, unless it may
-    /// be a message, a default, an echo or a revision.
+    /// Stores the answer of an unsuccessful compare-and-set as its error or as the value that it
+    /// found, whichever it looks like. An answer that looks like neither is dropped.
     fn read_failure(
         &mut self,
         answer: Value,
         call: &Event,
         end: &mut Placed,
-        is_named_by_user: bool,
+        answer_field: &str,
+        ledger: &Ledger,
     ) {
         let [expected, new] = arguments(call) else {
             return;
         };
-        let is_message = denies(&answer) || looks_like_refusal(&word_of(&answer));
-        let is_default = is_zero(&answer) && !(self.has_found_zero && answer == Value::Int(0));
 
-        // Such an answer suggests that the comparison was made, so it is doubted as an error is.
-        let is_unexplained = end.event.kind == Kind::Fail && end.event.error.is_none();
-        if is_unexplained && (is_message || (answer == *expected && !is_default)) {
+        // A refusal or an echo suggests that the comparison was made, so treat it like an error.
+        let lacks_error = end.event.kind == Kind::Fail && end.event.error.is_none();
+        let echoes_expected = answer == *expected && !self.is_placeholder(&answer);
+        if lacks_error && (echoes_expected || is_refusal_message(&answer)) {
             end.event.error = Some(answer);
-            return;
+        } else if end.event.actual.is_none() && self.is_value_like(&answer, new) {
+            if ledger.user_reading.clause_of(answer_field) == Some(Clause::Answer) {
+                // The user has said that this field holds the value that was found.
+                end.event.actual = Some(answer);
+            } else if !echoes_expected {
+                self.keep_if_answers_are_found_values(answer, end);
+            }
         }
+    }
 
-        let is_alike = std::mem::discriminant(&answer) == std::mem::discriminant(new);
-        if is_message || is_default || !is_alike || end.event.actual.is_some() {
-            return;
-        }
-        if is_named_by_user || (self.answers_are_found_values() && answer != *expected) {
+    /// Whether an answer is an empty default, such as a 0 that no success has shown to be data.
+    fn is_placeholder(&self, answer: &Value) -> bool {
+        let is_real_zero = self.has_found_zero && *answer == Value::Int(0);
+        is_zero(answer) && !is_real_zero
+    }
+
+    /// Whether an answer looks like data of the same type as `example`.
+    fn is_value_like(&self, answer: &Value, example: &Value) -> bool {
+        std::mem::discriminant(answer) == std::mem::discriminant(example)
+            && !self.is_placeholder(answer)
+            && !is_refusal_message(answer)
+    }
+
+    /// Stores an answer as the value that was found, if earlier successes support that. Otherwise
+    /// it may be a revision, and only its line is noted.
+    fn keep_if_answers_are_found_values(&mut self, answer: Value, end: &mut Placed) {
+        if self.answers_are_found_values() {
             end.event.actual = Some(answer);
-        } else if answer != *expected {
+        } else {
             self.unjudged.get_or_insert(end.line);
         }
     }
@@ -160,6 +193,11 @@ impl SwapAnswers {
         end.event.swapped = (meaning == Meaning::Completed).then_some(true);
         (meaning, why)
     }
+}
+
+/// Whether an answer says that the request was turned down.
+fn is_refusal_message(answer: &Value) -> bool {
+    denies(answer) || looks_like_refusal(&word_of(answer))
 }
 
 /// The expected and the new value of a call, also behind a key.

@@ -59,56 +59,56 @@ struct BusyProcess {
 }
 
 impl Packed {
-    /// Turns records of whole operations into calls and ends in the order of their times. A process
-    /// has one call open at a time, so a client whose calls overlap is split into several. That is
-    /// an error if clients may hold locks (`has_locks`). O(n log n).
+    /// Turns operations with a start and an end time into one timeline of calls and completions.
+    /// O(n log n).
+    ///
+    /// A process may have only one call open at a time, so a client whose calls overlap is split
+    /// into several processes, with a warning.
     pub(crate) fn order_operations(
         &mut self,
         not_clients: &[Arc<str>],
         has_locks: bool,
     ) -> Result<Option<Warning>, ReadError> {
+        let by_start_time = self.operations_by_start_time();
+        let mut clients = self.take_clients();
+        let overlap_warning = self.mark_overlapping_clients(&mut clients, &by_start_time);
+        let numbering = ProcessNumbers::new(&clients);
+
+        // Give each operation to a process of its client that is idle at the time.
+        for &index in &by_start_time {
+            let operation = &self.slots[index as usize];
+            let client = &mut clients[operation.process as usize];
+            let process_index = client.assign_process_unless_excluded(operation, not_clients);
+
+            // A lock belongs to one process, so refuse to split a client that may hold one.
+            let is_split = process_index > 0;
+            if is_split && has_locks {
+                return Err(overlapping_holders_error(operation.line));
+            }
+
+            let process = numbering.process(&client.name, process_index);
+            self.slots[index as usize].process = self.code(&process);
+        }
+
+        self.steps = self.interleave(&by_start_time);
+        Ok(overlap_warning)
+    }
+
+    /// The numbers of all operations, sorted by start and then by end.
+    fn operations_by_start_time(&self) -> Vec<u32> {
         let mut order: Vec<u32> = (0..self.len()).collect();
         order.sort_by_key(|&number| {
             let slot = &self.slots[number as usize];
             (slot.start(), slot.busy_until())
         });
+        order
+    }
 
-        // The file's processes become clients, each of which may need several processes.
-        let mut clients: Vec<Client> = self.processes.drain(..).map(Client::new).collect();
+    /// Empties the table of processes, and returns a client for each, indexed by its former code.
+    fn take_clients(&mut self) -> Vec<Client> {
+        let clients = self.processes.drain(..).map(Client::new).collect();
         self.codes.clear();
-        let warning = self.mark_overlapping_clients(&mut clients, &order);
-        let numbers = ProcessNumbers::new(&clients);
-
-        for &number in &order {
-            let slot = &self.slots[number as usize];
-            let client = &mut clients[slot.process as usize];
-            let is_client = match &client.name {
-                Process::Named(name) => !not_clients.contains(name),
-                Process::Client(_) => true,
-            };
-            let nth_process = if is_client {
-                client.assign_process(slot)
-            } else {
-                0
-            };
-
-            // A lock belongs to its process, so a client that may hold one cannot be split.
-            if nth_process > 0 && has_locks {
-                return Err(ReadError {
-                    place: Place {
-                        line: slot.line,
-                        column: 1,
-                    },
-                    problem: ReadProblem::HoldersOverlap,
-                });
-            }
-
-            self.slots[number as usize].process =
-                self.code(&numbers.process(&client.name, nth_process));
-        }
-
-        self.steps = self.interleave(&order);
-        Ok(warning)
+        clients
     }
 
     /// Does the same for events that ids have paired. Unless `is_by_times`, their lines order them.
@@ -232,6 +232,14 @@ impl Packed {
     }
 }
 
+/// The error for a client that may hold a lock, and whose calls overlap on `line`.
+fn overlapping_holders_error(line: u32) -> ReadError {
+    ReadError {
+        place: Place { line, column: 1 },
+        problem: ReadProblem::HoldersOverlap,
+    }
+}
+
 impl Client {
     fn new(name: Process) -> Self {
         Client {
@@ -243,6 +251,14 @@ impl Client {
             busy: BinaryHeap::new(),
             idle: BinaryHeap::new(),
             processes: 0,
+        }
+    }
+
+    /// Like [`Self::assign_process`], but a name in `excluded` always gets its first process.
+    fn assign_process_unless_excluded(&mut self, span: &Slot, excluded: &[Arc<str>]) -> u32 {
+        match &self.name {
+            Process::Named(name) if excluded.contains(name) => 0,
+            _ => self.assign_process(span),
         }
     }
 

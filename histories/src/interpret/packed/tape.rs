@@ -83,62 +83,52 @@ impl Tape {
         &self.names
     }
 
-    /// Serializes an event, except for its process, kind and time: first flags that say which parts
-    /// it has, then its position in the file, and then those parts.
+    /// Serializes an event, except for its process, kind and time.
     ///
-    /// `call` is given if the event is a completion. Lines are stored relative to `first_line`, on
-    /// which the operation begins.
+    /// To save space, a completion omits what it shares with its `call`, and the line is stored
+    /// relative to `first_line`.
     pub(super) fn write(&mut self, placed: &Placed, call: Option<&Placed>, first_line: u32) {
         let event = &placed.event;
-        let columns = &placed.columns;
 
-        // A completion does not store again what it shares with its call.
-        let has_same_key = call.is_some_and(|call| is_same_key(&call.event, event));
-        let shares_record_with_call =
-            has_same_key && call.is_some_and(|call| is_same_record(call, placed));
-
-        let key = if has_same_key {
-            None
-        } else {
-            event.key.as_ref()
-        };
-        let values = [
-            key,
-            event.value.as_ref(),
-            event.actual.as_ref(),
-            event.result.as_ref(),
-            event.error.as_ref(),
-        ];
-
-        // The flags tell the reader which parts follow.
-        let flags = bit(key.is_some(), KEY)
-            | bit(event.value.is_some(), VALUE)
-            | bit(event.actual.is_some(), ACTUAL)
-            | bit(event.result.is_some(), RESULT)
-            | bit(event.error.is_some(), ERROR)
-            | bit(event.node.is_some(), NODE)
-            | bit(event.extra.is_some(), EXTRA)
-            | bit(placed.is_indexed, INDEX)
-            | bit(event.swapped.is_some(), HAS_SWAPPED)
-            | bit(event.swapped == Some(true), SWAPPED)
-            | bit(has_same_key, SAME_KEY)
-            | bit(shares_record_with_call, SAME_RECORD);
+        // Start with flags, so that the reader knows which fields follow.
+        let flags = flags_of(placed, call);
         self.write_number(flags);
 
-        self.write_number(columns.value.into());
-        if !shares_record_with_call {
+        self.write_number(placed.columns.value.into());
+        if flags & SAME_RECORD == 0 {
             self.write_function(&event.f);
-            let line = placed.line.wrapping_sub(first_line);
-            self.write_numbers([
-                line,
-                columns.event,
-                columns.process,
-                columns.f,
-                columns.key,
-                columns.result,
-            ]);
+            self.write_position(placed, first_line);
         }
+        if flags & SAME_KEY == 0
+            && let Some(key) = &event.key
+        {
+            self.write_value(key);
+        }
+        self.write_payload(event);
+        if placed.is_indexed {
+            self.write_number(event.index);
+        }
+    }
 
+    /// Appends an event's line, relative to `first_line`, and all columns but that of its value.
+    #[inline]
+    fn write_position(&mut self, placed: &Placed, first_line: u32) {
+        let columns = &placed.columns;
+        let line = placed.line.wrapping_sub(first_line);
+        self.write_numbers([
+            line,
+            columns.event,
+            columns.process,
+            columns.f,
+            columns.key,
+            columns.result,
+        ]);
+    }
+
+    /// Appends an event's values, node and extra fields, as far as it has them.
+    #[inline]
+    fn write_payload(&mut self, event: &Event) {
+        let values = [&event.value, &event.actual, &event.result, &event.error];
         for value in values.into_iter().flatten() {
             self.write_value(value);
         }
@@ -147,9 +137,6 @@ impl Tape {
         }
         if let Some(extra) = &event.extra {
             self.write_entries(extra);
-        }
-        if placed.is_indexed {
-            self.write_number(event.index);
         }
     }
 
@@ -257,6 +244,34 @@ impl Tape {
     }
 }
 
+/// The flags that say which fields an event has, and which it shares with its `call`.
+#[inline(always)]
+fn flags_of(placed: &Placed, call: Option<&Placed>) -> u64 {
+    let event = &placed.event;
+    let shares_key = call.is_some_and(|call| is_same_key(&call.event, event));
+    let shares_record = shares_key && call.is_some_and(|call| is_same_record(call, placed));
+
+    bit(event.key.is_some() && !shares_key, KEY)
+        | bit(event.value.is_some(), VALUE)
+        | bit(event.actual.is_some(), ACTUAL)
+        | bit(event.result.is_some(), RESULT)
+        | bit(event.error.is_some(), ERROR)
+        | bit(event.node.is_some(), NODE)
+        | bit(event.extra.is_some(), EXTRA)
+        | bit(placed.is_indexed, INDEX)
+        | bit(event.swapped.is_some(), HAS_SWAPPED)
+        | bit(event.swapped == Some(true), SWAPPED)
+        | bit(shares_key, SAME_KEY)
+        | bit(shares_record, SAME_RECORD)
+}
+
+/// The function of an event, and its position in the file.
+struct EventHeader {
+    function: Function,
+    line: u32,
+    columns: Columns,
+}
+
 /// The flag if it is set, or else no bits.
 #[inline(always)]
 fn bit(is_set: bool, flag: u64) -> u64 {
@@ -280,10 +295,9 @@ pub(super) struct TapeCursor<'a> {
 }
 
 impl TapeCursor<'_> {
-    /// Deserializes an event that [`Tape::write`] wrote. Its leading flags say which parts follow.
+    /// Deserializes an event and its position in the source file. The inverse of [`Tape::write`].
     ///
-    /// `call` is given if the event is a completion. Lines are stored relative to `first_line`, on
-    /// which the operation begins.
+    /// To save space, a completion omits what it shares with its `call`, so that is copied over.
     #[inline(always)]
     pub(super) fn read(
         &mut self,
@@ -293,38 +307,20 @@ impl TapeCursor<'_> {
         call: Option<&Placed>,
         first_line: u32,
     ) -> Placed {
+        // The leading bit flags say which fields were stored.
         let flags = self.read_number();
-        let has = |bit: u64| flags & bit != 0;
-        let value_column = self.read_u32();
+        let has = |flag: u64| flags & flag != 0;
 
-        // A completion does not store again what it shares with its call.
-        let (f, line, columns) = if let Some(call) = call
-            && has(SAME_RECORD)
-        {
-            let columns = Columns {
-                value: value_column,
-                ..call.columns
-            };
-            (call.event.f.clone(), call.line, columns)
-        } else {
-            let f = self.names.functions[self.read_usize()].clone();
-            let line = self.read_u32().wrapping_add(first_line);
-            let columns = Columns {
-                event: self.read_u32(),
-                process: self.read_u32(),
-                f: self.read_u32(),
-                key: self.read_u32(),
-                value: value_column,
-                result: self.read_u32(),
-            };
-            (f, line, columns)
+        let header = match call {
+            Some(call) if has(SAME_RECORD) => self.read_header_shared_with(call),
+            _ => self.read_header(first_line),
         };
         let key = match call {
             Some(call) if has(SAME_KEY) => call.event.key.clone(),
             _ => has(KEY).then(|| self.read_value()),
         };
 
-        // These fields must stand in the order in which they were written to the tape.
+        // Keep these fields in the order in which they were written, since each read moves on.
         let event = Event {
             key,
             value: has(VALUE).then(|| self.read_value()),
@@ -338,13 +334,44 @@ impl TapeCursor<'_> {
             time,
             process,
             kind,
-            f,
+            f: header.function,
         };
         Placed {
             event,
-            line,
-            columns,
+            line: header.line,
+            columns: header.columns,
             is_indexed: has(INDEX),
+        }
+    }
+
+    /// Reads an event's function and position. Its line is stored relative to `first_line`.
+    #[inline(always)]
+    fn read_header(&mut self, first_line: u32) -> EventHeader {
+        let value_column = self.read_u32();
+        EventHeader {
+            function: self.names.functions[self.read_usize()].clone(),
+            line: self.read_u32().wrapping_add(first_line),
+            columns: Columns {
+                event: self.read_u32(),
+                process: self.read_u32(),
+                f: self.read_u32(),
+                key: self.read_u32(),
+                value: value_column,
+                result: self.read_u32(),
+            },
+        }
+    }
+
+    /// Reads the column of a completion's value, and copies the rest of the header from its call.
+    #[inline(always)]
+    fn read_header_shared_with(&mut self, call: &Placed) -> EventHeader {
+        EventHeader {
+            function: call.event.f.clone(),
+            line: call.line,
+            columns: Columns {
+                value: self.read_u32(),
+                ..call.columns
+            },
         }
     }
 

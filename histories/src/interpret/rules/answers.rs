@@ -114,90 +114,110 @@ impl AnswerFacts {
 /// Moves the answer of a successful completion into the field that our format has for it.
 ///
 /// Foreign formats put every answer into `value`. Ours has `swapped` for a compare-and-set, `value`
-/// for a read, and `result` for most others. `facts` says what the whole file has shown about its
-/// answers.
-pub(super) fn normalize(
-    event: &mut Event,
-    call: &Event,
-    model: Option<Model>,
-    facts: &AnswerFacts,
-) {
+/// for a read, and `result` for most others.
+pub(super) fn normalize(end: &mut Event, call: &Event, model: Option<Model>, facts: &AnswerFacts) {
     // Resolve synonyms to the model's own name for the function.
     let f = model
         .unwrap_or(Model::Set)
-        .function(&event.f)
-        .unwrap_or_else(|| event.f.clone());
+        .function(&end.f)
+        .unwrap_or_else(|| end.f.clone());
 
-    // These functions have no `result`, so a truth value there is what others have in `value`.
+    move_misplaced_result_to_value(end, &f);
+    match f {
+        Function::Read => normalize_read(end, call, model),
+        Function::Cas => normalize_cas(end),
+        Function::Contains | Function::Remove => normalize_membership(end, call, facts),
+        Function::Add | Function::Increment | Function::Decrement => normalize_total(end, facts),
+        Function::Write | Function::Enqueue | Function::Append => normalize_write(end, call),
+        Function::Acquire => normalize_acquire(end, facts),
+        // A release that is answered with false had no effect.
+        Function::Release if end.value == Some(Value::Bool(false)) => end.kind = Kind::Fail,
+        _ => {}
+    }
+
+    // An answer that needed no conversion only changes its field.
+    if end.result.is_none() {
+        end.result = end.value.take_if(|value| is_answer(&f, value, call));
+    }
+}
+
+/// Moves a truth value from `result` to `value`, for the functions that have no such result.
+fn move_misplaced_result_to_value(end: &mut Event, f: &Function) {
     let is_misplaced = match f {
-        Function::Cas => matches!(event.result, Some(Value::Bool(_))),
+        Function::Cas => matches!(end.result, Some(Value::Bool(_))),
         Function::Release | Function::Enqueue | Function::Append => {
-            matches!(event.result, Some(Value::Bool(false)))
+            matches!(end.result, Some(Value::Bool(false)))
         }
         _ => false,
     };
     if is_misplaced {
-        event.value = event.result.take();
+        end.value = end.result.take();
     }
+}
 
-    match (&f, &event.value) {
-        (Function::Cas, Some(Value::Bool(matched))) => {
-            event.swapped.get_or_insert(*matched);
-            event.value = None;
-        }
-        (Function::Cas, Some(Value::Int(matched @ (0 | 1)))) => {
-            event.swapped.get_or_insert(*matched == 1);
-            event.value = None;
-        }
-        (Function::Contains | Function::Remove, Some(Value::Int(found @ (0 | 1))))
-            if event.result.is_none()
-                && (facts.removals_return_counts || call.value != event.value) =>
-        {
-            event.result = Some(Value::Bool(*found == 1));
-            event.value = None;
-        }
-        (Function::Acquire, Some(Value::Map(parts))) if event.result.is_none() => {
-            event.result = token(parts);
-        }
-
-        // A release that is answered with false had no effect.
-        (Function::Release, Some(Value::Bool(false))) => event.kind = Kind::Fail,
-        // False suggests that the update had no effect, but does not prove it.
-        (Function::Write | Function::Enqueue | Function::Append, Some(Value::Bool(false)))
-            if call.value != Some(Value::Bool(false)) =>
-        {
-            event.kind = Kind::Info;
-        }
-        // Where successful acquires have an answer, a missing one is a refusal.
-        (Function::Acquire, None | Some(Value::Null)) if facts.grants_have_answers => {
-            event.result.get_or_insert(Value::Bool(false));
-        }
-
-        (Function::Read, None | Some(Value::Null)) if event.result.is_some() => {
-            event.value = event.result.take();
-        }
-        (Function::Read, Some(Value::Null)) => {
-            event.value = model.map_or(Some(Value::Null), |model| Some(empty_value(model, call)));
-        }
+/// Puts the answer of a read into `value`, with the type that the model expects.
+fn normalize_read(end: &mut Event, call: &Event, model: Option<Model>) {
+    match &end.value {
+        None | Some(Value::Null) if end.result.is_some() => end.value = end.result.take(),
+        Some(Value::Null) if let Some(model) = model => end.value = Some(empty_value(model, call)),
         // Redis gives numbers back as text.
-        (Function::Read, Some(Value::Str(text)))
-            if model.map(Model::contents) == Some(Contents::Number) =>
-        {
+        Some(Value::Str(text)) if model.map(Model::contents) == Some(Contents::Number) => {
             if let Ok(number) = text.parse() {
-                event.value = Some(Value::Int(number));
+                end.value = Some(Value::Int(number));
             }
         }
+        _ => {}
+    }
+}
 
-        (Function::Add | Function::Increment | Function::Decrement, Some(value))
-            if facts.additions_return_totals
-                && event.result.is_none()
-                && let Some(total) = whole_number(value) =>
-        {
-            event.result = Some(Value::Int(total));
-            event.value = None;
-        }
-        (_, Some(value)) if event.result.is_none() && is_answer(&f, value, call) => {
-            event.result = event.value.take();
+/// Moves a compare-and-set's answer of true, false, 1 or 0 into `swapped`.
+fn normalize_cas(end: &mut Event) {
+    let swapped = match end.value {
+        Some(Value::Bool(true) | Value::Int(1)) => true,
+        Some(Value::Bool(false) | Value::Int(0)) => false,
+        _ => return,
+    };
+    end.swapped.get_or_insert(swapped);
+    end.value = None;
+}
+
+/// Turns the answer 1 or 0 into whether the element was found, unless it may echo the element.
+fn normalize_membership(end: &mut Event, call: &Event, facts: &AnswerFacts) {
+    if let Some(Value::Int(count @ (0 | 1))) = end.value
+        && end.result.is_none()
+        && (facts.removals_return_counts || call.value != end.value)
+    {
+        end.result = Some(Value::Bool(count == 1));
+        end.value = None;
+    }
+}
+
+/// Moves a counter's new total into `result`, if the file's additions answer with one.
+fn normalize_total(end: &mut Event, facts: &AnswerFacts) {
+    if facts.additions_return_totals
+        && end.result.is_none()
+        && let Some(total) = end.value.as_ref().and_then(whole_number)
+    {
+        end.result = Some(Value::Int(total));
+        end.value = None;
+    }
+}
+
+/// Makes the outcome of an update unknown if it is answered with false. That suggests that it had
+/// no effect, but does not prove it.
+fn normalize_write(end: &mut Event, call: &Event) {
+    if end.value == Some(Value::Bool(false)) && call.value != end.value {
+        end.kind = Kind::Info;
+    }
+}
+
+/// Sets the `result` of an acquire that is answered with a map, or not at all.
+fn normalize_acquire(end: &mut Event, facts: &AnswerFacts) {
+    match &end.value {
+        Some(Value::Map(parts)) if end.result.is_none() => end.result = token(parts),
+        // Where successful acquires have an answer, a missing one is a refusal.
+        None | Some(Value::Null) if facts.grants_have_answers => {
+            end.result.get_or_insert(Value::Bool(false));
         }
         _ => {}
     }

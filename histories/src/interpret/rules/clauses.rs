@@ -48,35 +48,36 @@ impl Clauses {
     /// Rewrites a write or removal as a compare-and-set if it has a condition or reports the value
     /// that it replaced. Moves other answers of updates into `result`.
     pub(super) fn apply(&self, call: &mut Event, mut end: Option<&mut Event>) {
-        if writes(&call.f) || removes(&call.f) {
-            let expected = self.expected_value(call, end.as_deref());
-            let is_conditional =
-                expected.is_some() || self.has_other_condition(call, end.as_deref());
+        let is_write_or_removal = writes(&call.f) || removes(&call.f);
 
-            if self.model_has_cas
-                && let Some(expected) = expected
-            {
-                if let Some(end) = &mut end {
-                    self.set_swapped(call, end, &expected);
-                }
-                rewrite_as_cas(call, end, expected);
-                return;
+        // "Write 2 if the value is 1" is the same as `cas(1, 2)`.
+        if is_write_or_removal
+            && self.model_has_cas
+            && let Some(expected) = self.expected_value(call, end.as_deref())
+        {
+            if let Some(end) = &mut end {
+                self.set_swapped(call, end, &expected);
             }
-
-            if let Some(end) = &mut end
-                && end.kind == Kind::Ok
-            {
-                if is_conditional {
-                    self.fail_if_refused(call, end);
-                } else if self.model_has_cas {
-                    self.rewrite_if_previous_is_known(call, end);
-                }
-            }
+            rewrite_as_cas(call, end, expected);
+            return;
         }
 
-        if let Some(end) = end {
-            self.normalize_answer(call, end);
+        let Some(end) = end else { return };
+        if is_write_or_removal && end.kind == Kind::Ok {
+            if self.has_unsupported_condition(call, end) {
+                self.fail_if_refused(call, end);
+            } else if self.model_has_cas {
+                self.rewrite_if_previous_is_known(call, end);
+            }
         }
+        self.normalize_answer(call, end);
+    }
+
+    /// Whether an update has a condition that the model cannot express.
+    fn has_unsupported_condition(&self, call: &Event, end: &Event) -> bool {
+        let needs_missing_cas =
+            !self.model_has_cas && self.expected_value(call, Some(end)).is_some();
+        needs_missing_cas || self.has_other_condition(call, Some(end))
     }
 
     /// Handles a completed update whose condition the model cannot express. If the answer says that
@@ -211,36 +212,36 @@ impl Clauses {
         }
     }
 
-    /// Rewrites an update that reports the value it replaced as a successful compare-and-set.
+    /// Rewrites an update that reports the value it replaced as a successful compare-and-set. For
+    /// example, "wrote 2, and the value was 1" becomes `cas(1, 2)`.
     fn rewrite_if_previous_is_known(&self, call: &mut Event, end: &mut Event) {
-        // A removal may answer with the number that it removed, in either field.
-        let removed = if self.removals_return_values && removes(&call.f) {
-            end.value
-                .take_if(|value| matches!(value, Value::Int(_)))
-                .or_else(|| end.result.take_if(|value| matches!(value, Value::Int(_))))
-        } else {
-            None
+        let Some(previous) = self.extract_previous_value(call, end) else {
+            return;
         };
 
-        let is_get_and_set = field(call, GET_AND_SET)
-            .or(field(end, GET_AND_SET))
-            .is_some();
-        let previous = if is_get_and_set {
-            self.previous_from_get_and_set(call, end)
-        } else {
-            removed.or_else(|| self.previous_from_field(call, end))
-        };
-        let Some(previous) = previous else { return };
-
-        if previous == Value::Null && removes(&call.f) {
+        let was_absent = previous == Value::Null;
+        if was_absent && removes(&call.f) {
             // A removal that found nothing replaced nothing, and has the answer false.
             if end.value.is_none() {
                 end.result.get_or_insert(Value::Bool(false));
             }
-        } else if previous == Value::Null || (self.is_value(&previous) && !is_plain_ack(&previous))
-        {
+        } else if was_absent || (self.is_value(&previous) && !is_plain_ack(&previous)) {
             end.swapped = Some(true);
             rewrite_as_cas(call, Some(end), previous);
+        }
+    }
+
+    /// Returns the value that an update replaced, wherever it reports that. Null is an absent key.
+    fn extract_previous_value(&self, call: &Event, end: &mut Event) -> Option<Value> {
+        let removed = if self.removals_return_values && removes(&call.f) {
+            take_integer_answer(end)
+        } else {
+            None
+        };
+        if field(call, GET_AND_SET).is_some() || field(end, GET_AND_SET).is_some() {
+            self.previous_from_get_and_set(call, end)
+        } else {
+            removed.or_else(|| self.previous_from_field(call, end))
         }
     }
 
@@ -281,6 +282,13 @@ impl Clauses {
             f => (adds(f) || *f == Function::Acquire).then(|| told.clone()),
         }
     }
+}
+
+/// Takes an integer out of a completion's `value`, or else out of its `result`.
+fn take_integer_answer(end: &mut Event) -> Option<Value> {
+    end.value
+        .take_if(|value| matches!(value, Value::Int(_)))
+        .or_else(|| end.result.take_if(|value| matches!(value, Value::Int(_))))
 }
 
 /// Makes an update the compare-and-set of what it expects. A `remove` writes null.

@@ -82,41 +82,51 @@ pub(crate) fn is_known(model: Option<Model>, f: &Function) -> bool {
     model.map_or_else(|| bundled.any(knows), knows)
 }
 
-/// Gives each named client a process number that no other has. `client-3` gets 3 if that is free,
-/// and `writer` the lowest free number.
+/// Gives each named client a unique process number. `client-3` gets 3 if that is free, and `writer`
+/// gets the lowest free number.
 fn numbers<'a>(
     processes: impl Iterator<Item = &'a Process>,
     names: &[Arc<str>],
 ) -> FxHashMap<Arc<str>, u64> {
-    let mut used: FxHashSet<u64> = processes
-        .filter_map(|process| match process {
-            Process::Client(number) => Some(*number),
-            Process::Named(_) => None,
-        })
-        .collect();
+    let mut taken: FxHashSet<u64> = processes.filter_map(recorded_number).collect();
+    let mut number_by_name = FxHashMap::default();
 
-    // Names with a number choose first, so that no other name takes that number.
-    let mut numbers = FxHashMap::default();
+    // Serve the names that end in a number first, so that no other name takes that number.
     for name in names {
-        let digits = name.trim_start_matches(|letter: char| !letter.is_ascii_digit());
-        if let Ok(number) = digits.parse::<u64>()
-            && number < 1 << 32
-            && used.insert(number)
+        if let Some(number) = numeric_suffix(name)
+            && taken.insert(number)
         {
-            numbers.insert(Arc::clone(name), number);
+            number_by_name.insert(Arc::clone(name), number);
         }
     }
 
-    let mut next = 0;
+    // Fill the gaps with the remaining names.
+    let mut candidate = 0;
     for name in names {
-        if !numbers.contains_key(name) {
-            while !used.insert(next) {
-                next += 1;
-            }
-            numbers.insert(Arc::clone(name), next);
+        if number_by_name.contains_key(name) {
+            continue;
         }
+        while taken.contains(&candidate) {
+            candidate += 1;
+        }
+        taken.insert(candidate);
+        number_by_name.insert(Arc::clone(name), candidate);
     }
-    numbers
+    number_by_name
+}
+
+/// The number that a process has in the file, unless it has a name there.
+fn recorded_number(process: &Process) -> Option<u64> {
+    match process {
+        Process::Client(number) => Some(*number),
+        Process::Named(_) => None,
+    }
+}
+
+/// The 3 in `client-3`. The number must fit 32 bits, and be the only one in the name.
+fn numeric_suffix(name: &str) -> Option<u64> {
+    let digits = name.trim_start_matches(|letter: char| !letter.is_ascii_digit());
+    digits.parse::<u32>().ok().map(u64::from)
 }
 
 /// Replaces an event's process by its Jepsen thread, which is the process modulo `threads`.

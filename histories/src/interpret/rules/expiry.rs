@@ -46,42 +46,43 @@ impl<'a> Lifetimes<'a> {
         }
     }
 
-    /// Records an operation under its key, with the time to live that it sets, so that the answers
-    /// which an expiry may explain can be found later. A failed operation is skipped.
+    /// Records an operation under its key, to work out later whether the key may have expired.
     pub(super) fn observe(&mut self, number: u32, pair: &Pair) {
         let Some((call, end)) = pair.of_client() else {
             return;
         };
+        // Skip a failed operation, since it has neither changed nor seen the key.
         if end.is_some_and(|end| end.kind == Kind::Fail) {
             return;
         }
 
+        // Where a time is unknown, assume the widest interval.
         let success = end.filter(|end| end.kind == Kind::Ok);
-        let start = call.time.unwrap_or(0);
-        let lifetime = if is_read(&call.f) {
-            None
-        } else {
-            self.fields.iter().find_map(|name| {
-                let value = field(call, name).or_else(|| field(end?, name))?;
-                self.nanoseconds(name, value)
-            })
-        };
+        let start_time = call.time.unwrap_or(u64::MIN);
+        let end_time = success.and_then(|end| end.time).unwrap_or(u64::MAX);
 
-        let is_lock = matches!(
-            call.f,
-            Function::Acquire | Function::Release | Function::Renew
-        );
+        let time_to_live = self.time_to_live(call, end);
         let access = KeyAccess {
             number,
-            start,
-            end: success.and_then(|end| end.time).unwrap_or(u64::MAX),
-            deadline: lifetime.map(|lifetime| start.saturating_add(lifetime)),
-            replaces: success.is_some()
-                && (writes(&call.f) || removes(&call.f) || call.f == Function::Release),
+            start: start_time,
+            end: end_time,
+            deadline: time_to_live.map(|duration| start_time.saturating_add(duration)),
+            replaces: success.is_some() && cancels_earlier_expiry(&call.f),
             finds_nothing: success.is_some_and(|end| finds_nothing(call, end)),
-            accumulates: is_lock || adds(&call.f) || call.f == Function::Append,
+            accumulates: builds_on_previous_state(&call.f),
         };
         self.keys.entry(call.key.clone()).or_default().push(access);
+    }
+
+    /// The time to live that an operation gives its key, in nanoseconds.
+    fn time_to_live(&self, call: &Event, end: Option<&Event>) -> Option<u64> {
+        if is_read(&call.f) {
+            return None;
+        }
+        self.fields.iter().find_map(|name| {
+            let value = field(call, name).or_else(|| field(end?, name))?;
+            self.nanoseconds(name, value)
+        })
     }
 
     /// The shortest time to live that a field's value may mean; `None` if it means no expiry.
@@ -136,6 +137,17 @@ impl<'a> Lifetimes<'a> {
         }
         excused
     }
+}
+
+/// Whether a successful call of `f` discards the time to live that its key had.
+fn cancels_earlier_expiry(f: &Function) -> bool {
+    writes(f) || removes(f) || *f == Function::Release
+}
+
+/// Whether the state after a call of `f` depends on the state before it.
+fn builds_on_previous_state(f: &Function) -> bool {
+    let is_lock = matches!(f, Function::Acquire | Function::Release | Function::Renew);
+    is_lock || adds(f) || *f == Function::Append
 }
 
 /// Tells when one key may have expired.
