@@ -6,12 +6,13 @@ pub(crate) mod draw;
 #[doc(hidden)]
 pub mod links;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::damage::Damage;
-use crate::cluster::node::NodeName;
+use crate::cluster::node::{Link, NodeName};
 use crate::units::span;
 use action::Action;
 use resolve::{Roles, between, directed, ring};
@@ -328,19 +329,40 @@ impl Fault {
         all: &[NodeName],
         leader: Option<&NodeName>,
     ) -> Result<Action, Unresolved> {
-        // An action takes its targets in one of three forms: a node, a set of nodes, or links.
-        let named = Roles { all, leader }.names(&self.selectors())?;
-        let node = named.first().ok_or(Unresolved::Nothing)?.clone();
-        let nodes = named.iter().cloned().collect();
-        let links = match self {
-            Fault::Partition { groups } => between(&named, groups.iter().map(Vec::len)),
-            Fault::OneWay { from, .. } => directed(&named[..from.len()], &named[from.len()..]),
-            Fault::Ring { .. } => ring(&named),
-            // Any other fault of the network hits all links from and to its nodes.
-            _ => &directed(&named, all) | &directed(all, &named),
-        };
+        let selected = Roles { all, leader }.names(&self.selectors())?;
+        let first = selected.first().ok_or(Unresolved::Nothing)?.clone();
+        let links = self.affected_links(&selected, all);
 
-        let action = match self.clone() {
+        let action = self.to_action(first, selected.into_iter().collect(), links);
+        if action.targets().is_empty() {
+            return Err(Unresolved::Nothing);
+        }
+        Ok(action)
+    }
+
+    /// The links that the fault hits if it is one of the network, given the nodes that it selects.
+    fn affected_links(&self, selected: &[NodeName], all: &[NodeName]) -> BTreeSet<Link> {
+        match self {
+            Fault::Partition { groups } => between(selected, groups.iter().map(Vec::len)),
+            Fault::OneWay { from, .. } => {
+                let (senders, receivers) = selected.split_at(from.len());
+                directed(senders, receivers)
+            }
+            Fault::Ring { .. } => ring(selected),
+            // Any other fault of the network hits all links from and to its nodes.
+            _ => &directed(selected, all) | &directed(all, selected),
+        }
+    }
+
+    /// Builds the action that injects this fault, by copying its settings and adding its target.
+    /// Each kind of fault uses one of the three targets: a node, a set of nodes, or network links.
+    fn to_action(
+        &self,
+        node: NodeName,
+        nodes: BTreeSet<NodeName>,
+        links: BTreeSet<Link>,
+    ) -> Action {
+        match self.clone() {
             Fault::Partition { .. } | Fault::OneWay { .. } | Fault::Ring { .. } => {
                 Action::Cut { links }
             }
@@ -388,12 +410,7 @@ impl Fault {
                 nodes,
                 written_back,
             },
-        };
-
-        if action.targets().is_empty() {
-            return Err(Unresolved::Nothing);
         }
-        Ok(action)
     }
 
     /// Whether the fault is over as soon as it has taken effect, so that there is nothing to heal.

@@ -178,66 +178,38 @@ impl Robustness {
         Ok(())
     }
 
-    /// Adds an etcd range request as a read. Its key is the half-open range of keys that the
-    /// response covered, and its answer lists `[revision, key, value]` for each key that was found.
+    /// Adds an etcd range request as a read, whose key is the half-open range of keys that the
+    /// response covered.
     fn range(
         &mut self,
-        range: GoJson<'_>,
+        request: GoJson<'_>,
         output: Option<GoJson<'_>>,
         client: u64,
         times: [u64; 2],
     ) -> Result<(), String> {
-        let output = match output {
-            Some(output) if !range.at("KeysOnly").is_set() => output,
-            _ => {
-                self.note_unjudged("ranges that failed, or asked only for keys");
-                return Ok(());
-            }
+        let asks_for_values = !request.at("KeysOnly").is_set();
+        let Some(output) = output.filter(|_| asks_for_values) else {
+            self.note_unjudged("ranges that failed, or asked only for keys");
+            return Ok(());
         };
 
-        // In etcd, an empty end means one key, and a zero byte all keys from the start on. An
-        // answer that reached its limit covers only the keys up to its last.
-        let start = range.at("Start").text();
-        let found = output.at("Range").at("KVs");
-        let limit = range.number("Limit").ok().filter(|limit| *limit > 0);
-        let reached_limit = limit.is_some_and(|limit| found.items().count() as u64 >= limit);
-        let end = match (&*range.at("End").text(), found.items().last()) {
-            ("", _) => key_after(&start),
-            (_, Some(last)) if reached_limit => key_after(&last.at("Key").text()),
-            ("\0", _) => Value::Null,
-            (end, _) => Value::str(end),
-        };
-
-        let mut answer = Vec::new();
-        for entry in found.items() {
-            let key = Value::Str(entry.at("Key").text());
-            let value = entry.at("Value").stored();
-            answer.push(Value::list([
-                entry.number("ModRevision")?.into(),
-                key,
-                value,
-            ]));
-        }
-
-        // Unless the call names a past revision, the answer ends with the revision that it shows.
-        let past_revision = range
-            .number("Revision")
-            .ok()
-            .filter(|revision| *revision > 0);
-        if past_revision.is_none() {
-            answer.push(Value::list([output.number("Revision")?.into()]));
-        }
+        let start = Value::Str(request.at("Start").text());
+        let end = end_of_covered_keys(request, output);
+        let past_revision = positive_number(request, "Revision");
+        let answer = range_answer(output, past_revision)?;
 
         let read = self.begin(Function::Read, times);
-        read.call.key = Some(Value::list([Value::Str(start), end]));
+        read.call.key = Some(Value::list([start, end]));
         read.call.value = past_revision.map(Value::from);
         read.process = Some(client);
         read.ending = Kind::Ok;
-        read.answer = Some(Value::list(answer));
+        read.answer = Some(answer);
         Ok(())
     }
 
-    /// Adds the changes of a transaction as one update.
+    /// Adds the writes and deletions of an etcd transaction to the history, as one atomic update.
+    ///
+    /// Such a transaction is an if-then-else: its conditions decide which of two branches runs.
     fn transaction(
         &mut self,
         txn: GoJson<'_>,
@@ -245,42 +217,22 @@ impl Robustness {
         client: u64,
         times: [u64; 2],
     ) -> Result<(), String> {
-        let on_success = txn.at("OperationsOnSuccess");
-        let on_failure = txn.at("OperationsOnFailure");
-
         // Without a response, either branch may have taken effect.
         let Some(output) = output else {
-            for branch in [on_success, on_failure] {
-                let changes = self.changes(branch, None)?;
-                if !changes.is_empty() {
-                    update(self.begin(Function::Batch, times), changes);
-                }
-            }
-            return Ok(());
+            return self.add_both_branches_as_possible(txn, times);
         };
 
-        let response = output.at("Txn");
         let revision = output.number("Revision")?;
-        let branch = if response.at("Failure").is_set() {
-            on_failure
-        } else {
-            on_success
-        };
-        if !response.is_set() || response.at("Results").items().count() != branch.items().count() {
-            return Err("the transaction has not one result for each operation".to_owned());
-        }
-
+        let response = output.at("Txn");
+        let branch = executed_branch(txn, response)?;
         let changes = self.changes(branch, Some(response.at("Results")))?;
+
+        // Only changes are checked, so tell the user about everything else that is left out.
         if changes.is_empty() {
             self.note_unjudged("transactions that changed nothing");
             return Ok(());
         }
-        let has_conditions = txn.at("Conditions").items().next().is_some();
-        if has_conditions
-            || branch
-                .items()
-                .any(|step| &*step.at("Type").text() == "range-operation")
-        {
+        if has_conditions_or_reads(txn, branch) {
             self.note_unjudged(
                 "the conditions and ranges of transactions, whose changes are judged",
             );
@@ -291,6 +243,21 @@ impl Robustness {
         operation.ending = Kind::Ok;
         operation.answer = Some(revision.into());
         update(operation, changes);
+        Ok(())
+    }
+
+    /// Adds an update of unknown outcome for each branch of a transaction that changes anything.
+    fn add_both_branches_as_possible(
+        &mut self,
+        txn: GoJson<'_>,
+        times: [u64; 2],
+    ) -> Result<(), String> {
+        for branch in [txn.at("OperationsOnSuccess"), txn.at("OperationsOnFailure")] {
+            let changes = self.changes(branch, None)?;
+            if !changes.is_empty() {
+                update(self.begin(Function::Batch, times), changes);
+            }
+        }
         Ok(())
     }
 
@@ -326,39 +293,13 @@ impl Robustness {
     fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
         let mut received = Vec::new();
         let mut times = None::<[u64; 2]>;
-        for response in record.at("Responses").items() {
-            if response.at("Error").is_set() {
-                continue;
-            }
+        let responses = record.at("Responses").items();
+        for response in responses.filter(|response| !response.at("Error").is_set()) {
             let time = response.number("Time")?;
             let start = times.map_or(time, |[start, _]| start.min(time));
             times = Some([start, time]);
-
-            let mut reached_revision = None;
-            for event in response.at("Events").items() {
-                let value = match &*event.at("Type").text() {
-                    "put-operation" => event.at("Value").stored(),
-                    "delete-operation" => Value::Null,
-                    other => return Err(format!("an event of type {other:?} cannot be judged")),
-                };
-                let revision = event.number("Revision")?;
-                let key = event.at("Key").text();
-                received.push(Value::list([revision.into(), Value::Str(key), value]));
-                reached_revision = Some(revision);
-                if event.at("IsCreate").is_set() || event.at("PrevValue").is_set() {
-                    self.note_unjudged("`IsCreate` and `PrevValue` of events");
-                }
-            }
-
-            // A revision by itself marks how far the watch has come.
-            if response.at("IsProgressNotify").is_set() {
-                reached_revision = Some(response.number("Revision")?);
-            }
-            if let Some(revision) = reached_revision {
-                received.push(Value::list([revision.into()]));
-            }
+            self.append_watch_events(response, &mut received)?;
         }
-
         let Some(times) = times else {
             self.note_unjudged("watches that received nothing");
             return Ok(());
@@ -367,28 +308,76 @@ impl Robustness {
         let request = record.at("Request");
         // The tests also ask for revisions below 0. etcd cancels those watches at once.
         let start_revision = Some(request.number("Revision")?).filter(|revision| *revision > 0);
-        let key = request.at("Key").text();
 
         let watch = self.begin(Function::Watch, times);
-        watch.call.key = Some(if request.at("WithPrefix").is_set() {
-            Value::Str(key)
-        } else {
-            Value::list([Value::str(&key), key_after(&key)])
-        });
+        watch.call.key = Some(watched_keys(request));
         watch.call.value = start_revision.map(Value::from);
         watch.ending = Kind::Ok;
         watch.answer = Some(Value::list(received));
         Ok(())
     }
 
-    /// Makes a call and a completion of each operation, in the order of their times.
+    /// Appends `[revision, key, value]` for each event of a watch response, and then `[revision]`
+    /// to mark how far the watch has come.
+    fn append_watch_events(
+        &mut self,
+        response: GoJson<'_>,
+        received: &mut Vec<Value>,
+    ) -> Result<(), String> {
+        let mut reached_revision = None;
+        for event in response.at("Events").items() {
+            let value = value_after(event)?;
+            let revision = event.number("Revision")?;
+            let key = event.at("Key").text();
+            received.push(Value::list([revision.into(), Value::Str(key), value]));
+            reached_revision = Some(revision);
+            if event.at("IsCreate").is_set() || event.at("PrevValue").is_set() {
+                self.note_unjudged("`IsCreate` and `PrevValue` of events");
+            }
+        }
+
+        if response.at("IsProgressNotify").is_set() {
+            reached_revision = Some(response.number("Revision")?);
+        }
+        if let Some(revision) = reached_revision {
+            received.push(Value::list([revision.into()]));
+        }
+        Ok(())
+    }
+
+    /// Builds the recording of all operations, with their events in the order of their times.
     fn finish(self) -> Recording {
-        let mut last_process = self
+        let unjudged = self.describe_unjudged();
+        let mut recording = Recording::from_events(Header::default(), self.into_events());
+        recording.sort_by_time();
+        for (event, index) in recording.events.iter_mut().zip(0..) {
+            event.index = index;
+        }
+
+        recording.header.model = Some(Model::Watch);
+        recording.header.set("not-judged", unjudged);
+        recording
+    }
+
+    /// Lists what was left out, such as "compactions (3, the first at operations.json:7)".
+    fn describe_unjudged(&self) -> Value {
+        let descriptions = self
+            .unjudged
+            .iter()
+            .map(|(what, Unjudged { times, first })| {
+                Value::str(&format!("{what} ({times}, the first at {first})"))
+            });
+        Value::list(descriptions)
+    }
+
+    /// Makes a call and a completion of each operation.
+    fn into_events(self) -> Vec<Event> {
+        let clients = self
             .operations
             .iter()
-            .filter_map(|operation| operation.process)
-            .max()
-            .unwrap_or(0);
+            .filter_map(|operation| operation.process);
+        let mut last_process = clients.max().unwrap_or(0);
+
         let mut events = Vec::new();
         for mut operation in self.operations {
             // Revoking a lease removes its keys, which are known only when all files are read.
@@ -402,39 +391,118 @@ impl Robustness {
             if operation.process.is_none() {
                 last_process = last_process.wrapping_add(1);
             }
-            let [called, returned] = operation.times;
-            let mut call = operation.call;
-            call.process = Process::Client(operation.process.unwrap_or(last_process));
-            call.time = Some(called);
-
-            let mut end = call.clone();
-            end.kind = operation.ending;
-            end.time = Some(returned);
-            end.extra = None;
-            if call.f == Function::Read && call.value.is_none() {
-                end.value = operation.answer;
-            } else {
-                end.result = operation.answer;
-            }
-            events.extend([call, end]);
+            let process = operation.process.unwrap_or(last_process);
+            events.extend(call_and_completion(operation, process));
         }
-
-        let mut recording = Recording::from_events(Header::default(), events);
-        recording.sort_by_time();
-        for (event, index) in recording.events.iter_mut().zip(0..) {
-            event.index = index;
-        }
-
-        let unjudged = self
-            .unjudged
-            .iter()
-            .map(|(what, Unjudged { times, first })| {
-                Value::str(&format!("{what} ({times}, the first at {first})"))
-            });
-        recording.header.model = Some(Model::Watch);
-        recording.header.set("not-judged", Value::list(unjudged));
-        recording
+        events
     }
+}
+
+/// The number in a field, if it is above 0. In etcd, 0 means that an option is not set.
+fn positive_number(object: GoJson<'_>, name: &str) -> Option<u64> {
+    object.number(name).ok().filter(|number| *number > 0)
+}
+
+/// The exclusive end of the keys that a range response covered, or null if they have no end.
+fn end_of_covered_keys(request: GoJson<'_>, output: GoJson<'_>) -> Value {
+    // In etcd, an empty end asks for a single key.
+    let end = request.at("End").text();
+    if end.is_empty() {
+        return key_after(&request.at("Start").text());
+    }
+
+    // A response that reached its limit covers only the keys up to its last.
+    let found = output.at("Range").at("KVs");
+    if let Some(limit) = positive_number(request, "Limit")
+        && found.items().count() as u64 >= limit
+        && let Some(last) = found.items().last()
+    {
+        return key_after(&last.at("Key").text());
+    }
+
+    // A zero byte asks for all keys from the start on.
+    if &*end == "\0" {
+        Value::Null
+    } else {
+        Value::Str(end)
+    }
+}
+
+/// Lists `[revision, key, value]` for each key in a range response.
+fn range_answer(output: GoJson<'_>, past_revision: Option<u64>) -> Result<Value, String> {
+    let mut answer = Vec::new();
+    for entry in output.at("Range").at("KVs").items() {
+        let revision = entry.number("ModRevision")?;
+        let key = Value::Str(entry.at("Key").text());
+        let value = entry.at("Value").stored();
+        answer.push(Value::list([revision.into(), key, value]));
+    }
+
+    // Unless the call names a past revision, the answer ends with the revision that it shows.
+    if past_revision.is_none() {
+        answer.push(Value::list([output.number("Revision")?.into()]));
+    }
+    Ok(Value::list(answer))
+}
+
+/// The branch of a transaction that ran, according to its response.
+fn executed_branch<'a>(txn: GoJson<'a>, response: GoJson<'_>) -> Result<GoJson<'a>, String> {
+    let branch = if response.at("Failure").is_set() {
+        txn.at("OperationsOnFailure")
+    } else {
+        txn.at("OperationsOnSuccess")
+    };
+    if !response.is_set() || response.at("Results").items().count() != branch.items().count() {
+        return Err("the transaction has not one result for each operation".to_owned());
+    }
+    Ok(branch)
+}
+
+/// Whether a transaction has a condition, or reads a range in `branch`.
+fn has_conditions_or_reads(txn: GoJson<'_>, branch: GoJson<'_>) -> bool {
+    let has_conditions = txn.at("Conditions").items().next().is_some();
+    has_conditions
+        || branch
+            .items()
+            .any(|step| &*step.at("Type").text() == "range-operation")
+}
+
+/// The keys that a watch asks for: a prefix, or the half-open range of a single key.
+fn watched_keys(request: GoJson<'_>) -> Value {
+    let key = request.at("Key").text();
+    if request.at("WithPrefix").is_set() {
+        Value::Str(key)
+    } else {
+        Value::list([Value::str(&key), key_after(&key)])
+    }
+}
+
+/// The value that a watch event gives its key, which is null for a deletion.
+fn value_after(event: GoJson<'_>) -> Result<Value, String> {
+    match &*event.at("Type").text() {
+        "put-operation" => Ok(event.at("Value").stored()),
+        "delete-operation" => Ok(Value::Null),
+        other => Err(format!("an event of type {other:?} cannot be judged")),
+    }
+}
+
+/// Converts an operation to its two events, as performed by `process`.
+fn call_and_completion(operation: Translated, process: u64) -> [Event; 2] {
+    let [called, returned] = operation.times;
+    let mut call = operation.call;
+    call.process = Process::Client(process);
+    call.time = Some(called);
+
+    let mut end = call.clone();
+    end.kind = operation.ending;
+    end.time = Some(returned);
+    end.extra = None;
+    if call.f == Function::Read && call.value.is_none() {
+        end.value = operation.answer;
+    } else {
+        end.result = operation.answer;
+    }
+    [call, end]
 }
 
 /// The least key above this one.

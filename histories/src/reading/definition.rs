@@ -229,73 +229,33 @@ pub(crate) fn is_same_word(one: &str, other: &str) -> bool {
 }
 
 impl Entry {
-    /// The entry that a key of TOML, split at its dots, and its value say.
+    /// Parses one TOML setting, whose key is split at its dots. For example, the key of
+    /// `operations.ping = "skip"` is `["operations", "ping"]`.
     ///
     /// # Errors
-    /// Says which keys or values there are.
+    /// Lists the valid choices if the key is unknown, or the value does not fit it.
     pub fn parse(key: &[&str], value: &Value) -> Result<Self, String> {
-        let wrong = |expected: &str| format!("{} must be {expected}, not {value}", key.join("."));
-        let names = || names(value).ok_or_else(|| wrong("a name or a list of names"));
-
-        // A value that is no string counts as the empty word.
-        let word = match value {
-            Value::Str(word) => &**word,
-            _ => "",
-        };
-
-        Ok(match (key, word) {
-            (["fields", part], _) => {
-                let named = Named::of(part).ok_or_else(|| {
-                    testimony_core::ReadProblem::UnknownPart((*part).into()).to_string()
-                })?;
-                Entry::Fields(named.part, names()?, named.unit)
+        let setting = TomlSetting { key, value };
+        match key {
+            ["fields", part] => {
+                let named = parse_part(part)?;
+                Ok(Entry::Fields(named.part, setting.names()?, named.unit))
             }
-            (["updates", name], _) => {
-                let clause = Clause::ALL
-                    .into_iter()
-                    .find(|clause| clause.name() == *name);
-                let Some(clause) = clause else {
-                    let choices = "expected, if-absent, previous, answer and expiry";
-                    return Err(format!("updates has no key {name}; it has {choices}"));
-                };
-                Entry::Updates(clause, names()?)
-            }
-            (["unit"], _) => {
-                Entry::Unit(Unit::from_name(word).ok_or_else(|| wrong("ns, us, ms or s"))?)
-            }
-            (["outcomes", outcome], _) => {
-                let choices = "completed, failed, unknown, absent or refused";
-                let meaning = Meaning::from_name(word).ok_or_else(|| wrong(choices))?;
-                Entry::Outcome((*outcome).into(), meaning)
-            }
-            (["operations", _], "") => return Err(wrong("the name of a function, or skip")),
-            (["operations", name], SKIP) => Entry::Operation((*name).into(), None),
-            (["operations", name], _) => {
-                Entry::Operation((*name).into(), Some(Function::from_name(word)))
-            }
-            (["ignore"], _) => Entry::Ignore(names()?),
-            (["unwrap"], "") => {
-                let position = value
-                    .to_u64()
-                    .ok_or_else(|| wrong("a name or a position"))?;
-                Entry::Unwrap(position.to_string().into())
-            }
-            (["unwrap"], _) => Entry::Unwrap(word.into()),
-            (["absent"], _) => Entry::Absent(value.clone()),
-            (["missing-answer"], "null") => Entry::MissingAnswerIsNull(true),
-            (["missing-answer"], SKIP) => Entry::MissingAnswerIsNull(false),
-            (["missing-answer"], _) => return Err(wrong("\"null\" or \"skip\"")),
-            (["order"], "time") => Entry::Order(Order::Time),
-            (["order"], "lines") => Entry::Order(Order::Lines),
-            (["order"], _) => return Err(wrong("\"time\" or \"lines\"")),
-            _ => {
-                return Err(format!(
-                    "a reading has no key {}; it has fields.PART, outcomes.WORD, operations.NAME, \
-                     updates.CLAUSE, unit, ignore, unwrap, absent, missing-answer and order",
-                    key.join(".")
-                ));
-            }
-        })
+            ["updates", clause] => Ok(Entry::Updates(parse_clause(clause)?, setting.names()?)),
+            ["outcomes", word] => Ok(Entry::Outcome((*word).into(), setting.meaning()?)),
+            ["operations", name] => Ok(Entry::Operation((*name).into(), setting.function()?)),
+            ["unit"] => Ok(Entry::Unit(setting.unit()?)),
+            ["ignore"] => Ok(Entry::Ignore(setting.names()?)),
+            ["unwrap"] => Ok(Entry::Unwrap(setting.name_or_position()?)),
+            ["absent"] => Ok(Entry::Absent(value.clone())),
+            ["missing-answer"] => Ok(Entry::MissingAnswerIsNull(setting.says_null()?)),
+            ["order"] => Ok(Entry::Order(setting.order()?)),
+            _ => Err(format!(
+                "a reading has no key {}; it has fields.PART, outcomes.WORD, operations.NAME, \
+                 updates.CLAUSE, unit, ignore, unwrap, absent, missing-answer and order",
+                key.join(".")
+            )),
+        }
     }
 
     fn is_about_same(&self, other: &Entry) -> bool {
@@ -305,6 +265,92 @@ impl Entry {
             (Entry::Outcome(one, _), Entry::Outcome(other, _))
             | (Entry::Operation(one, _), Entry::Operation(other, _)) => is_same_word(one, other),
             _ => std::mem::discriminant(self) == std::mem::discriminant(other),
+        }
+    }
+}
+
+/// Parses the `PART` of the key `fields.PART`.
+fn parse_part(name: &str) -> Result<Named, String> {
+    Named::of(name).ok_or_else(|| testimony_core::ReadProblem::UnknownPart(name.into()).to_string())
+}
+
+/// Parses the `CLAUSE` of the key `updates.CLAUSE`.
+fn parse_clause(name: &str) -> Result<Clause, String> {
+    let choices = "expected, if-absent, previous, answer and expiry";
+    let clause = Clause::ALL.into_iter().find(|clause| clause.name() == name);
+    clause.ok_or_else(|| format!("updates has no key {name}; it has {choices}"))
+}
+
+/// Converts a value of TOML to the type that its key needs, with errors that name the key.
+struct TomlSetting<'a> {
+    key: &'a [&'a str],
+    value: &'a Value,
+}
+
+impl TomlSetting<'_> {
+    /// The error for a value that does not fit the key.
+    fn must_be(&self, expected: &str) -> String {
+        format!(
+            "{} must be {expected}, not {}",
+            self.key.join("."),
+            self.value
+        )
+    }
+
+    /// The value's text, which is empty if the value is no string.
+    fn text(&self) -> &str {
+        match self.value {
+            Value::Str(text) => text,
+            _ => "",
+        }
+    }
+
+    fn names(&self) -> Result<Vec<Arc<str>>, String> {
+        names(self.value).ok_or_else(|| self.must_be("a name or a list of names"))
+    }
+
+    fn unit(&self) -> Result<Unit, String> {
+        Unit::from_name(self.text()).ok_or_else(|| self.must_be("ns, us, ms or s"))
+    }
+
+    fn meaning(&self) -> Result<Meaning, String> {
+        Meaning::from_name(self.text())
+            .ok_or_else(|| self.must_be("completed, failed, unknown, absent or refused"))
+    }
+
+    /// The function that the value names, or `None` for `skip`.
+    fn function(&self) -> Result<Option<Function>, String> {
+        match self.text() {
+            "" => Err(self.must_be("the name of a function, or skip")),
+            SKIP => Ok(None),
+            name => Ok(Some(Function::from_name(name))),
+        }
+    }
+
+    fn name_or_position(&self) -> Result<Arc<str>, String> {
+        if !self.text().is_empty() {
+            return Ok(self.text().into());
+        }
+        match self.value.to_u64() {
+            Some(position) => Ok(position.to_string().into()),
+            None => Err(self.must_be("a name or a position")),
+        }
+    }
+
+    /// Whether the value is the word `null` rather than `skip`.
+    fn says_null(&self) -> Result<bool, String> {
+        match self.text() {
+            "null" => Ok(true),
+            SKIP => Ok(false),
+            _ => Err(self.must_be("\"null\" or \"skip\"")),
+        }
+    }
+
+    fn order(&self) -> Result<Order, String> {
+        match self.text() {
+            "time" => Ok(Order::Time),
+            "lines" => Ok(Order::Lines),
+            _ => Err(self.must_be("\"time\" or \"lines\"")),
         }
     }
 }
@@ -341,6 +387,7 @@ fn list(names: &[Arc<str>]) -> String {
 }
 
 impl fmt::Display for Entry {
+    /// Writes the entry as a line of TOML, such as `operations.ping = "skip"`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Entry::Fields(part, names, unit) => {
@@ -348,23 +395,19 @@ impl fmt::Display for Entry {
                 if let Some(unit) = unit {
                     write!(f, "_{}", unit.symbol())?;
                 }
-                match &names[..] {
-                    [name] => write!(f, " = {}", quoted(name)),
-                    names => write!(f, " = {}", list(names)),
-                }
+                write!(f, " = {}", name_or_list(names))
             }
             Entry::Unit(unit) => write!(f, "unit = \"{}\"", unit.symbol()),
             Entry::Outcome(word, meaning) => {
                 write!(f, "outcomes.{} = \"{}\"", key(word), meaning.name())
             }
             Entry::Operation(word, function) => {
-                let meant = function.as_ref().map_or(SKIP, Function::name);
-                write!(f, "operations.{} = {}", key(word), quoted(meant))
+                let function_name = function.as_ref().map_or(SKIP, Function::name);
+                write!(f, "operations.{} = {}", key(word), quoted(function_name))
             }
-            Entry::Updates(clause, names) => match &names[..] {
-                [name] => write!(f, "updates.{} = {}", clause.name(), quoted(name)),
-                names => write!(f, "updates.{} = {}", clause.name(), list(names)),
-            },
+            Entry::Updates(clause, names) => {
+                write!(f, "updates.{} = {}", clause.name(), name_or_list(names))
+            }
             Entry::Ignore(names) => write!(f, "ignore = {}", list(names)),
             Entry::Unwrap(member) => write!(f, "unwrap = {}", quoted(member)),
             Entry::Absent(value) => write!(f, "absent = {value}"),
@@ -373,5 +416,13 @@ impl fmt::Display for Entry {
             Entry::Order(Order::Time) => f.write_str("order = \"time\""),
             Entry::Order(Order::Lines) => f.write_str("order = \"lines\""),
         }
+    }
+}
+
+/// A single name as a string of TOML, and any other number of names as a list.
+fn name_or_list(names: &[Arc<str>]) -> String {
+    match names {
+        [name] => quoted(name),
+        _ => list(names),
     }
 }

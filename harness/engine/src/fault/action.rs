@@ -351,10 +351,13 @@ impl Action {
 
 /// A sentence's verb and object: `cut n1>n2 n2>n1`, `kill n3`.
 impl fmt::Display for Action {
+    /// Describes the action as a verb phrase followed by its targets, such as "kill n1 n2".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb: &str = match self {
+            // These two return early, because their target stands in the middle of the phrase.
             Action::Remove { node } => return write!(f, "remove {node} from the members"),
             Action::Replace { node } => return write!(f, "replace {node} by a new node"),
+
             Action::Cut { .. } => "cut",
             Action::Slow { delay, jitter, .. } => {
                 let delay = span::format(*delay);

@@ -187,54 +187,67 @@ impl Ended {
     /// Whether `excuse` applies to this exit of a node. For example, `DiskFull` applies if the
     /// machine lacked disk space.
     fn is_excused_by(&self, excuse: Excuse, run: &Circumstances<'_>) -> bool {
-        let is_clean_exit = self.deliberate_code() == Some(0);
-
-        match (excuse, self.exit) {
-            (Excuse::ExpectedExit, _) => run
-                .rules
-                .expected_exits
-                .iter()
-                .any(|rule| self.matches_rule(rule, run.logged_texts)),
-            (Excuse::ExitingFault, _) => run.is_declared_by_fault,
-            (Excuse::SwitchedOff, _) => !run.rules.crash,
-
+        match excuse {
+            Excuse::ExpectedExit => self.matches_any_rule(run),
+            Excuse::ExitingFault => run.is_declared_by_fault,
+            Excuse::SwitchedOff => !run.rules.crash,
             // The others are circumstances of processes, which a simulation does not have.
-            (_, None) => false,
-            (Excuse::RunOver, _) => self.occasion == Some(Occasion::EndOfRun),
-            (Excuse::ExcusingFault, _) => run.is_crash_allowed,
-            (Excuse::DamagedData, _) => run.faults.damaged.contains(&self.node),
-            (Excuse::FailedDisk, _) => run.has_met_broken_disk,
-            (Excuse::Removed, _) => {
-                let was_removed = run
-                    .faults
-                    .since(run.since)
-                    .any(|action| removes(action, &self.node));
-                // Some servers leave by sending SIGTERM to themselves.
-                let has_left =
-                    self.occasion == Some(Occasion::Removal) && self.sign() == Sign::Killed;
-                has_left || (was_removed && self.deliberate_code().is_some())
+            _ => self
+                .exit
+                .is_some_and(|exit| self.is_process_excused_by(excuse, exit, run)),
+        }
+    }
+
+    /// Whether `excuse` applies to a node that was a real process, and ended with `exit`.
+    fn is_process_excused_by(&self, excuse: Excuse, exit: Exit, run: &Circumstances<'_>) -> bool {
+        match excuse {
+            Excuse::RunOver => self.occasion == Some(Occasion::EndOfRun),
+            Excuse::ExcusingFault => run.is_crash_allowed,
+            Excuse::DamagedData => run.faults.damaged.contains(&self.node),
+            Excuse::FailedDisk => run.has_met_broken_disk,
+            Excuse::Removed => self.has_left_after_removal(run),
+            Excuse::OutOfMemory => {
+                run.shortage.lacks_memory || (run.shortage.has_oom_kill && is_by_sigkill(exit))
             }
-            (Excuse::OutOfMemory, Some(exit)) => {
-                // A shell or a JVM turns the signal into an exit code.
-                let is_killed =
-                    exit.signal == Some(SIGKILL) || exit.code == Some(SIGNAL_BASE + SIGKILL);
-                run.shortage.lacks_memory || (run.shortage.has_oom_kill && is_killed)
-            }
-            (Excuse::DiskFull, _) => run.shortage.lacks_disk,
-            (Excuse::FailedKill, _) => run.faults.has_survived_a_kill(&self.node),
-            (Excuse::EndedFromOutside, Some(exit)) => {
-                // A server that handles a signal exits with code 0, so only its log shows it.
-                let names_a_signal = run
-                    .logged_texts
-                    .iter()
-                    .any(|text| STOP_SIGNALS.contains(&text.as_str()));
+            Excuse::DiskFull => run.shortage.lacks_disk,
+            Excuse::FailedKill => run.faults.has_survived_a_kill(&self.node),
+            Excuse::EndedFromOutside => {
                 exit.sign() == Sign::Killed
                     || exit.is_of_unstarted_program()
-                    || (is_clean_exit && names_a_signal)
+                    || self.has_handled_stop_signal(run)
             }
-            (Excuse::CutOff, _) => is_clean_exit && self.is_cut_off(run),
+            Excuse::CutOff => self.is_clean_exit() && self.is_cut_off(run),
             _ => false,
         }
+    }
+
+    /// Whether a rule declares this exit as expected.
+    fn matches_any_rule(&self, run: &Circumstances<'_>) -> bool {
+        let mut rules = run.rules.expected_exits.iter();
+        rules.any(|rule| self.matches_rule(rule, run.logged_texts))
+    }
+
+    /// Whether the node shut itself down after it was removed from the cluster.
+    fn has_left_after_removal(&self, run: &Circumstances<'_>) -> bool {
+        let was_removed = run
+            .faults
+            .since(run.since)
+            .any(|action| removes(action, &self.node));
+        // Some servers leave by sending SIGTERM to themselves.
+        let has_signalled_itself =
+            self.occasion == Some(Occasion::Removal) && self.sign() == Sign::Killed;
+        has_signalled_itself || (was_removed && self.deliberate_code().is_some())
+    }
+
+    /// Whether the node shut down on a signal. It then exits with code 0, so only its log shows it.
+    fn has_handled_stop_signal(&self, run: &Circumstances<'_>) -> bool {
+        let mut logged = run.logged_texts.iter();
+        self.is_clean_exit() && logged.any(|text| STOP_SIGNALS.contains(&text.as_str()))
+    }
+
+    /// Whether the node exited with code 0, and without a panic.
+    fn is_clean_exit(&self) -> bool {
+        self.deliberate_code() == Some(0)
     }
 
     /// The exit code, unless a signal or a panic has ended the node.
@@ -270,6 +283,11 @@ impl Ended {
         let parts = [self.exit.map(|exit| exit.to_string()), gist(&self.lines)];
         Vec::from_iter(parts.into_iter().flatten()).join(": ")
     }
+}
+
+/// Whether SIGKILL ended a process, also where a shell or a JVM has turned it into an exit code.
+fn is_by_sigkill(exit: Exit) -> bool {
+    exit.signal == Some(SIGKILL) || exit.code == Some(SIGNAL_BASE + SIGKILL)
 }
 
 /// One finding for all nodes that ended alike, in the order of the first of them.
@@ -332,35 +350,44 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
 
 /// The text of the finding for `nodes`, whose exits all have the same cause.
 fn sentence(nodes: &[NodeName], exits: &[&Ended]) -> String {
+    let first = exits[0];
+    // Say nothing of the logs at the end of the run, because they are no longer read then.
+    if first.occasion == Some(Occasion::EndOfRun) {
+        return format!("{} ended with {}.", listed(nodes), first.cause());
+    }
+
+    let ended = describe_ending(nodes, first.occasion);
+    match (common_reason(exits), first.exit) {
+        (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit})."),
+        (Some(reason), None) => format!("{ended}: {reason}."),
+        (None, Some(exit)) => format!("{ended} with {exit} and said nothing on standard error."),
+        (None, None) => format!("{ended}."),
+    }
+}
+
+/// Says which nodes ended and when, as in "n1 ended by itself after SIGTERM".
+fn describe_ending(nodes: &[NodeName], occasion: Option<Occasion>) -> String {
     let pronoun = if nodes.len() == 1 {
         "itself"
     } else {
         "themselves"
     };
-    let when = match exits[0].occasion {
+    let when = match occasion {
         Some(Occasion::HealedDisk) => " at a start on its healed disk",
         Some(Occasion::GracefulStop) => " after SIGTERM",
         Some(Occasion::PaddedValue) => " at the first write of a long text (`value_size`)",
-        // The logs are no longer read at that time.
-        Some(Occasion::EndOfRun) => {
-            return format!("{} ended with {}.", listed(nodes), exits[0].cause());
-        }
         _ => "",
     };
-    let ended = format!("{} ended by {pronoun}{when}", listed(nodes));
+    format!("{} ended by {pronoun}{when}", listed(nodes))
+}
 
-    // Exits with one cause may differ in their numbers, which the sentence then leaves out.
+/// The reason that the logs give for exits with one cause, without its numbers if those differ.
+fn common_reason(exits: &[&Ended]) -> Option<String> {
     let mut reasons = exits.iter().filter_map(|ended| reason(&ended.lines));
-    let reason = match reasons.next() {
-        Some(first) if reasons.all(|other| other == first) => Some(first),
-        Some(first) => Some(without_numbers(&first)),
-        None => None,
-    };
-
-    match (reason, exits[0].exit) {
-        (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit})."),
-        (Some(reason), None) => format!("{ended}: {reason}."),
-        (None, Some(exit)) => format!("{ended} with {exit} and said nothing on standard error."),
-        (None, None) => format!("{ended}."),
+    let first = reasons.next()?;
+    if reasons.all(|other| other == first) {
+        Some(first)
+    } else {
+        Some(without_numbers(&first))
     }
 }

@@ -5,7 +5,7 @@ use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
 use testimony_core::{Function, Value};
 
 use super::event::invokes;
-use super::layout::Layout;
+use super::layout::{Field, Layout};
 use super::record::Record;
 use crate::account::unread::{may_hide_key, may_name_answer};
 use crate::interpret::{is_blank, writes};
@@ -155,62 +155,107 @@ impl<'a> Sample<'a> {
             && !self.has(Part::Swapped)
     }
 
-    /// Corrects the role that a field's name suggested, if its sampled values show another one.
+    /// Corrects the part that a field's name suggested, if its sampled values show another one.
     /// Fields that the user named are left alone.
     pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
-        let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
+        let records = self.kind_of_records(are_events);
         let mut answer_candidates = Vec::new();
 
-        for field_index in 0..layout.fields.len().min(CORRECTED_FIELDS_MAX) {
-            let field = &layout.fields[field_index];
+        for index in 0..layout.fields.len().min(CORRECTED_FIELDS_MAX) {
+            let field = &layout.fields[index];
             if field.is_named_by_user {
                 continue;
             }
-
-            let corrected_part = match field.part() {
-                // If another field holds the end time, as in `"end":20,"return":7`, then `return`
-                // is the answer.
-                Some(Part::End)
-                    if field.is_called(&["return"]) && self.has_other_end(field_index) =>
-                {
-                    Some(Part::Output)
-                }
-                // If a whole operation names its function elsewhere, its type is at most a status.
-                Some(Part::Type) if !are_events && self.has(Part::F) => {
-                    self.holds_outcomes(field_index).then_some(Part::Status)
-                }
-                Some(Part::Output)
-                    if self.are_outcomes(&self.values(field_index, Record::reads)) =>
-                {
-                    Some(Part::Status)
-                }
-                Some(Part::Status) if self.tells_swaps(field_index) => Some(Part::Swapped),
-                // A field that may be a key loses its part, so that it can be doubted.
-                Some(Part::Node | Part::Index) => {
-                    let values_on_calls = self.values(field_index, |record| {
-                        !are_events || invokes(record).is_some()
-                    });
-                    if !may_hide_key(&field.name, &values_on_calls, self.has(Part::Key)) {
-                        continue;
-                    }
-                    None
-                }
-                None if !are_events && !has_outcomes && self.holds_outcomes(field_index) => {
-                    Some(Part::Status)
-                }
-                None if may_name_answer(&field.name) && self.holds_answers(field_index) => {
-                    answer_candidates.push(field_index);
-                    continue;
-                }
-                _ => continue,
-            };
-            assign_part(layout, field_index, corrected_part);
+            match self.correction_for(field, index, records) {
+                FieldCorrection::Keep => {}
+                FieldCorrection::Assign(part) => assign_part(layout, index, Some(part)),
+                FieldCorrection::Unassign => assign_part(layout, index, None),
+                FieldCorrection::MaybeAnswer => answer_candidates.push(index),
+            }
         }
 
-        // An unread field becomes that of the answers only if no other could be.
+        // If several fields might hold the answers, choose none, because a guess could be wrong.
         if let [only] = answer_candidates[..] {
             assign_part(layout, only, Some(Part::Output));
         }
+    }
+
+    /// Tells whether the records are events, or whole operations with or without an outcome.
+    fn kind_of_records(&self, are_events: bool) -> SampledRecords {
+        if are_events {
+            SampledRecords::Events
+        } else if self.has(Part::Status) || self.has(Part::Error) {
+            SampledRecords::OperationsWithOutcomes
+        } else {
+            SampledRecords::OperationsWithoutOutcomes
+        }
+    }
+
+    /// Checks the part of the field at `index` against its sampled values.
+    fn correction_for(
+        &self,
+        field: &Field,
+        index: usize,
+        records: SampledRecords,
+    ) -> FieldCorrection {
+        use FieldCorrection::{Assign, Keep, Unassign};
+
+        let Some(part) = field.part() else {
+            return self.correction_for_unrecognized(field, index, records);
+        };
+        match part {
+            // In `"end":20,"return":7`, `return` is the answer and not the end time.
+            Part::End if field.is_called(&["return"]) && self.has_other_end(index) => {
+                Assign(Part::Output)
+            }
+            // If a whole operation names its function elsewhere, its type is at most a status.
+            Part::Type if records != SampledRecords::Events && self.has(Part::F) => {
+                self.status_or_unassigned(index)
+            }
+            Part::Output if self.holds_outcomes_of_reads(index) => Assign(Part::Status),
+            Part::Status if self.tells_swaps(index) => Assign(Part::Swapped),
+            // A field that may be a key loses its part, so that the user can be asked about it.
+            Part::Node | Part::Index if self.may_be_key(field, index, records) => Unassign,
+            _ => Keep,
+        }
+    }
+
+    /// Looks for a missing status or answer in a field whose name suggested no part.
+    fn correction_for_unrecognized(
+        &self,
+        field: &Field,
+        index: usize,
+        records: SampledRecords,
+    ) -> FieldCorrection {
+        if records == SampledRecords::OperationsWithoutOutcomes && self.holds_outcomes(index) {
+            FieldCorrection::Assign(Part::Status)
+        } else if may_name_answer(&field.name) && self.holds_answers(index) {
+            FieldCorrection::MaybeAnswer
+        } else {
+            FieldCorrection::Keep
+        }
+    }
+
+    /// Makes a field the status if it holds words such as `ok`, and otherwise leaves it unread.
+    fn status_or_unassigned(&self, field: usize) -> FieldCorrection {
+        if self.holds_outcomes(field) {
+            FieldCorrection::Assign(Part::Status)
+        } else {
+            FieldCorrection::Unassign
+        }
+    }
+
+    /// Whether the values that reads have in a field are words for outcomes.
+    fn holds_outcomes_of_reads(&self, field: usize) -> bool {
+        self.are_outcomes(&self.values(field, Record::reads))
+    }
+
+    /// Whether the values that calls have in the field at `index` might be their keys.
+    fn may_be_key(&self, field: &Field, index: usize, records: SampledRecords) -> bool {
+        let values_on_calls = self.values(index, |record| {
+            records != SampledRecords::Events || invokes(record).is_some()
+        });
+        may_hide_key(&field.name, &values_on_calls, self.has(Part::Key))
     }
 
     /// Whether a record has a value in this field, and its end time in another.
@@ -227,6 +272,23 @@ impl<'a> Sample<'a> {
     fn holds_outcomes(&self, field: usize) -> bool {
         self.are_outcomes(&self.values(field, |_| true))
     }
+}
+
+/// What the records of a sample describe. An outcome is a status or an error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SampledRecords {
+    Events,
+    OperationsWithOutcomes,
+    OperationsWithoutOutcomes,
+}
+
+/// What to do with the part that a field's name suggested.
+enum FieldCorrection {
+    Keep,
+    Assign(Part),
+    Unassign,
+    /// Read the answers from the field, unless another field might hold them too.
+    MaybeAnswer,
 }
 
 fn assign_part(layout: &mut Layout, number: usize, part: Option<Part>) {

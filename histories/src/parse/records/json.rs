@@ -4,7 +4,7 @@
 use testimony_core::json::strings::Strings;
 use testimony_core::json::syntax::{JsonSyntax, LineError, duplicate};
 use testimony_core::place::excerpt;
-use testimony_core::{ReadError, ReadProblem, Value, Warning};
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
 
 use super::RecordCollector;
 use super::layout::{Field, Layout};
@@ -40,36 +40,7 @@ pub(super) fn read(
         at: 0,
         record: Record::default(),
     };
-
-    while let Some(next) = objects.next()? {
-        if next == b'[' {
-            objects.list()?;
-            continue;
-        }
-
-        // This leaves at least one object, which is read below.
-        let is_in_list = false;
-        objects.read_in_parts(is_in_list)?;
-
-        // The recorder may have been killed while it wrote the last of several lines.
-        let (before, rest) = objects.text.text().split_at(objects.at);
-        let is_last_line =
-            before.ends_with('\n') && memchr::memchr(b'\n', rest.as_bytes()).is_none();
-        match objects.object() {
-            Err(ReadError {
-                place,
-                problem: ReadProblem::Unfinished(_),
-            }) if is_last_line => {
-                // The end of a window must not be taken for the end of the file.
-                objects.text.check_not_cut_off(usize::MAX)?;
-                let warning = Warning::TornLastLine { line: place.line };
-                objects.collector.raw.warnings.push(warning);
-                return Ok(());
-            }
-            read => read?,
-        }
-    }
-    Ok(())
+    objects.read_all()
 }
 
 /// The objects of a text.
@@ -138,6 +109,47 @@ impl Objects<'_, '_, '_, '_> {
         let parsed = parse(&mut syntax);
         self.at = syntax.at;
         parsed.map_err(|error| self.placed(error))
+    }
+
+    /// Reads all objects and lists of objects, up to the end of the file.
+    fn read_all(&mut self) -> Result<(), ReadError> {
+        while let Some(next) = self.next()? {
+            if next == b'[' {
+                self.list()?;
+                continue;
+            }
+
+            // Read as many objects as possible in parallel, and then one on this thread.
+            let is_in_list = false;
+            self.read_in_parts(is_in_list)?;
+            let is_last_line = self.is_at_unterminated_last_line();
+            match self.object() {
+                Ok(()) => {}
+                // Tolerate half a last line, because the recorder may have been killed there.
+                Err(error)
+                    if is_last_line && matches!(error.problem, ReadProblem::Unfinished(_)) =>
+                {
+                    return self.warn_of_torn_line(error.place.line);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the last of several lines starts here, and has no newline.
+    fn is_at_unterminated_last_line(&self) -> bool {
+        let (before, rest) = self.text.text().split_at(self.at);
+        before.ends_with('\n') && memchr::memchr(b'\n', rest.as_bytes()).is_none()
+    }
+
+    /// Warns that the file ends in the middle of `line`.
+    fn warn_of_torn_line(&mut self, line: u32) -> Result<(), ReadError> {
+        // The end of a window must not be taken for the end of the file.
+        self.text.check_not_cut_off(usize::MAX)?;
+        let warning = Warning::TornLastLine { line };
+        self.collector.raw.warnings.push(warning);
+        Ok(())
     }
 
     fn placed(&mut self, LineError { at, problem }: LineError) -> ReadError {
@@ -250,10 +262,10 @@ impl Fields {
         (syntax.upcoming()? == b'{').then_some(syntax.at)
     }
 
-    /// Parses the JSON object at `start` into a record with one cell for each member.
+    /// Parses the JSON object at `start` into `record`, and returns where parsing stopped.
     ///
-    /// An object such as `{"model":"kv","ops":[...]}` is no record, but encloses them. There,
-    /// parsing stops at the list.
+    /// Some files wrap all their records in one object, as in `{"model":"kv","ops":[...]}`. Then
+    /// parsing stops at the `[`, so that the caller can read the records one by one.
     fn read(
         &mut self,
         text: &mut Window<'_>,
@@ -264,71 +276,145 @@ impl Fields {
         let place = text.place(start);
         record.begin(place);
 
-        // Until the first record, an object may be the one that encloses the list of records.
-        let may_enclose_list = !self.has_records;
-        let mut has_list = false;
         let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
         syntax.at = start;
-        let read = syntax.members(|syntax| {
-            let key_start = syntax.at;
-            let position = record.cells.len();
+        let mut parser = MemberParser {
+            object_start: start,
+            // A wrapper can only come before the first record.
+            may_be_wrapper: !self.has_records,
+            is_at_record_list: false,
+            has_records: &mut self.has_records,
+            previous_fields: &mut self.previous_fields,
+            layout,
+        };
+        let stopped_at = parser.parse_members(&mut syntax, record)?;
 
-            // Most records have the fields of the record before, which saves looking up the key.
-            let field = if !may_enclose_list
-                && let Some(&expected) = self.previous_fields.get(position)
-                && let Some(known) = layout.fields.get(expected as usize)
-                && known.is_plain
-                && syntax.has_key(&known.name)
-            {
-                expected
-            } else {
-                let key = syntax.key()?;
-                if may_enclose_list
-                    && RECORD_LIST_KEYS
-                        .iter()
-                        .any(|list| list.eq_ignore_ascii_case(&key))
-                    && syntax.upcoming() == Some(b'[')
-                {
-                    // This error only stops the parser at the list, and is not reported.
-                    has_list = true;
-                    return Err(syntax.error(ReadProblem::NoRecord));
-                }
-                self.previous_fields.truncate(position);
-                let field = layout.field(&key);
-                self.previous_fields.push(field);
-                field
-            };
-
-            // Until the end of the object is known, a cell has its offset in place of its column.
-            let offset_in_object = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
-            // Keys, functions and the like repeat often, so their strings are interned.
-            let value = match layout.fields[field as usize].part() {
-                None | Some(Part::Value | Part::Output) => syntax.value()?,
-                Some(part) => {
-                    self.has_records |= matches!(part, Part::F | Part::Type | Part::Process);
-                    syntax.recurring()?
-                }
-            };
-            let is_duplicate = layout.note_occurrence(field, place);
-            if is_duplicate {
-                return Err(duplicate(key_start, &layout.fields[field as usize].name));
+        // The parser has noted each value's byte offset, but error messages need its column.
+        if let ObjectEnd::Closed(end) = stopped_at {
+            let column_at = text.columns(place, start, end);
+            for cell in &mut record.cells {
+                let offset_in_object = cell.column as usize;
+                cell.column = column_at(start + offset_in_object);
             }
-            record.cells.push(Cell::new(field, value, offset_in_object));
-            Ok(())
-        });
-
-        let end = syntax.at;
-        if has_list {
-            return Ok(ObjectEnd::AtRecordList(end));
         }
-        read?;
-
-        let column_at = text.columns(place, start, end);
-        for cell in &mut record.cells {
-            cell.column = column_at(start + cell.column as usize);
-        }
-        Ok(ObjectEnd::Closed(end))
+        Ok(stopped_at)
     }
+
+    /// Prepares the keys of the layout's new fields for the fast path.
+    #[inline(always)]
+    fn update_known_keys(&mut self, layout: &Layout) {
+        // `KeyMatcher` has one bit for each field, which limits their number.
+        let count = layout.fields.len().min(u64::BITS as usize);
+        let new_fields = layout.fields[..count].iter().skip(self.keys.len());
+        self.keys.extend(new_fields.map(QuotedKey::new));
+    }
+}
+
+/// Parses the members of one JSON object into cells.
+struct MemberParser<'a> {
+    object_start: usize,
+    /// Whether the object may be the one that encloses the list of records.
+    may_be_wrapper: bool,
+    is_at_record_list: bool,
+    has_records: &'a mut bool,
+    previous_fields: &'a mut Vec<u32>,
+    layout: &'a mut Layout,
+}
+
+impl MemberParser<'_> {
+    /// Parses members up to the closing brace, or up to the list of records in a wrapper.
+    #[inline]
+    fn parse_members(
+        &mut self,
+        syntax: &mut JsonSyntax<'_, '_>,
+        record: &mut Record,
+    ) -> Result<ObjectEnd, LineError> {
+        let parsed = syntax.members(|syntax| self.parse_member(syntax, record));
+        if self.is_at_record_list {
+            return Ok(ObjectEnd::AtRecordList(syntax.at));
+        }
+        parsed?;
+        Ok(ObjectEnd::Closed(syntax.at))
+    }
+
+    /// Parses one `"key": value` into a new cell of the record.
+    #[inline]
+    fn parse_member(
+        &mut self,
+        syntax: &mut JsonSyntax<'_, '_>,
+        record: &mut Record,
+    ) -> Result<(), LineError> {
+        let key_start = syntax.at;
+        let field = self.parse_key(syntax, record.cells.len())?;
+
+        // Until the end of the object is known, a cell has its offset in place of its column.
+        let offset_in_object = u32::try_from(syntax.at - self.object_start).unwrap_or(u32::MAX);
+        let value = self.parse_value(syntax, field)?;
+
+        let is_duplicate = self.layout.note_occurrence(field, record.start());
+        if is_duplicate {
+            return Err(duplicate(
+                key_start,
+                &self.layout.fields[field as usize].name,
+            ));
+        }
+        record.cells.push(Cell::new(field, value, offset_in_object));
+        Ok(())
+    }
+
+    /// Parses the key of the member at `position`, and returns the number of its field.
+    #[inline]
+    fn parse_key(
+        &mut self,
+        syntax: &mut JsonSyntax<'_, '_>,
+        position: usize,
+    ) -> Result<u32, LineError> {
+        // Most records have the fields of the record before, which saves looking up the key.
+        if !self.may_be_wrapper
+            && let Some(&expected) = self.previous_fields.get(position)
+            && let Some(known) = self.layout.fields.get(expected as usize)
+            && known.is_plain
+            && syntax.has_key(&known.name)
+        {
+            return Ok(expected);
+        }
+
+        let key = syntax.key()?;
+        if self.may_be_wrapper && names_record_list(&key) && syntax.upcoming() == Some(b'[') {
+            // This error only stops the parser at the list, and is not reported.
+            self.is_at_record_list = true;
+            return Err(syntax.error(ReadProblem::NoRecord));
+        }
+
+        let field = self.layout.field(&key);
+        self.previous_fields.truncate(position);
+        self.previous_fields.push(field);
+        Ok(field)
+    }
+
+    /// Parses the value of a field, and notes if only a record would have that field.
+    #[inline]
+    fn parse_value(
+        &mut self,
+        syntax: &mut JsonSyntax<'_, '_>,
+        field: u32,
+    ) -> Result<Value, LineError> {
+        match self.layout.fields[field as usize].part() {
+            None | Some(Part::Value | Part::Output) => syntax.value(),
+            Some(part) => {
+                *self.has_records |= matches!(part, Part::F | Part::Type | Part::Process);
+                // Keys, functions and the like repeat often, so their strings are interned.
+                syntax.recurring()
+            }
+        }
+    }
+}
+
+/// Whether a key, such as `ops`, is a usual name for the list of records.
+fn names_record_list(key: &str) -> bool {
+    RECORD_LIST_KEYS
+        .iter()
+        .any(|name| name.eq_ignore_ascii_case(key))
 }
 
 impl Parser for Fields {
@@ -346,56 +432,100 @@ impl Parser for Fields {
         self.next_object(text.text(), end)
     }
 
-    /// The fast path for a JSON object whose keys have all been seen before. Returns where the next
-    /// object starts, or `None` to leave this one to the general parser.
+    /// Parses a flat JSON object whose keys are all known, such as `{"f":"get","key":1}`.
+    ///
+    /// Returns the offset of the next object, or `None` to fall back to the slower, general parser.
     fn parse_fast(
         &mut self,
-        text: &mut Window<'_>,
+        window: &mut Window<'_>,
         start: usize,
         layout: &mut Layout,
         reader: &mut FastReader,
         record: &mut FastRecord,
     ) -> Option<usize> {
-        let place = text.place(start);
+        let place = window.place(start);
         reader.begin(record, place);
+        self.update_known_keys(layout);
 
-        // Each field has a bit in `seen_fields`, so the fast path knows only the first 64.
-        let fields = layout.fields[..layout.fields.len().min(64)].iter();
-        self.keys
-            .extend(fields.skip(self.keys.len()).map(QuotedKey::new));
-
-        let text = text.text();
-        let mut at = start;
+        let text = window.text();
         let bytes = text.as_bytes();
-        let mut seen_fields = 0_u64;
-        let mut field = 0;
-        let mut delimiter = b'{';
-        while *bytes.get(at)? == delimiter {
-            at = skip_spaces(bytes, at + 1);
-            delimiter = b',';
-
-            // Most records have their fields in the order in which the first had them.
-            field = (field..self.keys.len())
-                .chain(0..field)
-                .find(|&next| self.keys[next].is_prefix_of(&bytes[at..]))?;
-            let field_bit = 1 << field;
-            if seen_fields & field_bit != 0 {
-                return None;
-            }
-            seen_fields |= field_bit;
-
-            at = skip_spaces(bytes, at + self.keys[field].length);
-            let column = place.column.checked_add(u32::try_from(at - start).ok()?)?;
-            let (token, end) = token(text, at)?;
-            reader.cell(u32::try_from(field).ok()?, column, token, layout, record)?;
-            at = skip_spaces(bytes, end);
-            field += 1;
-        }
-
-        if seen_fields == 0 || bytes[at] != b'}' {
+        let mut keys = KeyMatcher::new(&self.keys);
+        if *bytes.get(start)? != b'{' {
             return None;
         }
-        self.next_object(text, at + 1)
+
+        // Each member follows a delimiter: first the opening brace, and then a comma.
+        let mut delimiter_at = start;
+        loop {
+            let key_start = skip_spaces(bytes, delimiter_at + 1);
+            let key = keys.parse_key_and_colon(bytes, key_start)?;
+
+            let value_start = skip_spaces(bytes, key.end);
+            let (value, value_end) = token(text, value_start)?;
+
+            // Store the value with its column, so that error messages can point at it.
+            let column = column_after(place, value_start - start)?;
+            reader.cell(key.field, column, value, layout, record)?;
+
+            delimiter_at = skip_spaces(bytes, value_end);
+            match *bytes.get(delimiter_at)? {
+                b',' => {}
+                b'}' => return self.next_object(text, delimiter_at + 1),
+                _ => return None,
+            }
+        }
+    }
+}
+
+/// The column that lies `bytes` behind `place`, unless it overflows.
+#[inline(always)]
+fn column_after(place: Place, bytes: usize) -> Option<u32> {
+    place.column.checked_add(u32::try_from(bytes).ok()?)
+}
+
+/// Recognizes the keys of one object on the fast path.
+struct KeyMatcher<'a> {
+    keys: &'a [QuotedKey],
+    /// One bit for each field that the object has had so far.
+    seen_fields: u64,
+    expected_field: usize,
+}
+
+/// A key that the fast path has recognized.
+struct MatchedKey {
+    field: u32,
+    /// The offset behind the colon.
+    end: usize,
+}
+
+impl<'a> KeyMatcher<'a> {
+    #[inline(always)]
+    fn new(keys: &'a [QuotedKey]) -> Self {
+        KeyMatcher {
+            keys,
+            seen_fields: 0,
+            expected_field: 0,
+        }
+    }
+
+    /// Parses the `"name":` at `at`. Returns `None` if the name is unknown or a duplicate.
+    #[inline(always)]
+    fn parse_key_and_colon(&mut self, bytes: &[u8], at: usize) -> Option<MatchedKey> {
+        // Try the expected field first, because most records have their fields in one order.
+        let field = (self.expected_field..self.keys.len())
+            .chain(0..self.expected_field)
+            .find(|&next| self.keys[next].is_prefix_of(&bytes[at..]))?;
+
+        let field_bit = 1 << field;
+        if self.seen_fields & field_bit != 0 {
+            return None;
+        }
+        self.seen_fields |= field_bit;
+        self.expected_field = field + 1;
+        Some(MatchedKey {
+            field: u32::try_from(field).ok()?,
+            end: at + self.keys[field].length,
+        })
     }
 }
 

@@ -318,44 +318,40 @@ impl Layout {
         }
     }
 
-    /// Replaces the map in a cell by one cell for each member, if it describes a call or an answer.
-    /// A map that is itself a stored value stays whole.
-    ///
-    /// So `"input": {"key": "x", "value": 1}` becomes a cell for the key and one for the value. A
-    /// part is the role of a field in an operation.
+    /// Flattens the map in the cell at `at`, so that `"input": {"key": "x", "value": 1}` becomes a
+    /// cell for the key and one for the value. A map that is itself a stored value stays whole.
     fn split_map(&mut self, record: &mut Record, at: usize) {
         let cell = &record.cells[at];
         let Value::Map(entries) = &cell.value else {
             return;
         };
         let entries = Arc::clone(entries);
-        let parent = cell.field;
-        let column = cell.column;
+        let field = &self.fields[cell.field as usize];
 
-        let field = &self.fields[parent as usize];
-        if !field.is_always_split && !self.describes_operation(field, &entries, record) {
-            // Once a map is written as a value, a map in an answer may be that value.
-            if field.part() == Some(Part::Value) {
-                self.writes_maps = true;
-                let looks_like_answer = count_known(&entries, part_in_answer) == entries.len();
-                self.writes_answer_like_maps |= looks_like_answer;
-            }
-            return;
+        if field.is_always_split || self.describes_operation(field, &entries, record) {
+            self.has_split_answers |= field.part() == Some(Part::Output);
+            self.replace_by_members(record, at, &entries);
+        } else if field.part() == Some(Part::Value) {
+            // Remember that a map was written, because a map in a later answer may be that value.
+            self.writes_maps = true;
+            let looks_like_answer = count_known(&entries, part_in_answer) == entries.len();
+            self.writes_answer_like_maps |= looks_like_answer;
         }
+    }
 
-        // The members of a field without a part get no part from their names.
-        let is_answer = field.part() == Some(Part::Output);
-        self.has_split_answers |= is_answer;
-        let part_of_member: fn(Named) -> Option<Named> = if field.named.is_none() {
-            |_| None
-        } else if is_answer {
-            part_in_answer
-        } else {
-            part_in_call
+    /// Replaces the cell at `at` by one cell for each member of its map.
+    fn replace_by_members(&mut self, record: &mut Record, at: usize, members: &Members) {
+        let parent = record.cells[at].field;
+        let column = record.cells[at].column;
+        let part_of_member: fn(Named) -> Option<Named> = match self.fields[parent as usize].part() {
+            Some(Part::Output) => part_in_answer,
+            Some(_) => part_in_call,
+            // The members of a field without a part get no part from their names.
+            None => |_| None,
         };
 
         record.remove(at);
-        for (name, value) in entries.iter() {
+        for (name, value) in members {
             let field = self.member(parent, name, part_of_member);
             self.fields[field as usize].is_present = true;
             record.cells.push(Cell::new(field, value.clone(), column));

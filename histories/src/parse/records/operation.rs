@@ -1,7 +1,9 @@
 //! Records of whole operations, each with its start and its end.
 
 use testimony_core::pairing::answers::is_plain_ack;
-use testimony_core::{Columns, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Value};
+use testimony_core::{
+    Columns, Event, Function, Kind, Model, Place, Process, ReadError, ReadProblem, Value,
+};
 
 use super::RecordCollector;
 use super::clock::Moment;
@@ -17,51 +19,43 @@ impl RecordCollector<'_, '_> {
     /// Converts the record of a whole operation to a call and a completion, and adds both to the
     /// recording.
     pub(super) fn take_operation(&mut self, record: &mut Record) -> Result<(), ReadError> {
-        let (start, returned) = self.times(record)?;
+        let (start_time, end_time) = self.times(record)?;
         let columns = record.columns();
         let f = record.function()?;
         self.has_numbered_functions |=
             matches!(record.operation_name(), Some(Value::Int(_))) && !self.layout.renames_numbers;
 
-        // An operation without an end has an unknown outcome, whatever its status says.
-        let suggested = Some(match returned {
-            Some(_) => self
-                .outcomes
-                .read(record, &f, &self.layout, &mut self.raw.ledger),
-            None if self.outcomes.is_native_format => (Meaning::Unknown, Why::Stated),
-            None => (Meaning::Unknown, Why::NoEnd),
-        });
+        // Read the outcome first, because building the events moves the values out of the record.
+        let outcome = self.suggest_operation_outcome(record, &f, end_time);
 
         record.split_argument_list(&f, &self.layout);
         let process = record
             .process()
             .unwrap_or_else(|| self.raw.nameless_client());
-
-        // The completion is `info` until the suggested outcome has been weighed.
-        let mut pair = Pair {
-            call: Some(Placed {
-                event: Event::new(process.clone(), Kind::Invoke, f.clone()),
-                line: record.line,
-                columns,
-                is_indexed: false,
-            }),
-            end: Some(Placed {
-                event: Event::new(process, Kind::Info, f),
-                line: record.line,
-                columns: Columns {
-                    value: columns.result,
-                    ..columns
-                },
-                is_indexed: false,
-            }),
-        };
-
+        let mut pair = empty_call_and_completion(process, f, record.line, columns);
         if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
-            call.event.time = Some(start);
-            end.event.time = returned;
+            call.event.time = Some(start_time);
+            end.event.time = end_time;
             self.fill(record, &mut call.event, &mut end.event);
         }
-        self.raw.operation(&mut pair, suggested)
+        self.raw.operation(&mut pair, Some(outcome))
+    }
+
+    /// The outcome that a record suggests. Without an end it is unknown, whatever the status says.
+    #[inline]
+    fn suggest_operation_outcome(
+        &mut self,
+        record: &Record,
+        f: &Function,
+        end_time: Option<u64>,
+    ) -> (Meaning, Why) {
+        match end_time {
+            Some(_) => self
+                .outcomes
+                .read(record, f, &self.layout, &mut self.raw.ledger),
+            None if self.outcomes.is_native_format => (Meaning::Unknown, Why::Stated),
+            None => (Meaning::Unknown, Why::NoEnd),
+        }
     }
 
     /// Moves a record's key, argument, answer and remaining fields into its call and completion.
@@ -74,35 +68,35 @@ impl RecordCollector<'_, '_> {
         end.key.clone_from(&call.key);
         end.error = record.take_non_null(Part::Error);
 
-        let answer = record.take(Part::Output);
-        (call.value, end.value) = argument_and_answer(
-            &call.f,
-            record.argument(&call.f),
-            answer,
-            self.reads_into_values,
-        );
-
-        // A flag says whether a comparison matched, a lock was granted or an update took effect.
+        let output = record.take(Part::Output);
+        let input = record.argument(&call.f);
+        let (argument, answer) =
+            argument_and_answer(&call.f, input, output, self.reads_into_values);
+        call.value = argument;
         if call.f == Function::Cas {
-            let answer = end.value.take();
             self.set_cas_answer(record, end, answer);
-        } else if let Some(Value::Bool(took_effect)) = record.take_success_flag() {
-            match &call.f {
-                // A lock that was granted keeps its token.
-                Function::Acquire
-                    if !took_effect || !matches!(end.value, Some(Value::Int(2..))) =>
-                {
-                    end.value = Some(Value::Bool(took_effect));
-                }
-                f if (writes(f) || removes(f)) && self.raw.model() != Some(Model::Own) => {
-                    end.swapped = Some(took_effect);
-                }
-                _ => {}
-            }
+        } else {
+            end.value = answer;
+            self.apply_success_flag(record, &call.f, end);
         }
 
         end.actual = record.take(Part::Actual);
         end.extra = record.take_extra_fields(&self.layout, RecordShape::Operations);
+    }
+
+    /// Notes on a completion whether its lock was granted or its update took effect, if the record
+    /// has a flag for that.
+    fn apply_success_flag(&self, record: &mut Record, f: &Function, end: &mut Event) {
+        let Some(Value::Bool(took_effect)) = record.take_success_flag() else {
+            return;
+        };
+        // A lock that was granted keeps its token. The numbers 0 and 1 may be mere flags.
+        let keeps_token = took_effect && matches!(end.value, Some(Value::Int(2..)));
+        if *f == Function::Acquire && !keeps_token {
+            end.value = Some(Value::Bool(took_effect));
+        } else if (writes(f) || removes(f)) && self.raw.model() != Some(Model::Own) {
+            end.swapped = Some(took_effect);
+        }
     }
 
     /// When an operation started and ended, in nanoseconds.
@@ -140,6 +134,29 @@ impl RecordCollector<'_, '_> {
             self.clock.wrapped(start),
             end.map(|end| self.clock.wrapped(end)),
         ))
+    }
+}
+
+/// The two events of an operation, still without times and values. The completion is `info` until
+/// the outcome has been decided.
+#[inline(always)]
+fn empty_call_and_completion(process: Process, f: Function, line: u32, columns: Columns) -> Pair {
+    Pair {
+        call: Some(Placed {
+            event: Event::new(process.clone(), Kind::Invoke, f.clone()),
+            line,
+            columns,
+            is_indexed: false,
+        }),
+        end: Some(Placed {
+            event: Event::new(process, Kind::Info, f),
+            line,
+            columns: Columns {
+                value: columns.result,
+                ..columns
+            },
+            is_indexed: false,
+        }),
     }
 }
 

@@ -57,13 +57,8 @@ impl RecordOutcomes {
         layout: &Layout,
         ledger: &mut Ledger,
     ) -> (Meaning, Why) {
-        // Our own tables state each outcome by its name.
         if self.is_native_format {
-            let meaning = match record.value(Part::Status) {
-                Some(Value::Str(word)) => Meaning::from_name(word),
-                _ => None,
-            };
-            return (meaning.unwrap_or(Meaning::Unknown), Why::Stated);
+            return (native_outcome(record), Why::Stated);
         }
 
         let stated = self.read_stated_outcome_cached(record, f, ledger);
@@ -71,18 +66,11 @@ impl RecordOutcomes {
         let (meaning, why) =
             stated.unwrap_or_else(|| self.outcome_when_unstated(record, f, ledger));
 
-        // A flag such as `applied=false` on a successful update leaves its outcome unknown. But
-        // `swapped=false` is harmless: where one struct serves all operations, every write has it.
-        if let Some(flag) = record.cell(Part::Swapped)
-            && flag.value == Value::Bool(false)
-            && !is_read(f)
-            && !matches!(f, Function::Cas | Function::Acquire)
-            && meaning == Meaning::Completed
+        // A flag such as `applied=false` contradicts a success, which leaves the outcome unknown.
+        if meaning == Meaning::Completed
+            && let Some(flag_name) = flag_denying_update(record, f, layout)
         {
-            let field = &layout.fields[flag.field as usize];
-            if !field.is_called(&["swapped", "matched", "acquired", "granted"]) {
-                return ledger.unfamiliar(format!("{}=false", field.name).into());
-            }
+            return ledger.unfamiliar(format!("{flag_name}=false").into());
         }
         (meaning, why)
     }
@@ -143,92 +131,92 @@ impl RecordOutcomes {
         f: &Function,
         ledger: &Ledger,
     ) -> (Meaning, Why) {
-        let none: Arc<str> = Arc::default();
-        // If the file never states a success, an answer implies one.
-        let has_answer = record.value(Part::Swapped).is_some()
-            || (record.asks_for_value()
-                && *f != Function::Acquire
-                && record.value(Part::Value).is_some());
-        match ledger.user_meaning("") {
-            Some(_) if has_answer && !self.has_successes => {
-                return (Meaning::Completed, Why::Stated);
+        let empty_status: Arc<str> = Arc::default();
+        match ledger.user_meaning(&empty_status) {
+            // If the file never states a success, an answer implies one.
+            Some(_) if !self.has_successes && has_implicit_answer(record, f) => {
+                (Meaning::Completed, Why::Stated)
             }
-            Some(meaning) => return (meaning, Why::Word(none)),
-            None => {}
-        }
-        if self.has_successes {
-            return ledger.unfamiliar(none);
-        }
-        self.ended.get_or_insert(record.line);
-        if !has_answer && !is_read(f) && *f != Function::Dequeue && *f != Function::Txn {
-            self.ended_update.get_or_insert(record.line);
-        }
-        // Without a stated success, null may be the default that a failed read leaves.
-        if is_read(f) && record.value(Part::Value).is_none() && record.answers_null() {
-            self.null_read.get_or_insert(record.line);
-            (Meaning::Unknown, Why::Word(none))
-        } else {
-            (Meaning::Completed, Why::Stated)
+            Some(meaning) => (meaning, Why::Word(empty_status)),
+            // Other records state their success, so this one may have failed.
+            None if self.has_successes => ledger.unfamiliar(empty_status),
+            None => self.assume_outcome(record, f),
         }
     }
 
+    /// Assumes an outcome in a file that never states a success, and notes the line for a warning.
+    fn assume_outcome(&mut self, record: &Record, f: &Function) -> (Meaning, Why) {
+        self.ended.get_or_insert(record.line);
+        let is_plain_update = !is_read(f) && !matches!(f, Function::Dequeue | Function::Txn);
+        if is_plain_update && !has_implicit_answer(record, f) {
+            self.ended_update.get_or_insert(record.line);
+        }
+
+        // Do not trust a read of null, because that may be the default that a failed read leaves.
+        if is_read(f) && record.value(Part::Value).is_none() && record.answers_null() {
+            self.null_read.get_or_insert(record.line);
+            return (Meaning::Unknown, Why::Word(Arc::default()));
+        }
+        (Meaning::Completed, Why::Stated)
+    }
+
     /// Reads the outcome from the word in a record's status or error, such as `ok` or `timeout`, or
-    /// else from its answer. Returns `None` if the record has none of these. An unfamiliar word
-    /// gives an unknown outcome, unless the user has explained it.
+    /// else from its answer. Returns `None` if the record has none of these.
     fn read_stated_outcome(
         &self,
         record: &Record,
         f: &Function,
         ledger: &mut Ledger,
     ) -> Option<(Meaning, Why)> {
-        let error = record.cell(Part::Error).map(|cell| &cell.value);
-        let error_word = error.filter(|error| !self.is_no_error(error)).map(word_of);
-        let status_word = record
-            .value(Part::Status)
-            .map(word_of)
-            .filter(|word| !word.is_empty());
-        if error_word.is_none() && status_word.is_none() {
-            return match error {
-                // An error field that is present but nil means success, as in Go.
-                Some(_) => Some((Meaning::Completed, Why::Word(Arc::default()))),
-                None => self.read_answer(record, f, ledger),
-            };
+        if let Some(word) = self.deciding_word(record, f, ledger) {
+            return Some(word.into_outcome(f, ledger));
         }
+        // An error field that is present but nil means success, as in Go.
+        if record.cell(Part::Error).is_some() {
+            return Some((Meaning::Completed, Why::Word(Arc::default())));
+        }
+        self.read_answer(record, f, ledger)
+    }
 
-        let has_error = error_word.is_some();
-        let error = error_word.map(|word| OutcomeWord::look_up(word, f, record, ledger));
-        let status = status_word.map(|word| OutcomeWord::look_up(word, f, record, ledger));
-        let mut deciding = match (error, status) {
-            (Some(error), Some(status)) if status.overrules_error(&error) => status,
-            (error, status) => error.or(status)?,
-        };
+    /// Chooses the word that decides the outcome, among a record's error and its statuses.
+    fn deciding_word(
+        &self,
+        record: &Record,
+        f: &Function,
+        ledger: &mut Ledger,
+    ) -> Option<OutcomeWord> {
+        let error = self.error_word(record, f, ledger);
+        let status = status_word(record, f, ledger);
+        let has_error = error.is_some();
+        let primary = OutcomeWord::error_or_status(error, status)?;
 
-        // Check further status fields: one may explain a bare `false`, and a timeout in one
-        // outweighs a success.
         for word in record.secondary_values(Part::Status).map(word_of) {
-            let other = OutcomeWord::look_up(word, f, record, ledger);
-            let outweighs = match deciding.meaning {
-                None => !has_error && other.meaning != Some(Meaning::Completed),
-                Some(Meaning::Completed) => other.overrules_success(record, f),
+            let secondary = OutcomeWord::look_up(word, f, record, ledger);
+            let overrules_primary = match primary.meaning {
+                // A further status may explain an unfamiliar one, such as a bare `false`.
+                None => !has_error && secondary.meaning != Some(Meaning::Completed),
+                Some(Meaning::Completed) => secondary.overrules_success(record, f),
                 Some(_) => false,
             };
-            if outweighs {
-                deciding = other;
-                break;
+            if overrules_primary {
+                return Some(secondary);
             }
         }
+        Some(primary)
+    }
 
-        let OutcomeWord { word, meaning } = deciding;
-        Some(match meaning {
-            // "No such key" answers only a lookup, and the user may explain it for one function.
-            Some(Meaning::Absent)
-                if !looks_up(f) || ledger.user_meaning(&format!("{f} {word}")).is_some() =>
-            {
-                ledger.unfamiliar(format!("{f} {word}").into())
-            }
-            Some(meaning) => (meaning, Why::Word(word)),
-            None => ledger.unfamiliar(word),
-        })
+    /// The word in a record's error field, unless it says that there was no error.
+    fn error_word(
+        &self,
+        record: &Record,
+        f: &Function,
+        ledger: &mut Ledger,
+    ) -> Option<OutcomeWord> {
+        let error = &record.cell(Part::Error)?.value;
+        if self.is_no_error(error) {
+            return None;
+        }
+        Some(OutcomeWord::look_up(word_of(error), f, record, ledger))
     }
 
     /// Infers the outcome of a record that has an answer but no status. An answer means success,
@@ -240,36 +228,27 @@ impl RecordOutcomes {
         ledger: &mut Ledger,
     ) -> Option<(Meaning, Why)> {
         let answer = record.value(Part::Output)?;
-        let success = if record.asks_for_value() {
-            (Meaning::Completed, Why::Stated)
+        if self.is_error_answer(answer, record, f) {
+            Some(outcome_of_error_answer(answer, record, f, ledger))
+        } else if record.asks_for_value() {
+            Some((Meaning::Completed, Why::Stated))
         } else {
-            (Meaning::Completed, Why::Word(Arc::default()))
-        };
-        let Value::Str(text) = answer else {
-            return Some(success);
-        };
+            Some((Meaning::Completed, Why::Word(Arc::default())))
+        }
+    }
 
+    /// Whether an answer looks like an error text, and does not just echo the call's argument.
+    fn is_error_answer(&self, answer: &Value, record: &Record, f: &Function) -> bool {
+        let Value::Str(text) = answer else {
+            return false;
+        };
         // The answer of a call that asks for a value may be any text, so fewer texts are errors.
         let looks_like_error = if record.asks_for_value() {
             !self.writes_error_texts && *f != Function::Acquire && is_error_text(text)
         } else {
             is_error_text(text) || looks_like_failure(text)
         };
-        if !looks_like_error || record.value(Part::Value) == Some(answer) {
-            return Some(success);
-        }
-
-        let word = word_of(answer);
-        if let Some(meaning) = meaning(&word, f, record, ledger)
-            && (meaning != Meaning::Absent || looks_up(f))
-        {
-            return Some((meaning, Why::Word(word)));
-        }
-        // Raise no doubt here, or every file with error texts as answers would be undecided.
-        if is_read(f) {
-            return Some((Meaning::Unknown, Why::Word(word)));
-        }
-        Some(ledger.unfamiliar(word))
+        looks_like_error && record.value(Part::Value) != Some(answer)
     }
 
     /// Doubts the operations without an outcome, and returns the warning about those that count as
@@ -299,6 +278,64 @@ impl RecordOutcomes {
     }
 }
 
+/// The outcome of a call that was answered with an error text.
+fn outcome_of_error_answer(
+    answer: &Value,
+    record: &Record,
+    f: &Function,
+    ledger: &mut Ledger,
+) -> (Meaning, Why) {
+    let word = word_of(answer);
+    match meaning(&word, f, record, ledger) {
+        // "No such key" answers only a lookup.
+        Some(meaning) if meaning != Meaning::Absent || looks_up(f) => (meaning, Why::Word(word)),
+        // Raise no doubt here, or every file with error texts as answers would be undecided.
+        _ if is_read(f) => (Meaning::Unknown, Why::Word(word)),
+        _ => ledger.unfamiliar(word),
+    }
+}
+
+/// The word in a record's status field, unless it is empty.
+fn status_word(record: &Record, f: &Function, ledger: &mut Ledger) -> Option<OutcomeWord> {
+    let word = word_of(record.value(Part::Status)?);
+    if word.is_empty() {
+        return None;
+    }
+    Some(OutcomeWord::look_up(word, f, record, ledger))
+}
+
+/// The outcome in a row of one of our own tables, which states it by its name.
+fn native_outcome(record: &Record) -> Meaning {
+    match record.value(Part::Status) {
+        Some(Value::Str(name)) => Meaning::from_name(name).unwrap_or(Meaning::Unknown),
+        _ => Meaning::Unknown,
+    }
+}
+
+/// The name of a flag, such as `applied`, that is false on a plain update.
+fn flag_denying_update<'a>(record: &Record, f: &Function, layout: &'a Layout) -> Option<&'a str> {
+    let flag = record.cell(Part::Swapped)?;
+    let is_conditional = matches!(f, Function::Cas | Function::Acquire);
+    if flag.value != Value::Bool(false) || is_read(f) || is_conditional {
+        return None;
+    }
+
+    // `swapped=false` is harmless: where one struct serves all operations, every write has it.
+    let field = &layout.fields[flag.field as usize];
+    if field.is_called(&["swapped", "matched", "acquired", "granted"]) {
+        return None;
+    }
+    Some(&*field.name)
+}
+
+/// Whether a record has an answer outside the field for answers: a flag, or a value that was read.
+fn has_implicit_answer(record: &Record, f: &Function) -> bool {
+    record.value(Part::Swapped).is_some()
+        || (record.asks_for_value()
+            && *f != Function::Acquire
+            && record.value(Part::Value).is_some())
+}
+
 /// Whether a record is of an update that has neither a flag nor an answer.
 fn is_bare_update(record: &Record, f: &Function) -> bool {
     !is_read(f) && record.value(Part::Swapped).is_none() && record.value(Part::Output).is_none()
@@ -323,6 +360,35 @@ impl OutcomeWord {
     fn look_up(word: Arc<str>, f: &Function, record: &Record, ledger: &mut Ledger) -> Self {
         let meaning = meaning(&word, f, record, ledger);
         OutcomeWord { word, meaning }
+    }
+
+    /// Chooses the error, unless there is none or the status overrules it.
+    fn error_or_status(error: Option<Self>, status: Option<Self>) -> Option<Self> {
+        let Some(error) = error else {
+            return status;
+        };
+        match status {
+            Some(status) if status.overrules_error(&error) => Some(status),
+            _ => Some(error),
+        }
+    }
+
+    /// The outcome that this word gives a call of `f`. That of an unfamiliar word is unknown,
+    /// unless the user has explained the word.
+    fn into_outcome(self, f: &Function, ledger: &Ledger) -> (Meaning, Why) {
+        let OutcomeWord { word, meaning } = self;
+        let Some(meaning) = meaning else {
+            return ledger.unfamiliar(word);
+        };
+
+        // "No such key" answers only a lookup, and the user may explain it for one function.
+        if meaning == Meaning::Absent {
+            let qualified_word = format!("{f} {word}");
+            if !looks_up(f) || ledger.user_meaning(&qualified_word).is_some() {
+                return ledger.unfamiliar(qualified_word.into());
+            }
+        }
+        (meaning, Why::Word(word))
     }
 
     /// Whether this status decides the outcome, although its record has an error too.

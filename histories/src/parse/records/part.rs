@@ -6,6 +6,7 @@
 use testimony_core::ReadError;
 
 use super::RecordCollector;
+use super::clock::Moment;
 use super::layout::Layout;
 use super::record::Record;
 use super::usual::{FastReader, FastRecord};
@@ -77,6 +78,56 @@ impl<P: Parser> RecordScanner<P> {
         self.fast_count += 1;
         next
     }
+
+    /// Parses the record at `at` with the general parser, and returns where the next starts.
+    fn try_general_path(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
+        if self.record_count == self.records.len() {
+            self.records.push(Record::default());
+        }
+        let record = &mut self.records[self.record_count];
+        let version = self.layout.version();
+        let next = self.parser.parse(text, at, &mut self.layout, record)?;
+        self.layout.arrange(record);
+        record.span = parse_times(record, &self.layout, self.shape);
+
+        // This layout is a copy, so a record that changes it is left to the collector.
+        if self.layout.version() != version {
+            return None;
+        }
+        self.record_count += 1;
+        Some(next)
+    }
+
+    /// Empties the scanner, and copies what the collector has learnt about the file so far.
+    fn reset(&mut self, collector: &RecordCollector<'_, '_>) {
+        self.layout = collector.layout.copy();
+        self.shape = collector.raw.shape;
+        self.reader.follow(collector);
+
+        // A part that was scanned and never taken has left its records behind.
+        self.fast_records[..self.fast_count].fill_with(FastRecord::default);
+        self.record_count = 0;
+        self.fast_count = 0;
+        self.took_fast_path.clear();
+    }
+
+    /// Hands the records of both paths to the collector, in their order in the file.
+    fn drain_into(&mut self, collector: &mut RecordCollector<'_, '_>) -> Result<(), ReadError> {
+        let mut next_general = 0;
+        let mut next_fast = 0;
+        for took_fast_path in self.took_fast_path.drain(..) {
+            if took_fast_path {
+                collector.take_fast_record(&mut self.fast_records[next_fast])?;
+                next_fast += 1;
+            } else {
+                collector.read(&mut self.records[next_general])?;
+                next_general += 1;
+            }
+        }
+        self.record_count = 0;
+        self.fast_count = 0;
+        Ok(())
+    }
 }
 
 impl<P: Parser> PartScanner for RecordScanner<P> {
@@ -93,32 +144,23 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
         }
         self.fast_path_misses = self.fast_path_misses.wrapping_add(1);
 
-        if self.record_count == self.records.len() {
-            self.records.push(Record::default());
-        }
-        let record = &mut self.records[self.record_count];
-        let version = self.layout.version();
-        let next = self.parser.parse(text, at, &mut self.layout, record)?;
-        self.layout.arrange(record);
-        record.span = match self.shape {
-            RecordShape::Operations => self.layout.start_and_end(record).ok(),
-            _ => self
-                .layout
-                .time(record)
-                .ok()
-                .flatten()
-                .map(|time| (time, None)),
-        };
-
-        // This layout is a copy, so a record that changes it is left to the collector.
-        if self.layout.version() != version {
-            return None;
-        }
-
-        self.record_count += 1;
+        let next = self.try_general_path(text, at)?;
         self.took_fast_path.push(false);
         Some(next)
     }
+}
+
+/// The start and the end of an operation, or the time of an event. `None` if they cannot be read.
+fn parse_times(
+    record: &Record,
+    layout: &Layout,
+    shape: RecordShape,
+) -> Option<(Moment, Option<Moment>)> {
+    if shape == RecordShape::Operations {
+        return layout.start_and_end(record).ok();
+    }
+    let time = layout.time(record).ok().flatten()?;
+    Some((time, None))
 }
 
 impl RecordCollector<'_, '_> {
@@ -147,46 +189,22 @@ impl RecordCollector<'_, '_> {
         starts: Starts,
         scanners: &mut [RecordScanner<P>],
     ) -> Result<usize, ReadError> {
-        // Rows have few bytes, and their records would outgrow the cache.
-        let part_bytes = match starts {
+        // Halve the chunks of a table, because its many short rows would outgrow the cache.
+        let chunk_bytes = match starts {
             Starts::Line => self.raw.block_bytes().div_ceil(2),
             Starts::FirstKey => self.raw.block_bytes(),
         };
         let has_stable_layout =
             self.first_operation_place.is_some() && self.layout.fields.len() <= FIELDS_MAX;
-        if !has_stable_layout || !text.has_parts(at, part_bytes) {
+        if !has_stable_layout || !text.has_parts(at, chunk_bytes) {
             return Ok(at);
         }
 
-        // The collector may have learnt more about the file since the scanners last ran.
         for scanner in &mut *scanners {
-            scanner.layout = self.layout.copy();
-            scanner.shape = self.raw.shape;
-            scanner.reader.follow(self);
-            // A part that was scanned and never taken has left its records behind.
-            scanner.fast_records[..scanner.fast_count].fill_with(FastRecord::default);
-            scanner.record_count = 0;
-            scanner.fast_count = 0;
-            scanner.took_fast_path.clear();
+            scanner.reset(self);
         }
-
-        // A scanner keeps two kinds of records apart, and `took_fast_path` has their order in the
-        // file.
-        text.read_in_parts(at, part_bytes, starts, scanners, |scanner| {
-            let mut next_general = 0;
-            let mut next_fast = 0;
-            for took_fast_path in scanner.took_fast_path.drain(..) {
-                if took_fast_path {
-                    self.take_fast_record(&mut scanner.fast_records[next_fast])?;
-                    next_fast += 1;
-                } else {
-                    self.read(&mut scanner.records[next_general])?;
-                    next_general += 1;
-                }
-            }
-            scanner.record_count = 0;
-            scanner.fast_count = 0;
-            Ok(())
+        text.read_in_parts(at, chunk_bytes, starts, scanners, |scanner| {
+            scanner.drain_into(self)
         })
     }
 }

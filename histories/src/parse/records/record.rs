@@ -169,52 +169,49 @@ impl Record {
         has_any.then(|| Value::list(parts))
     }
 
-    /// Takes the fields that stay on the event as extra ones: those from which no part, such as the
-    /// key or the value, was read, and the one that names a transaction. `None` if there are none.
+    /// Takes the fields that stay on the event as extra ones. `None` if there are none.
     pub(super) fn take_extra_fields(
         &mut self,
         layout: &Layout,
         shape: RecordShape,
     ) -> Option<Extra> {
-        let f = self.f.as_ref();
-        let mut rest = Vec::new();
-        for (at, cell) in (0..).zip(&mut self.cells) {
-            if cell.is_taken {
+        let mut extra = Vec::new();
+        for at in 0..self.cells.len() {
+            if self.cells[at].is_taken || !self.is_extra(at, layout) {
                 continue;
             }
-
-            let is_extra = match cell.named {
-                None => true,
-                Some(named) if named.part == Part::Transaction => true,
-                Some(Named {
-                    part: part @ (Part::Old | Part::New),
-                    ..
-                }) => is_unread_cas_operand(part, &cell.value, f, layout),
-                // A cell that lost its part to another field is unread.
-                Some(named) => {
-                    let may_matter = matches!(named.part, Part::Key | Part::Value | Part::Output);
-                    may_matter
-                        && self.cell_by_part[named.part as usize] != Some(at)
-                        && cell.value != Value::Null
-                }
-            };
-            if !is_extra {
-                continue;
-            }
-
+            let cell = &mut self.cells[at];
             let name = &layout.fields[cell.field as usize].name;
-            // An event's extra field must not have a name that our format reserves. An unread
-            // `index` may be a key, so it is kept for inference and dropped afterwards.
-            let is_reserved = shape == RecordShape::Events && is_field(name);
-            if !is_reserved || (cell.named.is_none() && &**name == "index") {
-                rest.push((Arc::clone(name), std::mem::take(&mut cell.value)));
+            if shape == RecordShape::Events && has_reserved_name(cell, name) {
+                continue;
             }
+            extra.push((Arc::clone(name), std::mem::take(&mut cell.value)));
         }
 
-        if rest.is_empty() {
+        if extra.is_empty() {
             None
         } else {
-            Some(rest.into())
+            Some(extra.into())
+        }
+    }
+
+    /// Whether the cell at `at` was not read and may still matter, or names a transaction.
+    #[inline]
+    fn is_extra(&self, at: usize, layout: &Layout) -> bool {
+        let cell = &self.cells[at];
+        let Some(Named { part, .. }) = cell.named else {
+            return true;
+        };
+        match part {
+            Part::Transaction => true,
+            Part::Old | Part::New => {
+                is_unread_cas_operand(part, &cell.value, self.f.as_ref(), layout)
+            }
+            // A cell that lost its part to another field is unread.
+            Part::Key | Part::Value | Part::Output => {
+                !self.is_placed(at) && cell.value != Value::Null
+            }
+            _ => false,
         }
     }
 
@@ -312,38 +309,29 @@ impl Record {
 
     /// Splits the key from the value if a call's arguments are one list, such as `["x", 1]`.
     pub(super) fn split_argument_list(&mut self, f: &Function, layout: &Layout) {
-        let (Some(cell), None) = (self.cell(Part::Value), self.cell(Part::Key)) else {
-            return;
-        };
-        let Value::List(parts) = &cell.value else {
-            return;
-        };
-        let field = &layout.fields[cell.field as usize];
-        if !field.is_called(&["args", "arguments", "params"]) || *f == Function::Txn {
-            return;
+        if let Some(cell) = self.cell(Part::Value)
+            && self.cell(Part::Key).is_none()
+            && let Value::List(arguments) = &cell.value
+            && layout.fields[cell.field as usize].is_called(&["args", "arguments", "params"])
+            && let Some((key, value)) = key_and_value(f, arguments)
+        {
+            let list_cell = cell.clone();
+            self.take(Part::Value);
+            if let Some(key) = key {
+                self.add_argument(Part::Key, key, &list_cell);
+            }
+            if let Some(value) = value {
+                self.add_argument(Part::Value, value, &list_cell);
+            }
         }
+    }
 
-        // A pair is a key and a value, except for a compare-and-set, where it is `[old, new]`.
-        let (key, value) = match (&parts[..], *f == Function::Cas) {
-            ([key], _) if is_read(f) => (Some(key), None),
-            ([value], _) => (None, Some(value.clone())),
-            ([key, value], false) => (Some(key), Some(value.clone())),
-            ([key, old, new], true) => (Some(key), Some(Value::list([old.clone(), new.clone()]))),
-            _ => return,
-        };
-
-        // The new cells keep the field and the column of the list.
-        let key = key.cloned();
-        let cell = cell.clone();
-        self.take(Part::Value);
-        for (part, value) in [(Part::Key, key), (Part::Value, value)] {
-            let Some(value) = value else { continue };
-            self.cells.push(Cell::new(cell.field, value, cell.column));
-            self.place_cell(
-                self.cells.len() - 1,
-                cell.named.map(|named| Named { part, ..named }),
-            );
-        }
+    /// Adds a cell for one argument, with the field and the column of the list that it came from.
+    fn add_argument(&mut self, part: Part, value: Value, list_cell: &Cell) {
+        self.cells
+            .push(Cell::new(list_cell.field, value, list_cell.column));
+        let named = list_cell.named.map(|named| Named { part, ..named });
+        self.place_cell(self.cells.len() - 1, named);
     }
 
     /// The function that a number means to Porcupine's map and to the courses that teach with it: 0
@@ -394,6 +382,31 @@ impl Record {
             (Some(old), new) => Some(Value::list([old, new.unwrap_or_default()])),
         }
     }
+}
+
+/// The key and the value among the arguments of `f`, or `None` if the list has to stay whole.
+fn key_and_value(f: &Function, arguments: &[Value]) -> Option<(Option<Value>, Option<Value>)> {
+    if *f == Function::Txn {
+        return None;
+    }
+    match arguments {
+        [key] if is_read(f) => Some((Some(key.clone()), None)),
+        [value] => Some((None, Some(value.clone()))),
+        // For a compare-and-set, a pair is `[old, new]` and has no key.
+        [key, value] if *f != Function::Cas => Some((Some(key.clone()), Some(value.clone()))),
+        [key, old, new] if *f == Function::Cas => {
+            let old_and_new = Value::list([old.clone(), new.clone()]);
+            Some((Some(key.clone()), Some(old_and_new)))
+        }
+        _ => None,
+    }
+}
+
+/// Whether a cell cannot be an event's extra field, because our format reserves its name.
+fn has_reserved_name(cell: &Cell, name: &str) -> bool {
+    // An unread `index` may be a key, so it is kept for inference and dropped afterwards.
+    let may_be_key = cell.named.is_none() && name == "index";
+    is_field(name) && !may_be_key
 }
 
 /// A client: a number, also if it is written as a text, or a name.

@@ -52,46 +52,54 @@ pub(super) fn read(
     require_columns(&heading)?;
     count_comments_above(&heading, text, collector);
 
-    let new_parser = || Rows {
+    let mut parser = Rows {
         heading: &heading,
         fields: &fields,
         strings: Strings::default(),
     };
-    let mut scanners = collector.scanners(new_parser);
-    let mut rows = new_parser();
+    read_rows(&mut parser, window, collector)
+}
+
+/// Parses all rows below the heading of a CSV file, and hands each to the collector.
+fn read_rows(
+    parser: &mut Rows<'_>,
+    input: &mut Window<'_>,
+    collector: &mut RecordCollector<'_, '_>,
+) -> Result<(), ReadError> {
+    let mut workers = collector.scanners(|| parser.for_other_thread());
     let mut record = Record::default();
-    let mut at = heading.end;
+    let mut offset = parser.heading.end;
     loop {
-        // Read as many rows as possible in parallel, and then one on this thread.
-        at = collector.read_in_parts(window, at, Starts::Line, &mut scanners)?;
-        at = window.advance(at)?;
-        if at == window.text().len() {
-            return window.check_not_cut_off(at);
+        // Parse ordinary rows in parallel. The rest of the loop handles the line where that stops.
+        offset = collector.read_in_parts(input, offset, Starts::Line, &mut workers)?;
+        offset = input.advance(offset)?;
+        if offset == input.text().len() {
+            // Make sure that this is the end of the file, and not just that of the buffer.
+            return input.check_not_cut_off(offset);
         }
-        if let Some(end) = heading.comment_end(window.text(), at) {
-            collector.raw.ledger.count_comment(window.place(at).line);
-            at = end;
+
+        if let Some(comment_end) = parser.heading.comment_end(input.text(), offset) {
+            collector.raw.ledger.count_comment(input.place(offset).line);
+            offset = comment_end;
             continue;
         }
 
-        let row = rows.read(window, at, &mut record)?;
-        at = row.end;
-        window.check_not_cut_off(at)?;
+        let row = parser.read(input, offset, &mut record)?;
+        offset = row.end;
+        input.check_not_cut_off(offset)?;
         if row.is_blank {
             continue;
         }
-        if !row.has_newline && row.cells < fields.len() {
-            let line = window.place(at).line;
+
+        // Only warn of half a last row, because the program that wrote it may have been killed.
+        let is_incomplete = !row.has_newline && row.cells < parser.fields.len();
+        if is_incomplete {
+            let line = input.place(offset).line;
             collector.raw.warnings.push(Warning::TornLastLine { line });
             return Ok(());
         }
-        if let Some(place) = row.surplus {
-            let problem = ReadProblem::RowTooLong {
-                cells: row.cells,
-                columns: fields.len(),
-            };
-            return Err(ReadError { place, problem });
-        }
+
+        parser.reject_surplus_cells(&row)?;
         collector.take(&mut record)?;
     }
 }
@@ -162,36 +170,62 @@ impl Rows<'_> {
     ) -> Result<RowTraits, ReadError> {
         let place = text.place(at);
         record.begin(place);
-        let line = place.line as usize - 1;
-        let mut cells = Cells::new(text.text(), self.heading.separator, at, line);
+        let line_index = place.line as usize - 1;
+        let mut cells = Cells::new(text.text(), self.heading.separator, at, line_index);
 
-        let mut count = 0;
-        let mut is_blank = true;
-        let mut surplus = None;
-        let has_newline = cells.row(|cell| {
-            is_blank = is_blank && cell.text.trim().is_empty();
-            match self.fields.get(count) {
-                Some(Some(field)) if !self.heading.omits(count, &cell) => {
-                    let value = self.heading.value(&cell, &mut self.strings);
-                    let cell = record::Cell::new(*field, value, cell.place.column);
-                    record.cells.push(cell);
-                }
-                // A cell behind the last column matters only if it has a value.
-                None if surplus.is_none() && !cell.text.trim().is_empty() => {
-                    surplus = Some(cell.place);
-                }
-                _ => {}
+        let mut row = RowTraits {
+            cells: 0,
+            is_blank: true,
+            surplus: None,
+            has_newline: false,
+            end: at,
+        };
+        row.has_newline = cells.row(|cell| self.add_cell(&cell, &mut row, record))?;
+        row.end = cells.at;
+        Ok(row)
+    }
+
+    /// Counts the next cell of a row, and stores its value in the record if its column is read.
+    #[inline]
+    fn add_cell(&mut self, cell: &TableCell<'_>, row: &mut RowTraits, record: &mut Record) {
+        let index = row.cells;
+        row.cells += 1;
+        row.is_blank = row.is_blank && cell.text.trim().is_empty();
+
+        match self.fields.get(index) {
+            Some(Some(field)) if !self.heading.omits(index, cell) => {
+                let value = self.heading.value(cell, &mut self.strings);
+                record
+                    .cells
+                    .push(record::Cell::new(*field, value, cell.place.column));
             }
-            count += 1;
-        })?;
+            // A cell behind the last column matters only if it has a value.
+            None if row.surplus.is_none() && !cell.text.trim().is_empty() => {
+                row.surplus = Some(cell.place);
+            }
+            _ => {}
+        }
+    }
 
-        Ok(RowTraits {
-            cells: count,
-            is_blank,
-            surplus,
-            has_newline,
-            end: cells.at,
-        })
+    /// Fails if a row has a value behind the last column.
+    fn reject_surplus_cells(&self, row: &RowTraits) -> Result<(), ReadError> {
+        let Some(place) = row.surplus else {
+            return Ok(());
+        };
+        let problem = ReadProblem::RowTooLong {
+            cells: row.cells,
+            columns: self.fields.len(),
+        };
+        Err(ReadError { place, problem })
+    }
+
+    /// Creates a parser of the same table, for another thread.
+    fn for_other_thread(&self) -> Self {
+        Rows {
+            heading: self.heading,
+            fields: self.fields,
+            strings: Strings::default(),
+        }
     }
 }
 
@@ -210,43 +244,41 @@ impl Parser for Rows<'_> {
         (row.has_newline && !row.is_blank && row.surplus.is_none()).then_some(row.end)
     }
 
-    /// Parses the row at `start` on the fast path, and returns where the next row starts. `None`
-    /// leaves the row to the general parser.
+    /// Parses a simple CSV row, such as `3,put,x,1`, into `record`.
+    ///
+    /// Returns the offset of the next row, or `None` to fall back to the slower, general parser.
     fn parse_fast(
         &mut self,
-        text: &mut Window<'_>,
-        start: usize,
+        window: &mut Window<'_>,
+        row_start: usize,
         layout: &mut Layout,
         reader: &mut FastReader,
         record: &mut FastRecord,
     ) -> Option<usize> {
-        if self.heading.comment_end(text.text(), start).is_some() {
+        let is_comment = self.heading.comment_end(window.text(), row_start).is_some();
+        if is_comment {
             return None;
         }
+        reader.begin(record, window.place(row_start));
 
-        let place = text.place(start);
-        reader.begin(record, place);
-        let text = text.text();
-        let separator = self.heading.separator;
+        let text = window.text();
+        let mut cell_start = row_start;
+        for (index, field) in self.fields.iter().enumerate() {
+            let (value, cell_end) = self.token(text, cell_start)?;
 
-        let mut at = start;
-        for (number, field) in (1..).zip(self.fields) {
-            let column = u32::try_from(at - start + 1).ok()?;
-            let (token, end) = self.token(text, at)?;
-
-            // A row with too few or too many cells is left to the general parser.
-            let is_last = number == self.fields.len();
-            let terminator = if is_last { b'\n' } else { separator };
-            if text.as_bytes()[end] != terminator {
+            // Give up at a wrong delimiter, because the row then has too few or too many cells.
+            if text.as_bytes()[cell_end] != self.delimiter_after(index) {
                 return None;
             }
 
+            // Store the value unless its column is ignored. Error messages need its position.
+            let position_in_line = u32::try_from(cell_start - row_start + 1).ok()?;
             if let Some(field) = field {
-                reader.cell(*field, column, token, layout, record)?;
+                reader.cell(*field, position_in_line, value, layout, record)?;
             }
-            at = end + 1;
+            cell_start = cell_end + 1;
         }
-        Some(at)
+        Some(cell_start)
     }
 }
 
@@ -258,7 +290,7 @@ impl Rows<'_> {
         let rest = text.as_bytes().get(at..)?;
         let separator = self.heading.separator;
 
-        // A whole number is parsed in the same pass that finds its end.
+        // Try a whole number first, because one pass both parses it and finds its end.
         if let Some((number, digits)) = CellToken::natural(rest)
             && let Some(&next) = rest.get(digits)
             && (next == separator || next == b'\n')
@@ -266,31 +298,52 @@ impl Rows<'_> {
             return Some((CellToken::Other(number), at + digits));
         }
 
-        let length = rest
-            .iter()
-            .position(|&next| next == separator || next == b'\n' || next == b'"')?;
-        if rest[length] == b'"' {
-            return None;
-        }
-
-        let cell = text.get(at..at + length)?;
-        let token = match cell.trim_end_matches('\r') {
-            "" => CellToken::Other(Value::Null),
-            word if is_word(word) => CellToken::Text(word),
-            other => {
-                let cell = TableCell {
-                    text: other.into(),
-                    is_quoted: false,
-                    place: Place::default(),
-                };
-                match self.heading.value(&cell, &mut self.strings) {
-                    Value::List(_) | Value::Map(_) => return None,
-                    value => CellToken::Other(value),
-                }
-            }
-        };
-        Some((token, at + length))
+        let end = at + unquoted_cell_length(rest, separator)?;
+        let cell = text.get(at..end)?.trim_end_matches('\r');
+        Some((self.parse_scalar(cell)?, end))
     }
+
+    /// Parses the text of an unquoted cell. Returns `None` for a list or a map.
+    #[inline(always)]
+    fn parse_scalar<'t>(&mut self, text: &'t str) -> Option<CellToken<'t>> {
+        if text.is_empty() {
+            return Some(CellToken::Other(Value::Null));
+        }
+        if is_word(text) {
+            return Some(CellToken::Text(text));
+        }
+        let cell = TableCell {
+            text: text.into(),
+            is_quoted: false,
+            place: Place::default(),
+        };
+        match self.heading.value(&cell, &mut self.strings) {
+            Value::List(_) | Value::Map(_) => None,
+            value => Some(CellToken::Other(value)),
+        }
+    }
+
+    /// The byte that must follow the cell at `index`: a newline after the last, else the separator.
+    #[inline(always)]
+    fn delimiter_after(&self, index: usize) -> u8 {
+        if index + 1 == self.fields.len() {
+            b'\n'
+        } else {
+            self.heading.separator
+        }
+    }
+}
+
+/// The length of the cell that `bytes` start with, or `None` if it has a quote or no end.
+#[inline(always)]
+fn unquoted_cell_length(bytes: &[u8], separator: u8) -> Option<usize> {
+    let length = bytes
+        .iter()
+        .position(|&next| next == separator || next == b'\n' || next == b'"')?;
+    if bytes[length] == b'"' {
+        return None;
+    }
+    Some(length)
 }
 
 /// A quick test that a cell is a string, and not a number, a boolean or null.

@@ -162,8 +162,7 @@ impl FastReader {
         self.parts >> part as u32 & 1 == 1
     }
 
-    /// Stores a cell's value in the record, according to the part of an operation that its field
-    /// holds. This is the fast path, which returns `None` if the record needs the general reader.
+    /// Stores a cell's value in the record. Returns `None` if the record needs the general reader.
     #[inline(always)]
     pub(super) fn cell(
         &mut self,
@@ -173,90 +172,152 @@ impl FastReader {
         layout: &mut Layout,
         record: &mut FastRecord,
     ) -> Option<()> {
-        let (part, unit) = match *self.uses.get(field as usize)? {
-            FieldUse::Part(part, unit) if !self.has(part) => (part, unit),
+        match *self.uses.get(field as usize)? {
+            FieldUse::Part(part, unit) if !self.has(part) => {
+                self.mark_present(part);
+                let source = CellSource {
+                    field,
+                    column,
+                    unit,
+                };
+                self.store_part(part, token, source, layout, record)
+            }
             FieldUse::Unread => {
-                let name = Arc::clone(&layout.fields[field as usize].name);
-                record.extra.push((name, self.value(token)));
-                return Some(());
+                push_extra(record, layout, field, self.value(token));
+                Some(())
             }
             // Only the general reader can choose between two fields for one part.
-            _ => return None,
-        };
-        self.mark_present(part);
+            FieldUse::Part(..) | FieldUse::Unusual => None,
+        }
+    }
 
-        let columns = &mut record.columns;
-        match (part, token) {
-            (Part::Type, CellToken::Text(word)) if self.are_events => {
-                record.kind = Some(cached_lookup(&mut self.kinds, word, || usual_kind(word))?);
+    /// Stores one part of a logged database operation, such as its key or end time, in `record`.
+    /// Some parts also keep their column in the file, so that error messages can point at them.
+    ///
+    /// This handles only the common cases, and returns `None` to fall back to the general reader.
+    #[inline(always)]
+    fn store_part(
+        &mut self,
+        part: Part,
+        token: CellToken<'_>,
+        source: CellSource,
+        layout: &mut Layout,
+        record: &mut FastRecord,
+    ) -> Option<()> {
+        match part {
+            Part::Type => record.kind = Some(self.parse_event_type(&token)?),
+            Part::F => {
+                record.columns.f = source.column;
+                record.f = Some(self.parse_function_name(&token, layout)?);
             }
-            (Part::F, CellToken::Text(word)) => {
-                columns.f = column;
-                record.f = Some(cached_lookup(&mut self.functions, word, || {
-                    match layout.function(&word.into()) {
-                        Function::Cas | Function::Txn | Function::Acquire => None,
-                        f => Some(f),
-                    }
-                })?);
-            }
-            (Part::Process, token) => {
-                columns.process = column;
+            Part::Process => {
+                record.columns.process = source.column;
                 record.process = Some(process_named(unless_null(self.value(token))?));
             }
-            (Part::Key, token) => {
-                columns.key = column;
+            Part::Key => {
+                record.columns.key = source.column;
                 record.key = Some(self.value(token));
             }
-            (Part::Value, token) => {
-                columns.value = column;
+            Part::Value => {
+                record.columns.value = source.column;
                 record.value = Some(token.owned());
             }
-            (Part::Output, token) => {
-                columns.result = column;
+            Part::Output => {
+                record.columns.result = source.column;
                 record.answer = Some(token.owned());
             }
-            (Part::Node, token) => {
-                record.node = unless_null(self.value(token)).map(node_named);
+            Part::Node => record.node = unless_null(self.value(token)).map(node_named),
+            Part::Error => record.error = unless_null(self.value(token)),
+            Part::Status => self.note_status(&token),
+            Part::Start | Part::Time => {
+                record.start_time = Some((source.parse_time(token, layout)?, source.column))
             }
-            (Part::Error, token) => record.error = unless_null(self.value(token)),
-            (Part::Status, CellToken::Other(Value::Null)) => {}
-            (Part::Status, token) => {
-                self.has_succeeded = Some(
-                    self.success
-                        .as_ref()
-                        .is_some_and(|success| token.is(success)),
-                );
-            }
-
-            (Part::Start | Part::Time | Part::End | Part::Duration, token) => {
-                let moment = Moment::parse(&token.owned(), unit.or(layout.unit)).ok()??;
-                match part {
-                    Part::Duration => self.duration = Some(moment),
-                    Part::End => record.end_time = Some((moment, column)),
-                    _ => record.start_time = Some((moment, column)),
-                }
-            }
-
-            (Part::Index, _) => {}
-            // The fields of a compare-and-set fit the fast path only while they hold a default.
-            (Part::New | Part::Swapped, CellToken::Other(Value::Null)) => {}
-            (Part::Old, CellToken::Other(Value::Null)) if !layout.spells_null => {}
-            (Part::Old | Part::New, token) => {
-                let zero = self.value(token);
-                if !is_zero(&zero) {
-                    return None;
-                }
-                if part == Part::Old {
-                    self.expected_value_index = Some(record.extra.len());
-                    let name = Arc::clone(&layout.fields[field as usize].name);
-                    record.extra.push((name, zero));
-                }
-            }
-            (Part::Actual, CellToken::Other(Value::Null))
-                if !self.are_events && self.skips_null_actual => {}
-            _ => return None,
+            Part::End => record.end_time = Some((source.parse_time(token, layout)?, source.column)),
+            Part::Duration => self.duration = Some(source.parse_time(token, layout)?),
+            // The record's own sequence number is not needed.
+            Part::Index => {}
+            // The other parts are rarely used, so only an empty default is handled here.
+            _ => self.accept_default(part, token, source.field, layout, record)?,
         }
         Some(())
+    }
+
+    /// Parses the type of an event, such as `invoke`. `None` if the records are not events.
+    #[inline(always)]
+    fn parse_event_type(&mut self, token: &CellToken<'_>) -> Option<UsualKind> {
+        match *token {
+            CellToken::Text(word) if self.are_events => {
+                cached_lookup(&mut self.kinds, word, || usual_kind(word))
+            }
+            _ => None,
+        }
+    }
+
+    /// Parses the name of a function, such as `read`. `None` if its calls need the general reader.
+    #[inline(always)]
+    fn parse_function_name(
+        &mut self,
+        token: &CellToken<'_>,
+        layout: &mut Layout,
+    ) -> Option<Function> {
+        let CellToken::Text(word) = *token else {
+            return None;
+        };
+        cached_lookup(&mut self.functions, word, || {
+            match layout.function(&word.into()) {
+                Function::Cas | Function::Txn | Function::Acquire => None,
+                f => Some(f),
+            }
+        })
+    }
+
+    /// Notes whether a status is the one that is known to mean success. Null counts as no status.
+    #[inline(always)]
+    fn note_status(&mut self, token: &CellToken<'_>) {
+        if !matches!(token, CellToken::Other(Value::Null)) {
+            let success = self.success.as_ref();
+            self.has_succeeded = Some(success.is_some_and(|success| token.is(success)));
+        }
+    }
+
+    /// Accepts a field of a compare-and-set that holds only a default, or else returns `None`.
+    #[inline(always)]
+    fn accept_default(
+        &mut self,
+        part: Part,
+        token: CellToken<'_>,
+        field: u32,
+        layout: &Layout,
+        record: &mut FastRecord,
+    ) -> Option<()> {
+        if matches!(token, CellToken::Other(Value::Null)) && self.ignores_null_in(part, layout) {
+            return Some(());
+        }
+        if !matches!(part, Part::Old | Part::New) {
+            return None;
+        }
+        let value = self.value(token);
+        if !is_zero(&value) {
+            return None;
+        }
+
+        // Keep an expected zero for now, because it matters if the call turns out to be a write.
+        if part == Part::Old {
+            self.expected_value_index = Some(record.extra.len());
+            push_extra(record, layout, field, value);
+        }
+        Some(())
+    }
+
+    /// Whether null in this part of a compare-and-set says no more than a missing field.
+    #[inline(always)]
+    fn ignores_null_in(&self, part: Part, layout: &Layout) -> bool {
+        match part {
+            Part::New | Part::Swapped => true,
+            Part::Old => !layout.spells_null,
+            Part::Actual => !self.are_events && self.skips_null_actual,
+            _ => false,
+        }
     }
 
     #[inline(always)]
@@ -275,35 +336,41 @@ impl FastReader {
         if !self.has(Part::Process) || !self.has(Part::F) || has_two_starts {
             return None;
         }
-
-        // The fields of a compare-and-set hold zeros here. A write may really expect that zero, but
-        // on any other call it is a default, and is dropped.
         if self.has(Part::Old) || self.has(Part::New) {
-            if record.f.as_ref().is_some_and(writes) {
-                if matches!(record.value, None | Some(Value::Null)) {
-                    return None;
-                }
-            } else if let Some(at) = self.expected_value_index {
-                record.extra.remove(at);
-            }
-        }
-
-        // An error about a time points at the record, unless the field has the expected part.
-        let expected_time_part = if self.are_events {
-            Part::Time
-        } else {
-            Part::Start
-        };
-        if !self.has(expected_time_part)
-            && let Some((_, column)) = &mut record.start_time
-        {
-            *column = record.columns.event;
+            self.resolve_cas_defaults(record)?;
         }
 
         if self.are_events {
+            self.set_start_column(record, Part::Time);
             self.check_event(record)
         } else {
+            self.set_start_column(record, Part::Start);
             self.finish_operation(record)
+        }
+    }
+
+    /// Handles zeros in the fields of a compare-and-set on a call of another function. Returns
+    /// `None` for a write without a value, which may have its value in one of those fields.
+    #[inline]
+    fn resolve_cas_defaults(&self, record: &mut FastRecord) -> Option<()> {
+        let is_write = record.f.as_ref().is_some_and(writes);
+        if is_write && matches!(record.value, None | Some(Value::Null)) {
+            return None;
+        }
+        // A write may really expect the zero, but on any other call it is only a default.
+        if !is_write && let Some(at) = self.expected_value_index {
+            record.extra.remove(at);
+        }
+        Some(())
+    }
+
+    /// Points errors about the start time at the whole record, unless it came from `expected_part`.
+    #[inline]
+    fn set_start_column(&self, record: &mut FastRecord, expected_part: Part) {
+        if !self.has(expected_part)
+            && let Some((_, column)) = &mut record.start_time
+        {
+            *column = record.columns.event;
         }
     }
 
@@ -365,6 +432,30 @@ impl FastReader {
         };
         is_success && record.error.as_ref().is_none_or(is_no_error)
     }
+}
+
+/// The field and the column that a cell comes from.
+#[derive(Clone, Copy)]
+struct CellSource {
+    field: u32,
+    column: u32,
+    /// The field's unit of time, if it has one.
+    unit: Option<Unit>,
+}
+
+impl CellSource {
+    /// Parses a time in the field's unit, or else in the one that the user gave.
+    #[inline(always)]
+    fn parse_time(self, token: CellToken<'_>, layout: &Layout) -> Option<Moment> {
+        Moment::parse(&token.owned(), self.unit.or(layout.unit)).ok()?
+    }
+}
+
+/// Keeps a value on the record as an extra field, under its name in the file.
+#[inline(always)]
+fn push_extra(record: &mut FastRecord, layout: &Layout, field: u32, value: Value) {
+    let name = Arc::clone(&layout.fields[field as usize].name);
+    record.extra.push((name, value));
 }
 
 #[inline(always)]

@@ -48,28 +48,35 @@ impl SessionCollector {
             self.transactions.remove(0);
         }
 
-        // Only a committed write makes 0 an ordinary value of its key.
+        self.drop_uncommitted_writes_of_zero();
+        let keys_set_to_zero = self.keys_set_to_zero();
         for transaction in &mut self.transactions {
-            if !transaction.is_committed {
-                transaction.micros.retain(|micro| !writes_zero(micro));
-            }
-        }
-        let written: FxHashSet<Value> = self
-            .transactions
-            .iter()
-            .flat_map(|transaction| &transaction.micros)
-            .filter(|micro| writes_zero(micro))
-            .map(|micro| micro.key.clone())
-            .collect();
-
-        for transaction in &mut self.transactions {
-            for micro in &mut transaction.micros {
-                if micro.value == Value::Int(0) && !written.contains(&micro.key) {
-                    micro.value = Value::Null;
+            for step in &mut transaction.micros {
+                if step.value == Value::Int(0) && !keys_set_to_zero.contains(&step.key) {
+                    step.value = Value::Null;
                 }
             }
         }
         self
+    }
+
+    /// Removes the writes of 0 from transactions that did not commit.
+    fn drop_uncommitted_writes_of_zero(&mut self) {
+        for transaction in &mut self.transactions {
+            if !transaction.is_committed {
+                transaction.micros.retain(|step| !writes_zero(step));
+            }
+        }
+    }
+
+    /// The keys to which any transaction writes 0.
+    fn keys_set_to_zero(&self) -> FxHashSet<Value> {
+        self.transactions
+            .iter()
+            .flat_map(|transaction| &transaction.micros)
+            .filter(|step| writes_zero(step))
+            .map(|step| step.key.clone())
+            .collect()
     }
 
     /// Makes a call and a completion of each transaction. Their order is not that of real time.
@@ -82,35 +89,45 @@ impl SessionCollector {
         recording.header.deny_real_time();
         recording.header.set("source", Value::str(format.name()));
 
-        // An aborted attempt comes before the retry that writes its values again.
-        let (committed, aborted): (Vec<_>, Vec<_>) = self
+        // Put aborted attempts first, so that each precedes the retry that writes its values again.
+        let (aborted, others): (Vec<_>, Vec<_>) = self
             .transactions
             .into_iter()
-            .partition(|transaction| transaction.is_committed || transaction.is_cut_off);
-        for listed in aborted.into_iter().chain(committed) {
-            let end = if listed.is_cut_off {
-                Kind::Info
-            } else if listed.is_committed {
-                Kind::Ok
-            } else {
-                Kind::Fail
-            };
-
-            let call = (Kind::Invoke, Micro::encode_call(&listed.micros));
-            for (kind, value) in [call, (end, Micro::encode(&listed.micros))] {
-                recording.events.push(Event {
-                    index: recording.lines.len() as u64,
-                    value: Some(value),
-                    ..Event::new(Process::Client(listed.session), kind, Function::Txn)
-                });
-                recording.lines.push(listed.line);
-                recording.columns.push(Columns {
-                    event: 1,
-                    ..Columns::default()
-                });
-            }
+            .partition(|transaction| transaction.outcome() == Kind::Fail);
+        for transaction in aborted.into_iter().chain(others) {
+            let request = Micro::encode_call(&transaction.micros);
+            let response = Micro::encode(&transaction.micros);
+            transaction.append_event(&mut recording, Kind::Invoke, request);
+            transaction.append_event(&mut recording, transaction.outcome(), response);
         }
         recording
+    }
+}
+
+impl SessionTransaction {
+    /// The kind of the event that completes the transaction.
+    fn outcome(&self) -> Kind {
+        if self.is_cut_off {
+            Kind::Info
+        } else if self.is_committed {
+            Kind::Ok
+        } else {
+            Kind::Fail
+        }
+    }
+
+    /// Appends an event of this transaction, placed at the start of its line.
+    fn append_event(&self, recording: &mut Recording, kind: Kind, value: Value) {
+        recording.events.push(Event {
+            index: recording.lines.len() as u64,
+            value: Some(value),
+            ..Event::new(Process::Client(self.session), kind, Function::Txn)
+        });
+        recording.lines.push(self.line);
+        recording.columns.push(Columns {
+            event: 1,
+            ..Columns::default()
+        });
     }
 }
 

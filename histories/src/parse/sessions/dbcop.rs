@@ -16,38 +16,17 @@ pub(super) fn is_bincode(bytes: &[u8]) -> bool {
 
 /// Parses a history in dbcop's binary format into sessions of transactions.
 pub(super) fn read_bincode(bytes: &[u8]) -> Result<SessionCollector, ReadError> {
-    // The file begins with five numbers and three texts, none of which is needed.
-    let file = &mut Binary {
-        bytes,
-        at: 5 * size_of::<u64>(),
-    };
-    for _name_start_and_end in 0..3 {
-        for _ in 0..number(file)? {
-            file.take::<1>()?;
-        }
-    }
+    let file = &mut Binary { bytes, at: 0 };
+    skip_header(file)?;
 
-    // Sessions hold transactions, and those hold events. Each list begins with its length.
     let mut collector = SessionCollector::default();
-    for session in 0..number(file)? {
-        for _ in 0..number(file)? {
-            let listed = collector.begin(session, None);
-            for _ in 0..number(file)? {
-                let verb = if truth(file)? {
-                    Verb::Write
-                } else {
-                    Verb::Read
-                };
-                let key = number(file)?;
-                let value = number(file)?;
-                let has_succeeded = truth(file)?;
-                if has_succeeded {
-                    listed
-                        .micros
-                        .push(Micro::new(verb, key.into(), value.into()));
-                }
-            }
-            listed.is_committed = truth(file)?;
+    let session_count = number(file)?;
+    for session in 0..session_count {
+        let transaction_count = number(file)?;
+        for _ in 0..transaction_count {
+            let transaction = collector.begin(session, None);
+            transaction.micros = read_successful_steps(file)?;
+            transaction.is_committed = truth(file)?;
         }
     }
 
@@ -55,6 +34,39 @@ pub(super) fn read_bincode(bytes: &[u8]) -> Result<SessionCollector, ReadError> 
         return Err(file.error(ReadProblem::Trailing));
     }
     Ok(collector.starting_at_zero())
+}
+
+/// Skips the numbers and texts at the start of a binary file, none of which is needed.
+fn skip_header(file: &mut Binary<'_>) -> Result<(), ReadError> {
+    const NUMBERS: usize = 5;
+    /// The run's name, start and end.
+    const TEXTS: usize = 3;
+
+    file.at += NUMBERS * size_of::<u64>();
+    for _ in 0..TEXTS {
+        let length = number(file)?;
+        for _ in 0..length {
+            file.take::<1>()?;
+        }
+    }
+    Ok(())
+}
+
+/// Parses the reads and writes of one transaction, and leaves out those that failed.
+fn read_successful_steps(file: &mut Binary<'_>) -> Result<Vec<Micro>, ReadError> {
+    let mut steps = Vec::new();
+    let step_count = number(file)?;
+    for _ in 0..step_count {
+        let is_write = truth(file)?;
+        let key = number(file)?;
+        let value = number(file)?;
+        let has_succeeded = truth(file)?;
+        if has_succeeded {
+            let verb = if is_write { Verb::Write } else { Verb::Read };
+            steps.push(Micro::new(verb, key.into(), value.into()));
+        }
+    }
+    Ok(steps)
 }
 
 fn number(file: &mut Binary<'_>) -> Result<u64, ReadError> {
@@ -153,41 +165,52 @@ fn event_of_json(event: &Value) -> Option<Micro> {
 
 /// Parses a history in dbcop's JSON format into sessions of transactions.
 fn read_json(text: &str) -> Result<SessionCollector, ReadError> {
-    let mut strings = Strings::default();
-    let mut syntax = JsonSyntax::new(text, &mut strings);
-    let whole = syntax
-        .value()
-        .and_then(|whole| syntax.end().map(|()| whole))
-        .map_err(|error| ReadError {
-            place: Place::of(text.as_bytes(), error.at),
-            problem: error.problem,
-        })?;
+    let document = parse_json_document(text)?;
 
     // The list of sessions stands bare, or under `data`.
-    let sessions = items(field(&whole, "data").unwrap_or(&whole))?;
+    let sessions = items(field(&document, "data").unwrap_or(&document))?;
     let mut collector = SessionCollector::default();
     for (session, transactions) in (0..).zip(sessions) {
         for transaction in items(transactions)? {
-            let events = field(transaction, "events");
-            let committed = field(transaction, "committed");
-            let (Some(events), Some(Value::Bool(is_committed))) = (events, committed) else {
-                return Err(wrong_shape("\"events\" and \"committed\"", transaction));
-            };
-
-            let listed = collector.begin(session, None);
-            listed.is_committed = *is_committed;
-            for event in items(events)? {
-                let Some(micro) = event_of_json(event) else {
-                    return Err(wrong_shape(
-                        "a Read or Write with variable and version",
-                        event,
-                    ));
-                };
-                listed.micros.push(micro);
-            }
+            add_json_transaction(transaction, session, &mut collector)?;
         }
     }
     Ok(collector)
+}
+
+/// Parses a text that holds exactly one JSON value.
+fn parse_json_document(text: &str) -> Result<Value, ReadError> {
+    let mut strings = Strings::default();
+    let mut syntax = JsonSyntax::new(text, &mut strings);
+    syntax
+        .value()
+        .and_then(|document| syntax.end().map(|()| document))
+        .map_err(|error| ReadError {
+            place: Place::of(text.as_bytes(), error.at),
+            problem: error.problem,
+        })
+}
+
+/// Adds a transaction such as `{"events":[...],"committed":true}` to a session.
+fn add_json_transaction(
+    json: &Value,
+    session: u64,
+    collector: &mut SessionCollector,
+) -> Result<(), ReadError> {
+    let events = field(json, "events");
+    let committed = field(json, "committed");
+    let (Some(events), Some(Value::Bool(is_committed))) = (events, committed) else {
+        return Err(wrong_shape("\"events\" and \"committed\"", json));
+    };
+
+    let transaction = collector.begin(session, None);
+    transaction.is_committed = *is_committed;
+    for event in items(events)? {
+        let step = event_of_json(event)
+            .ok_or_else(|| wrong_shape("a Read or Write with variable and version", event))?;
+        transaction.micros.push(step);
+    }
+    Ok(())
 }
 
 fn items(list: &Value) -> Result<&[Value], ReadError> {

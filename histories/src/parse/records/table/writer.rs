@@ -72,27 +72,17 @@ fn rows(events: &[Event]) -> Vec<TableRow<'_>> {
 impl TableRow<'_> {
     /// Appends the row as a line of CSV.
     fn append(self, text: &mut String) {
-        let Some(first) = self.call.or(self.end) else {
+        let Some(first_event) = self.call.or(self.end) else {
             return;
         };
-
-        let process = match &first.process {
-            Process::Client(number) => number.to_string(),
-            Process::Named(name) => name.to_string(),
-        };
         let (argument, [old, new]) = self.argument();
-        let node = [self.call, self.end]
-            .into_iter()
-            .flatten()
-            .find_map(|event| event.node.as_deref());
-        let key = self.told(|event| event.key.as_ref());
 
         // The fields stand in the order of `COLUMNS`.
         let fields: [Cow<'_, str>; 14] = [
-            first.index.to_string().into(),
-            process.into(),
-            quoted(marked(first.f.name())),
-            optional_field(key),
+            first_event.index.to_string().into(),
+            process_field(&first_event.process).into(),
+            quoted(marked(first_event.f.name())),
+            optional_field(self.told(|event| event.key.as_ref())),
             optional_field(argument),
             optional_field(old),
             optional_field(new),
@@ -101,17 +91,19 @@ impl TableRow<'_> {
             self.outcome().into(),
             time_field(self.call),
             time_field(self.end),
-            node.map_or("".into(), |node| quoted(marked(node))),
+            self.node(),
             optional_field(self.end.and_then(|end| end.error.as_ref())),
         ];
+        append_line(text, &fields);
+    }
 
-        for (number, field) in fields.iter().enumerate() {
-            if number > 0 {
-                text.push(',');
-            }
-            text.push_str(field);
+    /// The node that the call names, or else the completion.
+    fn node(&self) -> Cow<'_, str> {
+        let mut events = [self.call, self.end].into_iter().flatten();
+        match events.find_map(|event| event.node.as_deref()) {
+            Some(node) => quoted(marked(node)),
+            None => "".into(),
         }
-        text.push_str("\r\n");
     }
 
     /// The argument of the call, and its parts if it compares and sets.
@@ -167,6 +159,25 @@ impl TableRow<'_> {
         let told_by = |event: Option<&'b Event>| event.and_then(|event| told(part(event)));
         told_by(self.call).or_else(|| told_by(self.end))
     }
+}
+
+/// The number or the name of a process.
+fn process_field(process: &Process) -> String {
+    match process {
+        Process::Client(number) => number.to_string(),
+        Process::Named(name) => name.to_string(),
+    }
+}
+
+/// Appends fields with commas between them, and ends the line.
+fn append_line(text: &mut String, fields: &[Cow<'_, str>]) {
+    for (index, field) in fields.iter().enumerate() {
+        if index > 0 {
+            text.push(',');
+        }
+        text.push_str(field);
+    }
+    text.push_str("\r\n");
 }
 
 fn time_field(event: Option<&Event>) -> Cow<'static, str> {
