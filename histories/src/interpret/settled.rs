@@ -77,89 +77,133 @@ pub(super) fn cannot_obey(why: &str) -> ReadError {
 }
 
 impl Raw<'_> {
-    /// Finishes a file after its last record: orders its events, infers the rules that convert them
-    /// to our format, and completes the report (`account`) on what was guessed. O(n log n).
+    /// Completes the import of a log after its last record: orders its events, works out how to
+    /// convert them to our format, and reports what had to be guessed. O(n log n).
     pub(crate) fn finish(mut self) -> Result<Interpreted, ReadError> {
         self.flush()?;
         self.order_events()?;
         self.complete_header();
 
         let transaction_id_field = self.transaction_field();
-        let is_txn = match self.model() {
-            Some(model) => model == Model::Txn,
-            None => {
-                self.statistics.first_transaction.is_some()
-                    || self.statistics.audits.is_bank()
-                    || transaction_id_field.is_some()
-            }
-        };
-        let is_too_large = (is_txn || self.model() == Some(Model::Own))
-            && self.check_memory_limit(TRANSACTION_BYTES).is_err();
-
-        let mut events = Events {
-            packed: std::mem::take(&mut self.packed),
-            ..Events::default()
-        };
-        self.renumber_repeated(&mut events);
-        let is_foreign = self.shape != RecordShape::Unambiguous;
-        let is_keyed = if is_txn {
-            false
+        let mut interpreted = if self.holds_transactions(transaction_id_field.as_deref()) {
+            self.finish_transactions(transaction_id_field.as_ref())?
         } else {
-            self.infer_rules(&mut events)?
+            self.finish_single_operations()?
         };
-
-        // Transactions that already have our format need only numbers for their clients, so they
-        // stay packed.
-        let needs_rewriting = self.statistics.has_unusual_transactions
-            || !self.extras.key.is_empty()
-            || transaction_id_field.is_some()
-            || self.conventions.is_excerpt;
-        if is_txn && !is_foreign {
-            self.number_clients(&mut events);
-        } else if is_txn && !needs_rewriting {
-            self.header.model = Some(Model::Txn);
-            self.number_clients(&mut events);
-        }
-
-        self.raise_doubts(&events.packed, is_keyed, is_txn)?;
-        events.rules.inference_only_fields = self.inference_only_fields();
-        self.describe_reading(&events);
-
-        let key_fields = std::mem::take(&mut self.extras.key);
-        let conventions = self.conventions;
-        let has_clients = self.has_clients;
-        let mut interpreted = self.into_interpreted(events, is_too_large);
-
-        // Any other transactions are rewritten across operations, which needs all their events.
-        if is_txn && needs_rewriting {
-            interpreted.events.rules.key = key_fields;
-            interpreted.unpack_all()?;
-            if let Some(field) = &transaction_id_field {
-                rows::join(&mut interpreted.recording, field, has_clients)?;
-            }
-            if is_foreign {
-                transactions::normalize(&mut interpreted.recording, &conventions.not_clients);
-            }
-            if conventions.is_excerpt {
-                start::restore_calls(&mut interpreted.recording);
-            }
-            interpreted.tells_initial |= interpreted.recording.header.starts_by_key();
-        }
 
         interpreted.account.lacks_initial = !interpreted.tells_initial;
         Ok(interpreted)
     }
 
-    /// Raises the doubts about fields that only the whole file can show.
-    fn raise_doubts(
+    /// Whether the file records transactions, going by its model or else by its contents.
+    fn holds_transactions(&self, id_field: Option<&str>) -> bool {
+        match self.model() {
+            Some(model) => model == Model::Txn,
+            None => {
+                self.statistics.first_transaction.is_some()
+                    || self.statistics.audits.is_bank()
+                    || id_field.is_some()
+            }
+        }
+    }
+
+    /// Completes the import of a file without transactions.
+    fn finish_single_operations(mut self) -> Result<Interpreted, ReadError> {
+        let is_too_large =
+            self.model() == Some(Model::Own) && self.check_memory_limit(TRANSACTION_BYTES).is_err();
+        let mut events = self.take_events();
+        let is_keyed = self.infer_rules(&mut events)?;
+        let is_txn = false;
+        self.report_guesses(&mut events, is_keyed, is_txn)?;
+        Ok(self.into_interpreted(events, is_too_large))
+    }
+
+    /// Completes the import of a file of transactions. If each step has a record of its own,
+    /// `id_field` names its transaction.
+    fn finish_transactions(
+        mut self,
+        id_field: Option<&Arc<str>>,
+    ) -> Result<Interpreted, ReadError> {
+        let is_too_large = self.check_memory_limit(TRANSACTION_BYTES).is_err();
+        let mut events = self.take_events();
+
+        // Transactions that already have our format need only numbers for their clients.
+        let needs_rewriting = id_field.is_some() || self.has_irregular_transactions();
+        if self.shape == RecordShape::Unambiguous {
+            self.number_clients(&mut events);
+        } else if !needs_rewriting {
+            self.header.model = Some(Model::Txn);
+            self.number_clients(&mut events);
+        }
+
+        let is_keyed = false;
+        let is_txn = true;
+        self.report_guesses(&mut events, is_keyed, is_txn)?;
+
+        if needs_rewriting {
+            self.rewrite_transactions(events, id_field, is_too_large)
+        } else {
+            Ok(self.into_interpreted(events, is_too_large))
+        }
+    }
+
+    /// Whether transactions differ from our format in shape or keys, or may lack their calls.
+    fn has_irregular_transactions(&self) -> bool {
+        self.statistics.has_unusual_transactions
+            || !self.extras.key.is_empty()
+            || self.conventions.is_excerpt
+    }
+
+    /// Converts transactions to our format. That spans operations, so it unpacks all events.
+    fn rewrite_transactions(
+        mut self,
+        mut events: Events,
+        id_field: Option<&Arc<str>>,
+        is_too_large: bool,
+    ) -> Result<Interpreted, ReadError> {
+        let is_foreign = self.shape != RecordShape::Unambiguous;
+        let conventions = self.conventions;
+        let has_clients = self.has_clients;
+        events.rules.key = std::mem::take(&mut self.extras.key);
+        let mut interpreted = self.into_interpreted(events, is_too_large);
+        interpreted.unpack_all()?;
+
+        let recording = &mut interpreted.recording;
+        if let Some(field) = id_field {
+            rows::join(recording, field, has_clients)?;
+        }
+        if is_foreign {
+            transactions::normalize(recording, &conventions.not_clients);
+        }
+        if conventions.is_excerpt {
+            start::restore_calls(recording);
+        }
+        interpreted.tells_initial |= recording.header.starts_by_key();
+        Ok(interpreted)
+    }
+
+    /// Moves the events out, and makes their indices unique.
+    fn take_events(&mut self) -> Events {
+        let mut events = Events {
+            packed: std::mem::take(&mut self.packed),
+            ..Events::default()
+        };
+        self.renumber_repeated(&mut events);
+        events
+    }
+
+    /// Raises the doubts that only the whole file can show, and reports how it was read.
+    fn report_guesses(
         &mut self,
-        packed: &Packed,
+        events: &mut Events,
         is_keyed: bool,
         is_txn: bool,
     ) -> Result<(), ReadError> {
         self.actuals.doubt(&mut self.ledger);
         self.doubt_fields(is_keyed, is_txn)?;
-        self.doubt_clients(packed);
+        self.doubt_clients(&events.packed);
+        events.rules.inference_only_fields = self.inference_only_fields();
+        self.describe_reading(events);
         Ok(())
     }
 
@@ -202,60 +246,88 @@ impl Raw<'_> {
         }
     }
 
-    /// Puts the events in order, by time or by line, as the user and the shape of the records
-    /// demand. Fails if the file cannot have the order that the user asked for.
+    /// Puts the events in the order in which they happened, going by timestamps or by lines. Fails
+    /// if the file cannot have the order that the user asked for.
     fn order_events(&mut self) -> Result<(), ReadError> {
-        let user_order = self.ledger.user_reading.order();
-        let is_whole_operation = self.shape == RecordShape::Operations;
-        let needs_times = self.conventions.clock_error > 0 || user_order == Some(Order::Time);
         let client_count = self.packed.processes.len();
-        if user_order == Some(Order::Lines) && (is_whole_operation || needs_times) {
+        let has_whole_operations = self.shape == RecordShape::Operations;
+        let user_wants_line_order = self.ledger.user_reading.order() == Some(Order::Lines);
+        if user_wants_line_order && (has_whole_operations || self.requires_timestamps()) {
             return Err(cannot_obey(
                 "times order these records, so their lines cannot",
             ));
         }
         self.find_restarts();
 
-        let not_clients = &self.conventions.not_clients;
-        let locks = [Function::Acquire, Function::Release];
-        let has_locks = locks
-            .iter()
-            .any(|f| self.statistics.functions.contains_key(f));
-        if is_whole_operation {
-            // A record of a whole operation has a start and an end time, which order its two
-            // events.
-            self.warnings
-                .extend(self.packed.order_operations(not_clients, has_locks)?);
+        if has_whole_operations {
+            self.order_by_start_and_end_times()?;
         } else if self.has_ids {
-            // Ids have paired the events, so the calls of one client may overlap.
-            self.order = user_order.unwrap_or(Order::Time);
-            let is_by_times = self.order == Order::Time && self.packed.is_timed();
-            if needs_times && !is_by_times {
-                return Err(cannot_obey(LACKS_TIMES));
-            }
-            let overlap = self
-                .packed
-                .order_linked_events(is_by_times, not_clients, has_locks)?;
-            self.warnings.extend(overlap);
-        } else if needs_times || (self.shape == RecordShape::Events && user_order.is_none()) {
+            self.order_events_with_ids()?;
+        } else {
+            self.order_events_without_ids()?;
+        }
+
+        if self.order == Order::Time && !has_whole_operations && !self.options.sort_by_time {
+            self.packed.refuse_backwards()?;
+        }
+        self.warn_of_weak_evidence(client_count);
+        Ok(())
+    }
+
+    /// Whether the user's options make sense only if timestamps order the events.
+    fn requires_timestamps(&self) -> bool {
+        self.conventions.clock_error > 0 || self.ledger.user_reading.order() == Some(Order::Time)
+    }
+
+    /// Whether any operation acquires or releases a lock.
+    fn has_lock_operations(&self) -> bool {
+        let functions = &self.statistics.functions;
+        functions.contains_key(&Function::Acquire) || functions.contains_key(&Function::Release)
+    }
+
+    /// Orders the events of a file in which each record holds a whole operation.
+    fn order_by_start_and_end_times(&mut self) -> Result<(), ReadError> {
+        let has_locks = self.has_lock_operations();
+        let not_clients = &self.conventions.not_clients;
+        let warnings = self.packed.order_operations(not_clients, has_locks)?;
+        self.warnings.extend(warnings);
+        Ok(())
+    }
+
+    /// Orders events that were paired by request ids, so that the calls of one client may overlap.
+    fn order_events_with_ids(&mut self) -> Result<(), ReadError> {
+        self.order = self.ledger.user_reading.order().unwrap_or(Order::Time);
+        let uses_timestamps = self.order == Order::Time && self.packed.is_timed();
+        if self.requires_timestamps() && !uses_timestamps {
+            return Err(cannot_obey(LACKS_TIMES));
+        }
+
+        let has_locks = self.has_lock_operations();
+        let not_clients = &self.conventions.not_clients;
+        let warnings = self
+            .packed
+            .order_linked_events(uses_timestamps, not_clients, has_locks)?;
+        self.warnings.extend(warnings);
+        Ok(())
+    }
+
+    /// Orders events that were paired by their client, as the user asks or the format suggests.
+    fn order_events_without_ids(&mut self) -> Result<(), ReadError> {
+        let user_order = self.ledger.user_reading.order();
+        let prefers_timestamps = self.shape == RecordShape::Events && user_order.is_none();
+        if self.requires_timestamps() || prefers_timestamps {
             // Lines may be out of order, since a client reads the clock before it gets to write.
             if self.packed.can_be_sorted() {
                 self.packed.sort_by_time();
-            } else if needs_times {
+            } else if self.requires_timestamps() {
                 return Err(cannot_obey(LACKS_TIMES));
             }
-
             self.order = Order::Time;
         } else if let Some(order) = user_order {
             self.order = order;
         } else if self.shape == RecordShape::Jepsen {
             self.doubt_line_order();
         }
-
-        if self.order == Order::Time && !is_whole_operation && !self.options.sort_by_time {
-            self.packed.refuse_backwards()?;
-        }
-        self.warn_of_weak_evidence(client_count);
         Ok(())
     }
 
@@ -310,6 +382,7 @@ impl Raw<'_> {
         }
     }
 
+    /// Fills in the header with what the user's options and the file's format imply.
     fn complete_header(&mut self) {
         let header: &mut Header = &mut self.header;
         if self.conventions.clock_error > 0 {
@@ -320,24 +393,30 @@ impl Raw<'_> {
         }
         if self.format == Format::PorcupineKv || self.starts_as_empty_text {
             header.model.get_or_insert(Model::Kv);
-            let shapes = &self.statistics.shapes[0];
-            // Porcupine's map returns only strings, so any other answer means that keys need not
-            // start as "".
-            if header.initial.is_some()
-                || (self.statistics.gets_no_text && !self.starts_as_empty_text)
-            {
-                return;
+            if header.initial.is_none() {
+                self.infer_initial_value_of_string_map();
             }
-            if shapes.reads_null() {
-                header.initial = Some(Value::Null);
-            } else if self.statistics.has_removals() && !shapes.writes_empty_text() {
-                // A key that was removed reads as one that was never written.
-                header.initial = Some(Value::Null);
-                self.ledger.infer(Entry::Absent(Value::str("")));
-            } else {
-                header.initial = Some(Value::str(""));
-                self.warnings.push(Warning::StartsAsEmptyString);
-            }
+        }
+    }
+
+    /// Decides whether the keys of a map of strings start as null or as "".
+    fn infer_initial_value_of_string_map(&mut self) {
+        // Porcupine's map returns only strings, so any other answer means that keys need not start
+        // as "".
+        if self.statistics.gets_no_text && !self.starts_as_empty_text {
+            return;
+        }
+
+        let values = &self.statistics.shapes[0];
+        if values.reads_null() {
+            self.header.initial = Some(Value::Null);
+        } else if self.statistics.has_removals() && !values.writes_empty_text() {
+            // A key that was removed reads as one that was never written.
+            self.header.initial = Some(Value::Null);
+            self.ledger.infer(Entry::Absent(Value::str("")));
+        } else {
+            self.header.initial = Some(Value::str(""));
+            self.warnings.push(Warning::StartsAsEmptyString);
         }
     }
 
@@ -428,29 +507,54 @@ impl Raw<'_> {
         self.warnings.extend(warning);
     }
 
-    /// Infers the rules that convert a history without transactions to our format: first for keys,
-    /// then for values and answers, and last for the conditions of updates. Returns whether the
-    /// file's values have the form `[key value]`.
+    /// Infers the rules that convert a history without transactions to our format. Returns whether
+    /// the file's values have the form `[key value]`.
     fn infer_rules(&mut self, events: &mut Events) -> Result<bool, ReadError> {
         self.number_clients(events);
-        let rules = &mut events.rules;
-        let packed = &events.packed;
+        if self.may_guess() {
+            self.guess_model_without_transactions()?;
+        }
 
-        // In our own formats, and for the user's model, nothing is guessed from the words.
-        let may_guess = self.shape != RecordShape::Unambiguous && self.model() != Some(Model::Own);
-        if may_guess && let Some(place) = self.statistics.first_transaction {
+        // Find the keys first, since the shape of a value depends on whether it holds its key.
+        let is_keyed = self.infer_key_rules(events)?;
+        let model = self
+            .model()
+            .or_else(|| Words::of_functions(self.statistics.functions.keys()).suggested_model());
+        self.infer_value_rules(events, model, is_keyed)?;
+        let unrecorded_arguments = self.infer_operation_rules(events, model)?;
+        self.infer_outcome_rules(events, is_keyed)?;
+        self.warn_of_guessed_arguments(&unrecorded_arguments, events);
+
+        // Infer the conditions and answers of updates last, since that needs all other rules.
+        if self.may_guess() {
+            self.infer_clauses(events, model)?;
+        }
+        Ok(is_keyed)
+    }
+
+    /// Whether meanings may be guessed from words: not in our own formats, nor for a user's model.
+    fn may_guess(&self) -> bool {
+        self.shape != RecordShape::Unambiguous && self.model() != Some(Model::Own)
+    }
+
+    /// Guesses the model if none is stated. Fails if the file has a transaction.
+    fn guess_model_without_transactions(&mut self) -> Result<(), ReadError> {
+        if let Some(place) = self.statistics.first_transaction {
             let problem = ReadProblem::Transactions;
             return Err(ReadError { place, problem });
         }
-        if may_guess && self.model().is_none() {
-            self.header.model = self
-                .statistics
-                .guess_store_model(!self.extras.key.is_empty());
+        if self.model().is_none() {
+            let has_key_fields = !self.extras.key.is_empty();
+            self.header.model = self.statistics.guess_store_model(has_key_fields);
         }
+        Ok(())
+    }
 
-        // Keys come first, since the shape of a value depends on whether it holds its key.
+    /// Infers where operations name their keys. Returns whether values have the form `[key value]`.
+    fn infer_key_rules(&mut self, events: &mut Events) -> Result<bool, ReadError> {
+        let Events { rules, packed, .. } = events;
         let keyed = match self.options.keyed {
-            Keyed::Detect if !may_guess && !self.has_keyed_reads => Keyed::No,
+            Keyed::Detect if !self.may_guess() && !self.has_keyed_reads => Keyed::No,
             keyed => keyed,
         };
         let is_keyed = rules.infer_keys(&self.statistics.keys, keyed, packed)?;
@@ -458,50 +562,64 @@ impl Raw<'_> {
             self.warnings.push(Warning::KeyedValues);
         }
         rules.key.clone_from(&self.extras.key);
+        Ok(is_keyed)
+    }
 
-        let model = self
-            .model()
-            .or_else(|| Words::of_functions(self.statistics.functions.keys()).suggested_model());
-        if may_guess {
+    /// Infers how values are spelled and wrapped. Fails on reads that the model cannot judge.
+    fn infer_value_rules(
+        &mut self,
+        events: &mut Events,
+        model: Option<Model>,
+        is_keyed: bool,
+    ) -> Result<(), ReadError> {
+        let Events { rules, packed, .. } = events;
+        if self.may_guess() {
             rules.infer_values(&self.statistics.shapes, model, packed, &mut self.ledger)?;
         }
         let shapes = self.statistics.value_shapes(is_keyed);
         rules.adopt_answer_wrappers(shapes, packed, &mut self.ledger);
-        if may_guess && model.is_some_and(|model| model.contents() == Contents::Value) {
+        if self.may_guess() && model.is_some_and(|model| model.contents() == Contents::Value) {
             self.reject_unsupported_reads(is_keyed)?;
         }
+        Ok(())
+    }
 
+    /// Infers what calls leave unsaid. Returns the operations whose argument was never recorded.
+    fn infer_operation_rules(
+        &self,
+        events: &mut Events,
+        model: Option<Model>,
+    ) -> Result<Vec<u32>, ReadError> {
+        if !self.may_guess() {
+            return Ok(Vec::new());
+        }
+        let Events { rules, packed, .. } = events;
         let functions: Vec<_> = self
             .statistics
             .functions
             .iter()
             .map(|(f, calls)| (f, calls.lacks_argument))
             .collect();
-        let unrecorded_arguments = if may_guess {
-            rules.infer_operations(model, &functions, packed)?
-        } else {
-            Vec::new()
-        };
+        rules.infer_operations(model, &functions, packed)
+    }
+
+    /// Raises doubts about unclear answers and errors, and sets how a failed `cas` is read.
+    fn infer_outcome_rules(
+        &mut self,
+        events: &mut Events,
+        is_keyed: bool,
+    ) -> Result<(), ReadError> {
+        let Events { rules, packed, .. } = events;
         if self.shape == RecordShape::Operations || self.updates_answer_with_numbers {
             rules.doubt_echoes(self.extras.answer_field(), &mut self.ledger);
         }
-
         if self.shape != RecordShape::Unambiguous {
             self.doubt_missing_key_errors(rules, packed, is_keyed)?;
         }
-
-        if may_guess || self.options.failed_cas != FailedCas::Detect {
+        if self.may_guess() || self.options.failed_cas != FailedCas::Detect {
             rules.failed_cas = Some(self.options.failed_cas);
         }
-
-        self.warn_of_guessed_arguments(&unrecorded_arguments, events);
-
-        // The conditions and answers of updates can be inferred only when all other rules are
-        // known.
-        if may_guess {
-            self.infer_clauses(events, model)?;
-        }
-        Ok(is_keyed)
+        Ok(())
     }
 
     /// Raises doubts about the errors that may or may not mean "no such key".

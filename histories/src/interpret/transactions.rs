@@ -163,48 +163,46 @@ fn unused_processes(events: &[Event]) -> impl Iterator<Item = Process> + use<> {
         .filter(move |process| !used.contains(process))
 }
 
-/// Gives each transaction without a process a new process of its own. A completion is matched to
-/// the call with the same micro-operations.
+/// Gives each transaction without a process a new process of its own. A completion gets that of
+/// the latest pending call that requested the same reads and writes.
 fn number_unnamed(recording: &mut Recording) {
     let unnamed = unnamed_process();
-    let mut unused = unused_processes(&recording.events);
-    let mut open: FxHashMap<Option<Value>, Vec<Process>> = FxHashMap::default();
+    let mut new_processes = unused_processes(&recording.events);
+    let mut callers_by_request: FxHashMap<Option<Value>, Vec<Process>> = FxHashMap::default();
 
     for event in &mut recording.events {
         if event.process != unnamed {
             continue;
         }
 
-        let asked = event.value.as_ref().and_then(Micro::decode);
-        let matching_calls = open
-            .entry(asked.map(|micros| Micro::encode_call(&micros)))
-            .or_default();
+        let request = event.value.as_ref().and_then(without_answers);
+        let callers = callers_by_request.entry(request).or_default();
         if event.kind == Kind::Invoke {
-            event.process = unused.next().unwrap_or_else(unnamed_process);
-            matching_calls.push(event.process.clone());
-            continue;
+            event.process = new_processes.next().unwrap_or_else(unnamed_process);
+            callers.push(event.process.clone());
+        } else {
+            if callers.len() > 1 {
+                // A wrong guess between the calls would invent an order in time.
+                recording.header.deny_real_time();
+            }
+            let caller = callers.pop().or_else(|| new_processes.next());
+            event.process = caller.unwrap_or_else(unnamed_process);
         }
-
-        if matching_calls.len() > 1 {
-            // A wrong guess between the calls would invent an order in time.
-            recording.header.deny_real_time();
-        }
-        event.process = matching_calls
-            .pop()
-            .or_else(|| unused.next())
-            .unwrap_or_else(unnamed_process);
     }
 }
 
-/// Sets the function of every operation that has micro-operations to `txn`, since Jepsen's long
-/// fork test calls them `read` and `write`. A call without micro-operations gets those of its
-/// completion.
+/// Returns a transaction as it was called, or `None` if the value is no transaction.
+fn without_answers(transaction: &Value) -> Option<Value> {
+    Micro::decode(transaction).map(|micros| Micro::encode_call(&micros))
+}
+
+/// Renames every operation that has the shape of a transaction to `txn`, since Jepsen's long fork
+/// test calls them `read` and `write`.
 fn rename_to_txn(events: &mut [Event]) {
     let mut open_calls: FxHashMap<Process, usize> = FxHashMap::default();
-    for at in 0..events.len() {
-        let (earlier_events, [event, ..]) = events.split_at_mut(at) else {
-            break;
-        };
+    for position in 0..events.len() {
+        let (earlier_events, remaining_events) = events.split_at_mut(position);
+        let event = &mut remaining_events[0];
         if is_nemesis(event) {
             continue;
         }
@@ -214,28 +212,27 @@ fn rename_to_txn(events: &mut [Event]) {
             event.f = Function::Txn;
         }
         if event.kind == Kind::Invoke {
-            open_calls.insert(event.process.clone(), at);
-            continue;
+            open_calls.insert(event.process.clone(), position);
+        } else if let Some(call_position) = open_calls.remove(&event.process) {
+            reconcile_call_and_completion(&mut earlier_events[call_position], event);
         }
+    }
+}
 
-        // An operation is a transaction if either of its two events is one.
-        let Some(called_at) = open_calls.remove(&event.process) else {
-            continue;
-        };
-        let call = &mut earlier_events[called_at];
-        if call.f != Function::Txn && event.f != Function::Txn {
-            continue;
-        }
-        call.f = Function::Txn;
-        event.f = Function::Txn;
+/// Marks both events of an operation as a transaction if either is one, and fills in an empty call.
+fn reconcile_call_and_completion(call: &mut Event, completion: &mut Event) {
+    if call.f != Function::Txn && completion.f != Function::Txn {
+        return;
+    }
+    call.f = Function::Txn;
+    completion.f = Function::Txn;
 
-        // An interactive client knows its transaction only at the end.
-        if !has_items(call) {
-            if has_items(event) {
-                call.value = event.value.clone();
-            } else if event.kind != Kind::Info {
-                call.value = Some(Value::list([]));
-            }
+    // An interactive client knows its transaction only at the end.
+    if !has_items(call) {
+        if has_items(completion) {
+            call.value = completion.value.clone();
+        } else if completion.kind != Kind::Info {
+            call.value = Some(Value::list([]));
         }
     }
 }
@@ -260,45 +257,63 @@ fn split_key(event: &mut Event) {
 /// Adds the writes that an excerpt of Jepsen's long fork test lacks, since it has only the reads.
 /// That workload writes each key once, in a transaction of its own, at an unknown time.
 fn add_writers(recording: &mut Recording) {
-    // Such an excerpt has nothing but reads of registers.
-    let micros: Vec<Micro> = recording
-        .events
+    /// The line of an event that is not in the file.
+    const NO_LINE: u32 = 0;
+
+    let micros = committed_micros(&recording.events);
+    if !micros.iter().all(is_register_read) {
+        return;
+    }
+
+    let writes = writes_implied_by(micros, &recording.events);
+    let lines = writes.iter().map(|_| NO_LINE);
+    let columns = writes.iter().map(|_| Columns::default());
+    recording.lines.splice(0..0, lines);
+    recording.columns.splice(0..0, columns);
+    recording.events.splice(0..0, writes);
+}
+
+/// Collects the micro-operations of all committed transactions.
+fn committed_micros(events: &[Event]) -> Vec<Micro> {
+    events
         .iter()
         .filter(|event| event.kind == Kind::Ok)
         .filter_map(|event| Micro::decode(event.value.as_ref()?))
         .flatten()
-        .collect();
-    if micros
-        .iter()
-        .any(|micro| micro.verb != Verb::Read || matches!(micro.value, Value::List(_)))
-    {
-        return;
-    }
+        .collect()
+}
 
-    // Each write is a call that never completes, with a process and an index of its own.
-    let mut seen_keys = FxHashSet::default();
-    let first_read_of_each_key = micros
-        .into_iter()
-        .filter(|read| read.value != Value::Null && seen_keys.insert(read.key.clone()));
-    let used_indices: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
-    let fresh_processes_and_indices = unused_processes(&recording.events)
-        .zip((0..).filter(|index| !used_indices.contains(index)));
-    let writes: Vec<Event> = first_read_of_each_key
-        .zip(fresh_processes_and_indices)
-        .map(|(read, (process, index))| Event {
-            index,
-            value: Some(Micro::encode(&[Micro {
+/// Whether a micro-operation reads a single value, and not a list.
+fn is_register_read(micro: &Micro) -> bool {
+    micro.verb == Verb::Read && !matches!(micro.value, Value::List(_))
+}
+
+/// Builds a write of the first value that was read from each key. Each is a call that never
+/// completes, with a process and an index that none of `events` has.
+fn writes_implied_by(reads: Vec<Micro>, events: &[Event]) -> Vec<Event> {
+    let mut new_processes = unused_processes(events);
+    let mut new_indices = unused_event_indices(events);
+    let mut written_keys = FxHashSet::default();
+    let mut writes = Vec::new();
+    for read in reads {
+        if read.value != Value::Null && written_keys.insert(read.key.clone()) {
+            let process = new_processes.next().unwrap_or_else(unnamed_process);
+            let write = Micro {
                 verb: Verb::Write,
                 ..read
-            }])),
-            ..Event::new(process, Kind::Invoke, Function::Txn)
-        })
-        .collect();
+            };
+            writes.push(Event {
+                index: new_indices.next().unwrap_or_default(),
+                value: Some(Micro::encode(&[write])),
+                ..Event::new(process, Kind::Invoke, Function::Txn)
+            });
+        }
+    }
+    writes
+}
 
-    // The writes are not in the file, so their line is 0.
-    recording.lines.splice(0..0, writes.iter().map(|_| 0));
-    recording
-        .columns
-        .splice(0..0, writes.iter().map(|_| Columns::default()));
-    recording.events.splice(0..0, writes);
+/// Returns the indices that no event has, in rising order.
+fn unused_event_indices(events: &[Event]) -> impl Iterator<Item = u64> + use<> {
+    let used: FxHashSet<u64> = events.iter().map(|event| event.index).collect();
+    (0..).filter(move |index| !used.contains(index))
 }

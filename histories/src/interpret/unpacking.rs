@@ -7,7 +7,7 @@ use testimony_core::place::Occurrences;
 use testimony_core::{ReadError, Recording, Warning};
 
 use super::rules::Rules;
-use crate::interpret::packed::{Names, Packed, Placed};
+use crate::interpret::packed::{Names, Packed, Pair, Placed};
 
 /// Packed events, and the rules that are applied to each pair of them.
 #[derive(Default)]
@@ -100,61 +100,84 @@ impl Events {
 }
 
 impl Unpacker<'_> {
-    /// Unpacks the events at `positions`, converts them to our format, and calls `visit` on each in
-    /// order. Returns the count of failed compare-and-sets that may really be mismatches.
+    /// Decodes the events at `positions`, and calls `visit` on each in order. Returns a count of
+    /// the compare-and-sets that failed for an unclear reason, so that the user can be warned.
     ///
-    /// The conversion needs a call and its completion together. So both are unpacked at the call,
-    /// and the completion waits until its position comes.
+    /// An operation has two events, its call and its end, which can only be decoded together.
     pub(crate) fn each(
         &self,
         positions: Range<usize>,
         mut visit: impl FnMut(usize, &Placed),
     ) -> Result<PossibleMismatches, ReadError> {
-        let Events { packed, rules, .. } = self.events;
-        let mut possible_mismatches = PossibleMismatches::default();
-        let mut waiting_ends = FxHashMap::default();
+        let mut unclear_failures = PossibleMismatches::default();
+        let mut cached_ends = FxHashMap::default();
 
-        let mut steps = positions.clone().zip(&packed.steps[positions]).peekable();
-        while let Some((position, step)) = steps.next() {
-            let number = step.pair();
-            // A completion was unpacked with its call, if that lies in this range.
-            if step.is_end()
-                && let Some(end) = &mut waiting_ends.remove(&number)
-            {
-                visit(position, self.with_index(position, end));
+        let encoded_events = &self.events.packed.steps[positions.clone()];
+        let mut events = positions.zip(encoded_events).peekable();
+        while let Some((position, event)) = events.next() {
+            let operation_id = event.pair();
+            if event.is_end() {
+                let mut end = self.take_or_decode_end(operation_id, &mut cached_ends)?;
+                self.emit(position, end.as_mut(), &mut visit);
                 continue;
             }
 
-            let mut pair = packed.pair_with(number, &self.names);
-            let may_be_mismatch = rules.apply(number, &mut pair)?;
-            // A pair that spans two ranges is unpacked twice, so it is counted only at its call.
-            if may_be_mismatch
-                && !step.is_end()
-                && let Some(end) = &pair.end
-            {
-                possible_mismatches.add_line(end.line);
-            }
+            let mut operation = self.decode_operation(operation_id, &mut unclear_failures)?;
+            self.emit(position, operation.call.as_mut(), &mut visit);
 
-            let current_event = if step.is_end() {
-                &mut pair.end
-            } else {
-                &mut pair.call
-            };
-            if let Some(placed) = current_event {
-                visit(position, self.with_index(position, placed));
-            }
-
-            // Keep the unpacked completion until its position comes, unless it is the next event.
-            if !step.is_end()
-                && let Some(end) = &mut pair.end
-            {
-                match steps.next_if(|(_, next)| next.pair() == number) {
-                    Some((position, _)) => visit(position, self.with_index(position, end)),
-                    None => waiting_ends.extend(pair.end.map(|end| (number, end))),
-                }
+            // Cache the end to avoid decoding it again, unless it comes next anyway.
+            let adjacent_end = events.next_if(|(_, next)| next.pair() == operation_id);
+            if adjacent_end.is_some() {
+                self.emit(position + 1, operation.end.as_mut(), &mut visit);
+            } else if let Some(end) = operation.end {
+                cached_ends.insert(operation_id, end);
             }
         }
-        Ok(possible_mismatches)
+        Ok(unclear_failures)
+    }
+
+    /// Decodes both events of an operation, and counts it if it is a failure of unclear reason.
+    #[inline]
+    fn decode_operation(
+        &self,
+        number: u32,
+        unclear_failures: &mut PossibleMismatches,
+    ) -> Result<Pair, ReadError> {
+        let mut pair = self.events.packed.pair_with(number, &self.names);
+        let may_be_mismatch = self.events.rules.apply(number, &mut pair)?;
+        if may_be_mismatch && let Some(end) = &pair.end {
+            unclear_failures.add_line(end.line);
+        }
+        Ok(pair)
+    }
+
+    /// Takes the end of an operation from the cache, or decodes it if its call was out of range.
+    #[inline]
+    fn take_or_decode_end(
+        &self,
+        number: u32,
+        cached_ends: &mut FxHashMap<u32, Placed>,
+    ) -> Result<Option<Placed>, ReadError> {
+        if let Some(end) = cached_ends.remove(&number) {
+            return Ok(Some(end));
+        }
+
+        // A pair that spans two ranges is decoded twice, so it is counted only at its call.
+        let mut discarded_count = PossibleMismatches::default();
+        Ok(self.decode_operation(number, &mut discarded_count)?.end)
+    }
+
+    /// Passes an event to `visit` with its final index, if there is one.
+    #[inline]
+    fn emit(
+        &self,
+        position: usize,
+        event: Option<&mut Placed>,
+        visit: &mut impl FnMut(usize, &Placed),
+    ) {
+        if let Some(event) = event {
+            visit(position, self.with_index(position, event));
+        }
     }
 
     /// Gives an event its position as its index, unless it can keep an index of its own.

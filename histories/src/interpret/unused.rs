@@ -21,14 +21,31 @@ use crate::reading::fields::{Part, Unit};
 use crate::reading::outcomes::Meaning;
 
 impl Raw<'_> {
-    /// Infers which extra fields are clauses of updates, and adds the rules that apply them. A
-    /// clause is a part of an update besides its key and argument, such as an expected value or a
-    /// time to live. All other rules must be known already.
+    /// Infers which extra fields modify updates, as an expected value or a time to live does, and
+    /// adds the rules that apply them. All other rules must be known already.
     pub(super) fn infer_clauses(
         &mut self,
         events: &mut Events,
         model: Option<Model>,
     ) -> Result<(), ReadError> {
+        let clauses = self.find_clauses(events, model)?;
+
+        // A plain register has no compare-and-set, so such writes need a richer model.
+        if model == Some(Model::Register) && self.has_writes_acting_as_cas(&clauses) {
+            self.upgrade_to_cas_register()?;
+        }
+
+        // Most files have no clauses, so spare their operations the rule.
+        events.rules.clauses = self.needs_clause_rule(&clauses).then_some(clauses);
+        self.infer_expiry(events)
+    }
+
+    /// Runs the inference of clauses over the whole file.
+    fn find_clauses(
+        &mut self,
+        events: &Events,
+        model: Option<Model>,
+    ) -> Result<Clauses, ReadError> {
         let model_has_cas = matches!(
             model,
             Some(Model::Register | Model::CasRegister | Model::Kv)
@@ -47,35 +64,43 @@ impl Raw<'_> {
                 ..Clauses::default()
             },
         };
-        let clauses = inference.infer(&self.extras)?;
+        inference.infer(&self.extras)
+    }
 
-        // A clause about values makes its write a compare-and-set, which a plain register lacks.
-        let has_value_clauses = clauses
-            .fields
-            .iter()
-            .any(|(clause, _)| !matches!(clause, Clause::Answer | Clause::Expiry));
-        let has_conditional_functions =
-            self.extras.has(PUT_IF_ABSENT) || self.extras.has(GET_AND_SET);
-        if model == Some(Model::Register) && (has_conditional_functions || has_value_clauses) {
-            if self.conventions.model.is_some() {
-                return Err(cannot_obey(
-                    "these writes have a condition or tell the value that they replaced, and a \
-                     register has no such writes; give --model cas-register",
-                ));
-            }
-            self.header.model = Some(Model::CasRegister);
+    /// Whether the file calls `put-if-absent` or `get-and-set`.
+    fn has_special_puts(&self) -> bool {
+        self.extras.has(PUT_IF_ABSENT) || self.extras.has(GET_AND_SET)
+    }
+
+    /// Whether any write has a condition, or tells the value that it replaced.
+    fn has_writes_acting_as_cas(&self, clauses: &Clauses) -> bool {
+        self.has_special_puts()
+            || clauses
+                .fields
+                .iter()
+                .any(|(clause, _)| !matches!(clause, Clause::Answer | Clause::Expiry))
+    }
+
+    /// Changes the model to a register with compare-and-set. Fails if the user chose the model.
+    fn upgrade_to_cas_register(&mut self) -> Result<(), ReadError> {
+        if self.conventions.model.is_some() {
+            return Err(cannot_obey(
+                "these writes have a condition or tell the value that they replaced, and a \
+                 register has no such writes; give --model cas-register",
+            ));
         }
+        self.header.model = Some(Model::CasRegister);
+        Ok(())
+    }
 
-        // Most files have no clauses, so the rule is skipped for their operations.
-        let has_fields = !clauses.fields.is_empty() || !clauses.other_conditions.is_empty();
-        let needs_clause_rule = has_fields
-            || has_conditional_functions
+    /// Whether applying these clauses may change any operation.
+    fn needs_clause_rule(&self, clauses: &Clauses) -> bool {
+        !clauses.fields.is_empty()
+            || !clauses.other_conditions.is_empty()
+            || self.has_special_puts()
             || clauses.unanswered_cas_is_refused
             || clauses.drops_offsets
-            || self.updates.has_swap_flags;
-        events.rules.clauses = needs_clause_rule.then_some(clauses);
-
-        self.infer_expiry(events)
+            || self.updates.has_swap_flags
     }
 
     /// Finds the operations that may have seen an expired key, if the user has named fields for the
@@ -208,8 +233,8 @@ impl Raw<'_> {
         }
     }
 
-    /// Adds the unread fields to the file's report, and raises a doubt for each that could change
-    /// the verdict. Fails if the user named a field that the file lacks.
+    /// Reports the fields that the import left unread, and asks the user about each that could
+    /// change the verdict. Fails if the user named a field that the file lacks.
     pub(super) fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
         let has_custom_field_names =
             matches!(self.shape, RecordShape::Events | RecordShape::Operations);
@@ -224,41 +249,47 @@ impl Raw<'_> {
         self.doubt_read_outcomes();
 
         let file = self.file_facts(is_keyed, is_txn);
+        self.report_unread_extra_fields(&file)?;
+        self.report_unread_pairing_and_header_fields();
+        if has_custom_field_names {
+            self.warnings.extend(self.ledger.account.unread_warning());
+        }
+        Ok(())
+    }
+
+    /// Lists the unread fields of operations, and asks whether they hold keys, outcomes or answers.
+    fn report_unread_extra_fields(&mut self, file: &FileFacts) -> Result<(), ReadError> {
         let fields = wholly_unread_fields(&self.extras, &mut self.ledger.account);
 
-        // Fields that may hold an update's condition have had their doubts already.
-        let fields_to_doubt: Vec<_> = fields
-            .iter()
-            .copied()
-            .filter(|(name, _)| !self.may_be_clause(name, &file))
-            .collect();
-
+        // Skip the fields that may hold an update's condition, which have had their doubts already.
+        let mut fields_to_doubt = fields.clone();
+        fields_to_doubt.retain(|(name, _)| !self.may_be_clause(name, file));
         if self.model() != Some(Model::Own) {
-            reject_keys_inside_urls(&fields_to_doubt, &file)?;
+            reject_keys_inside_urls(&fields_to_doubt, file)?;
         }
-        unread::doubt_all(&fields_to_doubt, &file, &mut self.ledger);
+        unread::doubt_all(&fields_to_doubt, file, &mut self.ledger);
+
         self.swaps
             .doubt(self.extras.answer_field(), &mut self.ledger);
         self.outcomes.doubt_successes(&mut self.ledger);
-
         if let Some(line) = self.outcomes.first_unanswered_read {
             let doubt = missing_answers(line, likeliest_answer_field(&fields), file.has_answers);
             self.ledger.doubt(doubt);
         }
 
+        let names = fields.iter().map(|(name, _)| Arc::clone(name));
+        self.ledger.account.unread.extend(names);
+        Ok(())
+    }
+
+    /// Lists the pairing field and the header's unread fields, unless the user ignores them.
+    fn report_unread_pairing_and_header_fields(&mut self) {
         let account = &mut self.ledger.account;
-        account
-            .unread
-            .extend(fields.iter().map(|(name, _)| Arc::clone(name)));
         for name in self.pairing_field.iter().chain(&self.unread_header_fields) {
             if !account.reading.ignores(name) && !account.unread.contains(name) {
                 account.unread.push(Arc::clone(name));
             }
         }
-        if has_custom_field_names {
-            self.warnings.extend(account.unread_warning());
-        }
-        Ok(())
     }
 
     /// Fails if the file lacks a field that the user named for the key or the transaction.

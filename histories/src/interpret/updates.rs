@@ -10,6 +10,7 @@ mod conditions;
 mod evidence;
 pub(super) mod inference;
 mod insertions;
+mod replies;
 mod slots;
 mod versions;
 
@@ -24,7 +25,7 @@ use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::{SAMPLES_MAX, holds_previous};
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, has_result, removes, writes};
 use crate::account::words::REMOVAL_WORDS;
-use crate::interpret::packed::Pair;
+use crate::interpret::packed::{Pair, Placed};
 use crate::reading::definition::{Clause, Reading};
 use crate::reading::outcomes::{is_zero, truth};
 use slots::AnswerSlots;
@@ -139,7 +140,7 @@ impl Updates {
     }
 
     /// Moves the answer of a write or a removal to the extra field `answer_field`, where its
-    /// meaning is inferred later. A removal's yes or no stays in place, since the models judge it.
+    /// meaning is inferred later.
     ///
     /// `is_whole_operation` says that one record holds both the call and the completion. The answer
     /// is then in the completion's `value`.
@@ -164,21 +165,19 @@ impl Updates {
         } else {
             &mut end.result
         };
-        // An answer such as `{"deletedCount":1}` is reduced to true or false.
-        if removes(&call.f)
-            && let Some(found) = answer_slot.as_ref().and_then(has_removed)
-        {
-            *answer_slot = Some(found);
+        if let Some(answer) = take_unclear_answer(call, answer_slot) {
+            self.keep_informative_answer(call, end, answer, answer_field);
         }
+    }
 
-        // A removal without an argument removes a key, and not an element of a set.
-        let removes_key = call.value.as_ref().is_none_or(is_zero);
-        let is_unjudged =
-            |answer: &mut Value| writes(&call.f) || (removes_key && truth(answer).is_none());
-        let Some(answer) = answer_slot.take_if(is_unjudged) else {
-            return;
-        };
-
+    /// Stores an answer in the extra field `answer_field`, unless it tells nothing.
+    fn keep_informative_answer(
+        &mut self,
+        call: &Event,
+        end: &mut Event,
+        answer: Value,
+        answer_field: impl FnOnce() -> Arc<str>,
+    ) {
         // A plain acknowledgement such as `OK` matters only if the write may have a condition.
         if is_plain_ack(&answer) {
             self.has_plain_acks |= writes(&call.f) && !is_zero(&answer);
@@ -209,47 +208,16 @@ impl Updates {
         }
 
         // A completion of its own may echo the argument, so only a different number is an answer.
-        let is_number = matches!(end.value, Some(Value::Int(_)));
-        let has_answer = is_whole_operation
-            || (is_number
-                && end.value != call.value
-                && !matches!(call.value, None | Some(Value::Null | Value::List(_))));
-        if !has_answer {
+        if !is_whole_operation && !returns_different_number(call, end) {
             return;
         }
 
-        if is_whole_operation && is_number && call.f == Function::Contains {
-            end.result = end
-                .value
-                .take()
-                .map(|found| truth(&found).map_or(found, Value::Bool));
-            return;
-        }
-        if is_whole_operation && has_result(&call.f) {
+        if is_whole_operation && answers_membership_with_number(call, end) {
+            end.result = end.value.take().map(to_boolean_if_possible);
+        } else if is_whole_operation && has_result(&call.f) {
             end.result = end.value.take();
-            return;
-        }
-
-        // The answer of these functions may be a count, an offset, a length or a code.
-        let is_ambiguous = match &call.f {
-            Function::Add => model == Some(Model::Set),
-            Function::Append => {
-                model != Some(Model::Txn) && (is_whole_operation || model == Some(Model::Log))
-            }
-            Function::Enqueue | Function::Release => is_whole_operation,
-            _ => false,
-        };
-
-        // A call without an argument takes that of its completion.
-        let has_argument =
-            call.f == Function::Release || !matches!(call.value, None | Some(Value::Null));
-        let is_boolean = matches!(end.value, Some(Value::Bool(_)));
-        if is_ambiguous
-            && has_argument
-            && !is_boolean
-            && let Some(answer) = end.value.take()
-        {
-            push_extra_field(end, answer_field(), answer);
+        } else if has_ambiguous_answers(&call.f, model, is_whole_operation) {
+            move_value_to_extra_field(call, end, answer_field);
         }
     }
 
@@ -269,37 +237,56 @@ impl Updates {
         }
     }
 
-    /// Adds an update's answer to the file's statistics. `expected` is the update's condition, if
-    /// it has one.
+    /// Adds an update to the statistics from which the meaning of answers is inferred later.
+    /// `expected` is the update's condition, if it has one.
     pub(super) fn observe(&mut self, pair: &Pair, expected: Option<&Value>, answer_field: &str) {
-        let Some(first) = pair.events().next() else {
+        let Some(call) = pair.events().next().map(|first| &first.event) else {
             return;
         };
-        let call = &first.event;
         self.writes += u64::from(writes(&call.f));
         self.writes_maps |= matches!(call.value, Some(Value::Map(_)));
 
-        let Some(placed) = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok) else {
-            return;
-        };
-        let end = &placed.event;
-        let line = placed.line;
-
-        // An answer that equals the argument may tell of success, or be the value that was found.
-        if expected.is_some() && writes(&end.f) && field(end, answer_field).is_some() {
-            self.conditional_answers += 1;
-            if self.first_echo.is_none() && reply(call, end, answer_field) == call.value {
-                self.first_echo = Some(line);
+        // Only an update that completed has an answer.
+        if let Some(end) = &pair.end
+            && end.event.kind == Kind::Ok
+        {
+            if expected.is_some() && writes(&end.event.f) {
+                self.observe_conditional_write(call, end, answer_field);
             }
+            self.observe_answer(call, end, expected, answer_field);
         }
+    }
+
+    /// Counts the conditional writes with an answer, and notes the first that echoes its argument.
+    /// Such an answer may tell of success, or be the value that was found.
+    fn observe_conditional_write(&mut self, call: &Event, end: &Placed, answer_field: &str) {
+        if field(&end.event, answer_field).is_none() {
+            return;
+        }
+        self.conditional_answers += 1;
+        if self.first_echo.is_none() && reply(call, &end.event, answer_field) == call.value {
+            self.first_echo = Some(end.line);
+        }
+    }
+
+    /// Counts an answer as that of a compare-and-set, a conditional update or a plain write.
+    fn observe_answer(
+        &mut self,
+        call: &Event,
+        completion: &Placed,
+        expected: Option<&Value>,
+        answer_field: &str,
+    ) {
+        let end = &completion.event;
+        let line = completion.line;
         self.has_swap_flags |= end.swapped.is_some() && end.f != Function::Cas;
 
         if end.f == Function::Cas {
-            self.cas_replies
-                .observe(reply(call, end, answer_field), None, line);
+            let answer = reply(call, end, answer_field);
+            self.cas_replies.observe(answer, None, line);
         } else if expected.is_some() {
-            self.conditional_replies
-                .observe(reply(call, end, answer_field), expected, line);
+            let answer = reply(call, end, answer_field);
+            self.conditional_replies.observe(answer, expected, line);
         } else if !removes(&end.f) {
             self.completed_plain_writes += 1;
             if let Some(answer) = field(end, answer_field) {
@@ -331,6 +318,62 @@ impl Updates {
             }
         }
     }
+}
+
+/// Whether a call has a single argument, and its completion holds a number that differs from it.
+fn returns_different_number(call: &Event, end: &Event) -> bool {
+    matches!(end.value, Some(Value::Int(_)))
+        && end.value != call.value
+        && !matches!(call.value, None | Some(Value::Null | Value::List(_)))
+}
+
+/// Whether a `contains` is answered with a number, such as 1 for yes.
+fn answers_membership_with_number(call: &Event, end: &Event) -> bool {
+    call.f == Function::Contains && matches!(end.value, Some(Value::Int(_)))
+}
+
+/// Converts a value that means yes or no to a boolean, and keeps any other.
+fn to_boolean_if_possible(value: Value) -> Value {
+    truth(&value).map_or(value, Value::Bool)
+}
+
+/// Whether the answer of a function may be a count, an offset, a length or a code.
+fn has_ambiguous_answers(f: &Function, model: Option<Model>, is_whole_operation: bool) -> bool {
+    match f {
+        Function::Add => model == Some(Model::Set),
+        Function::Append => {
+            model != Some(Model::Txn) && (is_whole_operation || model == Some(Model::Log))
+        }
+        Function::Enqueue | Function::Release => is_whole_operation,
+        _ => false,
+    }
+}
+
+/// Moves a completion's value to an extra field, unless it is a boolean or the call's argument.
+fn move_value_to_extra_field(call: &Event, end: &mut Event, name: impl FnOnce() -> Arc<str>) {
+    // A call without an argument takes that of its completion.
+    let is_argument = call.f != Function::Release && matches!(call.value, None | Some(Value::Null));
+    if is_argument || matches!(end.value, Some(Value::Bool(_))) {
+        return;
+    }
+    if let Some(answer) = end.value.take() {
+        push_extra_field(end, name(), answer);
+    }
+}
+
+/// Takes the answer of a write or a removal out of its slot. A removal's yes or no stays in place,
+/// since the models judge it.
+fn take_unclear_answer(call: &Event, answer_slot: &mut Option<Value>) -> Option<Value> {
+    // An answer such as `{"deletedCount":1}` is reduced to true or false.
+    if removes(&call.f)
+        && let Some(found) = answer_slot.as_ref().and_then(has_removed)
+    {
+        *answer_slot = Some(found);
+    }
+
+    // A removal without an argument removes a key, and not an element of a set.
+    let removes_key = call.value.as_ref().is_none_or(is_zero);
+    answer_slot.take_if(|answer| writes(&call.f) || (removes_key && truth(answer).is_none()))
 }
 
 impl Replies {

@@ -33,9 +33,8 @@ pub(in crate::interpret) enum Role {
 }
 
 impl Role {
-    /// Determines the role of a field in an update, such as its expected value or its time to live.
-    /// The user's reading decides if it names the field. Otherwise the role is guessed by looking
-    /// up the words of the name in lists.
+    /// Works out what a field in a log of database writes means. For example, a field called `ttl`
+    /// is probably an expiry time. The name is consulted only if the meaning is not known already.
     pub(in crate::interpret) fn from_name(
         name: &str,
         holds_answers: bool,
@@ -48,36 +47,33 @@ impl Role {
             return Role::Certain(clause);
         }
 
-        // These two flags stand for the name of the function, so they are no guess.
-        if name == PUT_IF_ABSENT {
-            return Role::Certain(Clause::IfAbsent);
+        match name {
+            // These two flags stand for the name of the function, so they are no guess.
+            PUT_IF_ABSENT => Role::Certain(Clause::IfAbsent),
+            GET_AND_SET => Role::Certain(Clause::Previous),
+            _ => Role::guess(name, user_reading),
         }
-        if name == GET_AND_SET {
-            return Role::Certain(Clause::Previous);
-        }
+    }
 
-        let last_segment = name.rsplit('.').next().unwrap_or(name);
-        let words = words(last_segment);
-        let part = user_reading
-            .part_of(name)
-            .or_else(|| Named::of(last_segment));
+    /// Compares a field's name with those that common databases use. The first match wins.
+    fn guess(name: &str, user_reading: &Reading) -> Self {
+        let words = words(last_segment(name));
         let joined = words.concat();
         // `from` names a node as often as a value.
-        let names_old = part.is_some_and(|named| named.part == Part::Old) && joined != "from";
+        let is_old_value = names_old_value(name, user_reading) && joined != "from";
 
         if lists(IF_ABSENT, &joined) && joined != "absent" {
             Role::Guessed(Clause::IfAbsent)
-        } else if names_old || lists(EXPECTED_VALUES, &joined) {
+        } else if is_old_value || lists(EXPECTED_VALUES, &joined) {
             Role::Guessed(Clause::Expected)
         } else if lists(REPLACED_VALUES, &joined) {
             Role::Guessed(Clause::Previous)
         } else if has_word(&words, CONDITION_WORDS) || lists(OTHER_CONDITIONS, &joined) {
             Role::OtherCondition
         } else if has_word(&words, FENCING_WORDS) {
+            // A fencing token is the server's answer to a request for a lock.
             Role::Guessed(Clause::Answer)
-        } else if (has_word(&words, LIFETIME_WORDS) && !has_word(&words, "id"))
-            || joined == "maxage"
-        {
+        } else if names_lifetime(&words) || joined == "maxage" {
             Role::Guessed(Clause::Expiry)
         } else if lists(OPTIONS, &joined) {
             Role::Options
@@ -115,6 +111,24 @@ impl Role {
     }
 }
 
+/// Returns the end of a dotted name, such as `ttl` for `options.ttl`.
+fn last_segment(name: &str) -> &str {
+    name.rsplit('.').next().unwrap_or(name)
+}
+
+/// Whether the user, or else convention, uses this name for the old value of a compare-and-set.
+fn names_old_value(name: &str, user_reading: &Reading) -> bool {
+    user_reading
+        .part_of(name)
+        .or_else(|| Named::of(last_segment(name)))
+        .is_some_and(|named| named.part == Part::Old)
+}
+
+/// Whether the words of a name suggest a time to live. `lease_id` is only an identifier.
+fn names_lifetime(words: &[String]) -> bool {
+    has_word(words, LIFETIME_WORDS) && !has_word(words, "id")
+}
+
 /// Whether a value is a placeholder for an unused field, such as 0, `-` or `n/a`.
 pub(crate) fn is_blank(value: &Value) -> bool {
     is_zero(value) || matches!(value, Value::Str(text) if matches!(&**text, "-" | "n/a" | "N/A"))
@@ -122,7 +136,7 @@ pub(crate) fn is_blank(value: &Value) -> bool {
 
 /// Whether a name tells of what an update replaced, as `prev_kv` does.
 fn names_previous(name: &str) -> bool {
-    let words = words(name.rsplit('.').next().unwrap_or(name));
+    let words = words(last_segment(name));
     words
         .first()
         .is_some_and(|word| lists(PREVIOUS_VALUE_WORDS, word))

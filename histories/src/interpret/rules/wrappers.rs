@@ -190,47 +190,43 @@ impl Shapes {
     }
 
     /// Infers which member of a wrapped answer, such as `{"value":5,"rev":2}`, holds the value. If
-    /// that is unclear, raises a doubt for each candidate.
+    /// no member's name makes that clear, asks the user about each.
     ///
     /// `holds_single_value` says that the model's objects hold a single value, so that a list may
     /// be a wrapper too.
     pub(super) fn infer_wrapper(&self, holds_single_value: bool, ledger: &mut Ledger) {
-        // Either all string answers wrap their value, as `Some(5)` does, or none does.
-        let has_unwrapped_answer = self
-            .answers
-            .iter()
-            .any(|seen| self.arguments.contains(&seen.value));
-
-        // An answer for a missing key may lack the value's member, so use the answer with the most
-        // members.
-        let with_most_members = self
-            .answers
-            .iter()
-            .filter(|seen| !(has_unwrapped_answer && matches!(seen.value, Value::Str(_))))
+        // An answer for a missing key may lack the value's member, so use the first answer with the
+        // most members.
+        let fullest_answer = self
+            .possibly_wrapped_answers()
             .rev()
-            .map(|seen| (seen, self.candidate_paths(&seen.value, holds_single_value)))
+            .map(|answer| {
+                (
+                    answer,
+                    self.candidate_paths(&answer.value, holds_single_value),
+                )
+            })
             .max_by_key(|(_, members)| members.len());
-
-        let Some((AnswerAt { value, line }, members)) = with_most_members else {
+        let Some((answer, members)) = fullest_answer else {
             return;
         };
 
-        // A member with a name such as `value` is adopted. Any other only raises a doubt.
-        let value_member = members.iter().find(|name| {
-            !name.contains(PLACEHOLDER)
-                && Named::of(name).is_some_and(|named| named.part == Part::Value)
-                && name.starts_with(['v', 'V'])
-        });
-        if let Some(member) = value_member {
-            ledger.infer(Entry::Unwrap(Arc::clone(member)));
-        } else {
-            let answer = testimony_core::place::excerpt(&value.to_string());
-            for member in members {
-                let question = format!("the answer {answer} has the shape of no written value");
-                let otherwise = Entry::Unwrap(member);
-                ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));
-            }
+        match members.iter().find(|name| is_value_member(name)) {
+            Some(member) => ledger.infer(Entry::Unwrap(Arc::clone(member))),
+            None => ask_which_member_is_value(answer, members, ledger),
         }
+    }
+
+    /// Returns the sampled answers that may be wrappers around a value.
+    fn possibly_wrapped_answers(&self) -> impl DoubleEndedIterator<Item = &AnswerAt> {
+        // Either all string answers wrap their value, as `Some(5)` does, or none does.
+        let has_bare_answer = self
+            .answers
+            .iter()
+            .any(|answer| self.arguments.contains(&answer.value));
+        self.answers
+            .iter()
+            .filter(move |answer| !(has_bare_answer && matches!(answer.value, Value::Str(_))))
     }
 
     /// Raises a doubt for each answer, such as 0 or "nil", that is never written and may stand for
@@ -248,40 +244,60 @@ impl Shapes {
     }
 }
 
-/// Lists the dotted paths into a nested value, outer ones first. For `{"kvs":[{"value":1}]}` they
+/// Whether a member is called `value`, or a variant of that word.
+fn is_value_member(name: &str) -> bool {
+    !name.contains(PLACEHOLDER)
+        && Named::of(name).is_some_and(|named| named.part == Part::Value)
+        && name.starts_with(['v', 'V'])
+}
+
+/// Raises a doubt for each member of an answer, offering to read that member as the value.
+fn ask_which_member_is_value(answer: &AnswerAt, members: Vec<Arc<str>>, ledger: &mut Ledger) {
+    let excerpt = testimony_core::place::excerpt(&answer.value.to_string());
+    for member in members {
+        let question = format!("the answer {excerpt} has the shape of no written value");
+        let otherwise = Entry::Unwrap(member);
+        ledger.doubt(Doubt::new(
+            Concern::Violation,
+            answer.line,
+            question,
+            otherwise,
+        ));
+    }
+}
+
+/// Lists the dotted paths into a nested value, breadth first. For `{"kvs":[{"value":1}]}` they
 /// are `kvs`, `kvs.0` and `kvs.0.value`. Lists are entered only if `opens_lists`, since a list may
 /// be the value itself.
 fn paths(record: &Value, opens_lists: bool) -> Vec<Arc<str>> {
-    // The search goes breadth first, and `found` is also its queue.
-    let mut found = vec![(String::new(), record)];
-    let mut at = 0;
-    while found.len() <= PATHS_MAX
-        && let Some((path, value)) = found.get(at).cloned()
+    let mut found = children(record, "", opens_lists);
+    let mut next_to_open = 0;
+    while found.len() < PATHS_MAX
+        && let Some((path, value)) = found.get(next_to_open)
     {
-        let separator = if at == 0 { "" } else { "." };
-        match value {
-            Value::Map(entries) => {
-                for (name, member) in entries.iter().take(PATHS_MAX) {
-                    let name = name.trim_start_matches(':');
-                    found.push((format!("{path}{separator}{name}"), member));
-                }
-            }
-            Value::List(items) if opens_lists => {
-                for (index, element) in items.iter().take(LIST_ITEMS_MAX).enumerate() {
-                    found.push((format!("{path}{separator}{index}"), element));
-                }
-            }
-            _ => {}
-        }
-        at += 1;
+        let nested = children(value, &format!("{path}."), opens_lists);
+        found.extend(nested);
+        next_to_open += 1;
     }
+    found.into_iter().map(|(path, _)| path.into()).collect()
+}
 
-    // The first entry is the record itself.
-    found
-        .into_iter()
-        .skip(1)
-        .map(|(path, _)| path.into())
-        .collect()
+/// Returns the first few members of a map or a list, each with its name or index after `prefix`.
+fn children<'v>(value: &'v Value, prefix: &str, opens_lists: bool) -> Vec<(String, &'v Value)> {
+    match value {
+        Value::Map(entries) => entries
+            .iter()
+            .take(PATHS_MAX)
+            .map(|(name, member)| (format!("{prefix}{}", name.trim_start_matches(':')), member))
+            .collect(),
+        Value::List(items) if opens_lists => items
+            .iter()
+            .take(LIST_ITEMS_MAX)
+            .enumerate()
+            .map(|(index, item)| (format!("{prefix}{index}"), item))
+            .collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// The text of an answer with `*` in the place of a written value, if that stands in it as a word.

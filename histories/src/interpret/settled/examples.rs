@@ -58,24 +58,25 @@ fn in_words(call: &Event, end: Option<&Event>) -> String {
     }
 
     match end {
-        Some(end) if end.kind == Kind::Ok => {
-            text += ": completed";
-            if let Some(swapped) = end.swapped {
-                push_part(&mut text, "swapped", Some(&Value::Bool(swapped)));
-            } else {
-                // The value of an update is no answer if it only repeats the argument.
-                let value = end
-                    .value
-                    .as_ref()
-                    .filter(|value| is_read(&call.f) || Some(*value) != call.value.as_ref());
-                push_part(&mut text, "answer", end.result.as_ref().or(value));
-            }
-            push_part(&mut text, "found", end.actual.as_ref());
-        }
+        Some(end) if end.kind == Kind::Ok => push_completion(&mut text, call, end),
         Some(end) if end.kind == Kind::Fail => text += ": failed, or left out",
         _ => text += ": unknown outcome",
     }
     text
+}
+
+/// Appends the outcome of a completed operation, such as ": completed, answer 5".
+fn push_completion(text: &mut String, call: &Event, end: &Event) {
+    text.push_str(": completed");
+    if let Some(swapped) = end.swapped {
+        push_part(text, "swapped", Some(&Value::Bool(swapped)));
+    } else if end.result.is_some() {
+        push_part(text, "answer", end.result.as_ref());
+    } else if is_read(&call.f) || end.value != call.value {
+        // The value of an update is no answer if it only repeats the argument.
+        push_part(text, "answer", end.value.as_ref());
+    }
+    push_part(text, "found", end.actual.as_ref());
 }
 
 fn push_part(text: &mut String, name: &str, value: Option<&Value>) {

@@ -11,27 +11,12 @@ use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 
 impl Raw<'_> {
-    /// Raises doubts if no field names the client, so that the order of each client's calls is
-    /// lost. They offer the unread fields that may name it, and the choice of stating that none
-    /// does.
+    /// Asks the user which field names the client, if none is known to. Without that field, the
+    /// order of each client's calls is lost.
     pub(super) fn doubt_clients(&mut self, packed: &Packed) {
-        if self.has_clients || self.shape == RecordShape::Unambiguous {
-            return;
-        }
-        let first_call = self
-            .statistics
-            .functions
-            .values()
-            .map(|calls| calls.place)
-            .min();
-        let Some(first_place) = first_call.or(self.statistics.first_transaction) else {
+        let Some(line) = self.first_line_lacking_client() else {
             return;
         };
-        // Elle's own examples have neither calls nor clients, and mean that there are no sessions.
-        if first_call.is_none() && !self.has_unread_fields_without_client {
-            return;
-        }
-
         let question = "no field names the client";
         let no_client_field = Entry::Fields(Part::Process, Vec::new(), None);
         let candidate_fields = self.possible_clients();
@@ -41,27 +26,35 @@ impl Raw<'_> {
         let has_unordered_calls =
             self.clock_error() > 0 || (self.order == Order::Time && packed.has_ties());
         if has_unordered_calls {
-            for entry in &candidate_fields {
-                let doubt = Doubt::new(
-                    Concern::Pass,
-                    first_place.line,
-                    question.to_owned(),
-                    entry.clone(),
-                );
+            for field in &candidate_fields {
+                let doubt = Doubt::new(Concern::Pass, line, question.to_owned(), field.clone());
                 self.ledger
                     .doubt(doubt.confirmed_by(no_client_field.clone()));
             }
         }
 
-        self.ledger.doubt(Doubt {
-            further: candidate_fields,
-            ..Doubt::new(
-                Concern::Sessions,
-                first_place.line,
-                question.to_owned(),
-                no_client_field,
-            )
-        });
+        // Guarantees about a client's own session always depend on the answer.
+        let question = question.to_owned();
+        let mut doubt = Doubt::new(Concern::Sessions, line, question, no_client_field);
+        doubt.further = candidate_fields;
+        self.ledger.doubt(doubt);
+    }
+
+    /// Returns the line of the first operation, if the file should name clients and does not.
+    fn first_line_lacking_client(&self) -> Option<u32> {
+        if self.has_clients || self.shape == RecordShape::Unambiguous {
+            return None;
+        }
+        let functions = &self.statistics.functions;
+        if let Some(first_call) = functions.values().map(|calls| calls.place).min() {
+            return Some(first_call.line);
+        }
+
+        // Elle's own examples have neither calls nor clients, and mean that there are no sessions.
+        if !self.has_unread_fields_without_client {
+            return None;
+        }
+        self.statistics.first_transaction.map(|place| place.line)
     }
 
     /// An entry for each unread field that may name the client.

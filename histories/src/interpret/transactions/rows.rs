@@ -34,58 +34,40 @@ pub(crate) fn name(
     Some((has_clients.then(|| call.process.clone()), id.clone()))
 }
 
-/// For a file with one record for each step of a transaction, joins the steps into one operation.
-/// `field` says to which transaction a step belongs. O(n).
+/// Merges the separately logged steps of each transaction (begin, read, write, commit) into one
+/// operation. `field` holds the id of a step's transaction. O(n).
 pub(crate) fn join(
     recording: &mut Recording,
     field: &Arc<str>,
     has_clients: bool,
 ) -> Result<(), ReadError> {
     let transactions = gather(recording, field, has_clients)?;
-    let has_commits = transactions
-        .iter()
-        .any(|steps| steps.explicit_outcome == Some(Kind::Ok));
+    let file_has_commits = transactions.iter().any(TransactionSteps::has_commit);
     let mut is_kept: Vec<bool> = recording.events.iter().map(is_nemesis).collect();
 
     for (number, steps) in (0..).zip(transactions) {
-        // In a file that records no commits, a transaction completed if all its steps did.
-        let is_implicitly_committed =
-            !has_commits && !steps.has_unsuccessful_step && steps.pending_steps == 0;
-        let implied_kind = if is_implicitly_committed {
-            Kind::Ok
-        } else {
-            Kind::Info
-        };
-        let kind = steps.explicit_outcome.unwrap_or(implied_kind);
         let process = if has_clients {
             recording.events[steps.first_call].process.clone()
         } else {
             Process::Client(number)
         };
-
-        // The first call and the last completion become the two events of the transaction.
-        let call = (
-            steps.first_call,
-            Kind::Invoke,
-            Micro::encode_call(&steps.micros),
-        );
-        let end = steps
-            .last_completion
-            .map(|at| (at, kind, Micro::encode(&steps.micros)));
-        for (at, kind, value) in [call].into_iter().chain(end) {
-            let event = &mut recording.events[at];
-            event.process = process.clone();
-            event.kind = kind;
-            event.f = Function::Txn;
-            event.key = None;
-            event.value = Some(value);
-            event.result = None;
-            is_kept[at] = !steps.micros.is_empty();
-        }
+        let outcome = steps.outcome(file_has_commits);
+        steps.merge_into_outer_events(&mut recording.events, &process, outcome);
+        steps.keep_outer_events(&mut is_kept);
     }
 
     keep_events(recording, &is_kept);
     Ok(())
+}
+
+/// Turns the event of one step into an event of its whole transaction.
+fn rewrite_as_transaction(event: &mut Event, process: &Process, kind: Kind, micros: Value) {
+    event.process = process.clone();
+    event.kind = kind;
+    event.f = Function::Txn;
+    event.key = None;
+    event.value = Some(micros);
+    event.result = None;
 }
 
 pub(super) fn keep_events(recording: &mut Recording, is_kept: &[bool]) {
@@ -99,55 +81,118 @@ fn keep<T>(items: &mut Vec<T>, is_kept: &[bool]) {
     items.retain(|_| is_kept.next() == Some(&true));
 }
 
-/// Groups the steps by the transaction that `field` names, in the order of the first calls.
+/// Groups separately logged steps (begin, read, write, commit) by the transaction id in
+/// `id_field`. Returns the transactions in the order in which they began.
 fn gather(
     recording: &Recording,
-    field: &str,
+    id_field: &str,
     has_clients: bool,
 ) -> Result<Vec<TransactionSteps>, ReadError> {
-    let mut transactions = Vec::<TransactionSteps>::new();
-    let mut numbers_by_id = FxHashMap::default();
-    let mut open_calls: FxHashMap<&Process, (usize, &Event)> = FxHashMap::default();
-
-    for (at, event) in recording.events.iter().enumerate() {
+    let mut grouper = StepGrouper::default();
+    for (position, event) in recording.events.iter().enumerate() {
         if is_nemesis(event) {
             continue;
         }
 
         if event.kind == Kind::Invoke {
-            let number = match name(event, field, has_clients) {
-                Some(name) => *numbers_by_id.entry(name).or_insert(transactions.len()),
-                // A step outside of any transaction is one by itself.
-                None => transactions.len(),
-            };
-            if number == transactions.len() {
-                transactions.push(TransactionSteps::default());
-                transactions[number].first_call = at;
-            }
-            transactions[number].pending_steps += 1;
-            open_calls.insert(&event.process, (number, event));
-        } else if let Some((number, call)) = open_calls.remove(&event.process) {
-            let steps = &mut transactions[number];
-            let added = steps.add_step(call, Some(event));
-            if added.is_none() {
-                return Err(ReadError {
-                    place: recording.place(at, |columns| columns.f),
-                    problem: ReadProblem::NoStep(call.f.name().into()),
-                });
-            }
-            steps.last_completion = Some(at);
-            steps.pending_steps -= 1;
+            grouper.begin_step(position, event, name(event, id_field, has_clients));
+        } else if let Err(problem) = grouper.complete_step(position, event) {
+            let place = recording.place(position, |columns| columns.f);
+            return Err(ReadError { place, problem });
         }
     }
+    Ok(grouper.finish())
+}
 
-    // A step that never completed still belongs to its transaction.
-    for (number, call) in open_calls.into_values() {
-        transactions[number].add_step(call, None);
+/// A transaction's client, if the file names clients, and its id.
+type RecordedId = (Option<Process>, Value);
+
+/// Groups the steps of a file by transaction, one event at a time.
+#[derive(Default)]
+struct StepGrouper<'a> {
+    transactions: Vec<TransactionSteps>,
+    indices_by_id: FxHashMap<RecordedId, usize>,
+    /// The pending call of each process, with the index of its transaction.
+    open_calls: FxHashMap<&'a Process, (usize, &'a Event)>,
+}
+
+impl<'a> StepGrouper<'a> {
+    /// Notes the call of a step, which begins a transaction if its id is new.
+    fn begin_step(&mut self, position: usize, call: &'a Event, id: Option<RecordedId>) {
+        let new_index = self.transactions.len();
+        let index = match id {
+            Some(id) => *self.indices_by_id.entry(id).or_insert(new_index),
+            // A step outside of any transaction is one by itself.
+            None => new_index,
+        };
+        if index == new_index {
+            self.transactions.push(TransactionSteps {
+                first_call: position,
+                ..TransactionSteps::default()
+            });
+        }
+        self.transactions[index].pending_steps += 1;
+        self.open_calls.insert(&call.process, (index, call));
     }
-    Ok(transactions)
+
+    /// Adds a completed step to its transaction. Fails if no transaction can have such a step.
+    fn complete_step(&mut self, position: usize, end: &'a Event) -> Result<(), ReadProblem> {
+        let Some((index, call)) = self.open_calls.remove(&end.process) else {
+            return Ok(());
+        };
+        let steps = &mut self.transactions[index];
+        if steps.add_step(call, Some(end)).is_none() {
+            return Err(ReadProblem::NoStep(call.f.name().into()));
+        }
+        steps.last_completion = Some(position);
+        steps.pending_steps -= 1;
+        Ok(())
+    }
+
+    /// Returns the transactions. A step that never completed still belongs to its transaction.
+    fn finish(mut self) -> Vec<TransactionSteps> {
+        for (index, call) in self.open_calls.into_values() {
+            self.transactions[index].add_step(call, None);
+        }
+        self.transactions
+    }
 }
 
 impl TransactionSteps {
+    /// Whether the file records a successful commit of this transaction.
+    fn has_commit(&self) -> bool {
+        self.explicit_outcome == Some(Kind::Ok)
+    }
+
+    /// Returns the outcome. In a file without commits, a transaction completed if all steps did.
+    fn outcome(&self, file_has_commits: bool) -> Kind {
+        let all_steps_succeeded = !self.has_unsuccessful_step && self.pending_steps == 0;
+        match self.explicit_outcome {
+            Some(outcome) => outcome,
+            None if all_steps_succeeded && !file_has_commits => Kind::Ok,
+            None => Kind::Info,
+        }
+    }
+
+    /// Makes the first call and the last completion the two events of the whole transaction.
+    fn merge_into_outer_events(&self, events: &mut [Event], process: &Process, outcome: Kind) {
+        let request = Micro::encode_call(&self.micros);
+        rewrite_as_transaction(&mut events[self.first_call], process, Kind::Invoke, request);
+        if let Some(position) = self.last_completion {
+            let response = Micro::encode(&self.micros);
+            rewrite_as_transaction(&mut events[position], process, outcome, response);
+        }
+    }
+
+    /// Marks the first call and the last completion as kept, unless the transaction is empty.
+    fn keep_outer_events(&self, is_kept: &mut [bool]) {
+        let has_micros = !self.micros.is_empty();
+        is_kept[self.first_call] = has_micros;
+        if let Some(position) = self.last_completion {
+            is_kept[position] = has_micros;
+        }
+    }
+
     /// Adds a step. Returns `None` if the call's function cannot be part of a transaction.
     fn add_step(&mut self, call: &Event, end: Option<&Event>) -> Option<()> {
         let kind = end.map_or(Kind::Info, |end| end.kind);

@@ -118,35 +118,31 @@ impl ClauseInference<'_> {
         updates: &[Sampled],
         written: &Written,
     ) -> Option<u32> {
-        let mut with_written_type = updates
-            .iter()
-            .filter(|update| written.has_type_of(&update.value));
-
-        // Java's `putIfAbsent` answers with the value that it found, or with null. So under that
-        // name, any answer that could be a value is ambiguous.
         let is_clear_enough =
             concern == Concern::Pass && self.answers_are_yes_and_no(updates, written);
         if self.updates.has_put_if_absent && !is_clear_enough {
-            let has_only_nulls = updates.is_empty() && self.clauses.unanswered_update_is_refused;
-            if has_only_nulls {
-                return self.updates.conditional_replies.first_unanswered_if_absent;
-            }
-            return with_written_type.next().map(|update| update.line);
+            return self.first_ambiguous_put_if_absent(updates, written);
         }
 
         let first = if concern == Concern::Pass {
             // A revision may equal a written number by chance, so only a text puts a pass in doubt.
-            with_written_type.find(|update| {
-                matches!(update.value, Value::Str(_))
-                    && was_written(update, written)
-                    && !is_echo(update)
-            })
+            first_with_written_text(updates, written)
         } else if self.clauses.are_zero_or_one {
             self.first_that_may_have_found_one(updates, written)
         } else {
-            with_written_type.next()
+            first_with_written_type(updates, written)
         };
         first.map(|update| update.line)
+    }
+
+    /// Returns the line of the first answer that could come from Java's `putIfAbsent`, which
+    /// answers with the value that it found, or with null.
+    fn first_ambiguous_put_if_absent(&self, updates: &[Sampled], written: &Written) -> Option<u32> {
+        let has_only_nulls = updates.is_empty() && self.clauses.unanswered_update_is_refused;
+        if has_only_nulls {
+            return self.updates.conditional_replies.first_unanswered_if_absent;
+        }
+        first_with_written_type(updates, written).map(|update| update.line)
     }
 
     /// Whether the answers plainly mean yes and no: both 1 and 0 occur, and no update wrote 0 to a
@@ -175,6 +171,23 @@ impl ClauseInference<'_> {
                 && (self.starts_filled || written.any_read_returns_one || is_written_by_another)
         })
     }
+}
+
+/// Finds the first update whose answer has the type of a written value.
+fn first_with_written_type<'s>(updates: &'s [Sampled], written: &Written) -> Option<&'s Sampled> {
+    updates
+        .iter()
+        .find(|update| written.has_type_of(&update.value))
+}
+
+/// Finds the first update whose answer is a text that was written to its key, other than its own.
+fn first_with_written_text<'s>(updates: &'s [Sampled], written: &Written) -> Option<&'s Sampled> {
+    updates.iter().find(|update| {
+        written.has_texts
+            && matches!(update.value, Value::Str(_))
+            && was_written(update, written)
+            && !is_echo(update)
+    })
 }
 
 fn two_meanings(concern: Concern, line: u32, otherwise: Entry) -> Doubt {

@@ -7,14 +7,14 @@ use testimony_core::words::lists;
 use testimony_core::{Event, Kind, ReadError, Value};
 
 use super::evidence::{Sampled, ends_in};
-use super::inference::ClauseInference;
+use super::inference::{ClauseInference, SampledField};
 use crate::account::words::{CREATING_MODES, IF_PRESENT, OPERATORS, VERSIONS};
 use crate::account::{Concern, Doubt};
 use crate::interpret::packed::Pair;
 use crate::interpret::rules::clauses::{reply, yes_or_no};
 use crate::interpret::rules::roles::{Role, Usage, is_blank};
 use crate::interpret::rules::synonyms::{removes, writes};
-use crate::reading::definition::{Clause, Entry};
+use crate::reading::definition::Entry;
 use crate::reading::outcomes::truth;
 
 /// Whether a field may hold the version that a write expects, or the one that it made.
@@ -43,64 +43,21 @@ impl ClauseInference<'_> {
     ///
     /// No model checks such a condition, so a violation would go unnoticed. One sign is two
     /// successful writes to a key that both expected version 3.
-    pub(super) fn doubt_condition(
-        &mut self,
-        name: &Arc<str>,
-        usage: &Usage,
-        role: Role,
-        samples: &[Sampled],
-    ) {
-        let is_condition = matches!(role, Role::OtherCondition | Role::Guessed(Clause::Expected));
-        let successes: Vec<&Sampled> = samples
+    pub(super) fn doubt_condition(&mut self, field: &SampledField<'_>) {
+        let name = field.name;
+        let successes: Vec<&Sampled> = field
+            .samples
             .iter()
             .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()))
             .collect();
-        let is_creation = |update: &Sampled| {
-            writes(&update.call.f) && self.means_create_only(name, usage, role, &update.value)
-        };
 
-        // An expression such as `value = 1` cannot be checked, and a written key cannot be created.
-        let mut suspect = None;
-        if is_condition {
-            suspect = successes
-                .iter()
-                .copied()
-                .find(|update| is_expression(&update.value));
-        }
-        if suspect.is_none() {
-            let creations = successes
-                .iter()
-                .copied()
-                .filter(|update| is_creation(update));
-            suspect = self.first_on_written_key(creations.collect());
-        }
-        if let Some(update) = suspect {
+        if let Some(update) = self.first_suspicious_success(field, &successes) {
             let question = format!(
                 "this update succeeded with {name:?} as {}, and no model has such a condition",
                 update.value
             );
             self.forbid_pass(name, update.line, question);
-            return;
-        }
-
-        // A resulting version would be on every write. One that only some have may be a condition.
-        let is_optional = usage.writes < self.updates.completed_plain_writes;
-        let can_hold_only_once = if is_condition {
-            !ends_in(name, IF_PRESENT)
-        } else {
-            names_version(name) && is_optional
-        };
-
-        // A creation, or a condition on a version, can succeed only once on a key.
-        let one_time_writes = successes.into_iter().filter(|update| {
-            is_creation(update) || (can_hold_only_once && is_write_with_version(update))
-        });
-        let repeated = first_repeat_on_key(one_time_writes);
-
-        // A key that was removed may count its versions anew.
-        if let Some(update) = repeated
-            && !self.is_removed(update.call.key.as_ref())
-        {
+        } else if let Some(update) = self.first_repeated_success(field, &successes) {
             let question = format!(
                 "a second update succeeded although {name:?} is {} again, and no model has such a \
                  condition",
@@ -108,6 +65,56 @@ impl ClauseInference<'_> {
             );
             self.forbid_pass(name, update.line, question);
         }
+    }
+
+    /// Finds an update with a condition that cannot be checked, such as `value = 1`, or else one
+    /// that claims to create a key that was already written.
+    fn first_suspicious_success<'s>(
+        &self,
+        field: &SampledField<'_>,
+        successes: &[&'s Sampled],
+    ) -> Option<&'s Sampled> {
+        let updates = successes.iter().copied();
+        if field.is_named_like_condition()
+            && let Some(update) = updates.clone().find(|update| is_expression(&update.value))
+        {
+            return Some(update);
+        }
+        let creations = updates.filter(|update| self.is_create_only_write(field, update));
+        self.first_on_written_key(creations.collect())
+    }
+
+    /// Finds a second success of a write that can succeed only once on a key: a creation, or a
+    /// write that expects a version.
+    fn first_repeated_success<'s>(
+        &self,
+        field: &SampledField<'_>,
+        successes: &[&'s Sampled],
+    ) -> Option<&'s Sampled> {
+        let expects_version = self.may_be_expected_version(field);
+        let one_time_writes = successes.iter().copied().filter(|update| {
+            self.is_create_only_write(field, update)
+                || (expects_version && is_write_with_version(update))
+        });
+
+        // A key that was removed may count its versions anew.
+        first_repeat_on_key(one_time_writes)
+            .filter(|update| !self.is_removed(update.call.key.as_ref()))
+    }
+
+    /// Whether a field may hold the version that a write expects its key to have.
+    fn may_be_expected_version(&self, field: &SampledField<'_>) -> bool {
+        if field.is_named_like_condition() {
+            return !ends_in(field.name, IF_PRESENT);
+        }
+        // A resulting version would be on every write. One that only some have may be a condition.
+        names_version(field.name) && field.usage.writes < self.updates.completed_plain_writes
+    }
+
+    /// Whether an update is a write that uses the field to say "only if the key is new".
+    fn is_create_only_write(&self, field: &SampledField<'_>, update: &Sampled) -> bool {
+        writes(&update.call.f)
+            && self.means_create_only(field.name, field.usage, field.role, &update.value)
     }
 
     /// Whether this value of the field `name` says that a write is for an absent key only.

@@ -1,12 +1,15 @@
 //! Compares the values of a field with those written to the same keys.
 
+use std::hash::Hash;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::words::{lists, words};
 use testimony_core::{Event, Function, Value};
 
 use super::Updates;
+use super::answers::is_echo;
 use crate::interpret::rules::roles::{Role, Usage, is_blank};
-use crate::interpret::rules::synonyms::{removes, writes};
+use crate::interpret::rules::synonyms::{is_read, removes, writes};
 
 /// A value of a field, and the update that has it.
 pub(super) struct Sampled {
@@ -33,6 +36,31 @@ pub(super) struct Written {
 }
 
 impl Written {
+    /// Starts to watch for writes of the sampled values, none of which is seen yet.
+    pub(super) fn watching<'s>(samples: impl Iterator<Item = &'s Sampled>) -> Self {
+        let rows = samples.map(|sample| (sample.call.key.clone(), sample.value.clone()));
+        Written {
+            values: rows.map(|row| (row, false)).collect(),
+            ..Written::default()
+        }
+    }
+
+    /// Notes the value that an operation reads or writes.
+    pub(super) fn observe(&mut self, call: &Event, end: Option<&Event>) {
+        self.any_read_returns_one |=
+            is_read(&call.f) && end.is_some_and(|end| end.value == Some(Value::Int(1)));
+
+        let Some(value) = value_to_store(call) else {
+            return;
+        };
+        self.has_texts |= matches!(value, Value::Str(_));
+        self.has_non_texts |= !matches!(value, Value::Str(_));
+        let row = (call.key.clone(), value.canonical());
+        if let Some(is_written) = self.values.get_mut(&row) {
+            *is_written = true;
+        }
+    }
+
     /// Whether the file writes values of this type. A boolean is always taken for a flag.
     pub(super) fn has_type_of(&self, value: &Value) -> bool {
         match value {
@@ -46,6 +74,15 @@ impl Written {
     fn has(&self, sample: &Sampled) -> bool {
         let row = (sample.call.key.clone(), sample.value.clone());
         self.values.get(&row) == Some(&true)
+    }
+}
+
+/// Returns the value that a write or a compare-and-set tries to store.
+fn value_to_store(call: &Event) -> Option<&Value> {
+    match call.value.as_ref()? {
+        Value::List(old_and_new) if call.f == Function::Cas => old_and_new.last(),
+        value if writes(&call.f) => Some(value),
+        _ => None,
     }
 }
 
@@ -82,65 +119,28 @@ impl Evidence {
     /// Compares a field's sampled values with the file's writes, to see if it holds expected or
     /// replaced values.
     pub(super) fn gather(
-        samples: &[Sampled],
+        all_samples: &[Sampled],
         usage: &Usage,
         written: &Written,
         updates: &Updates,
     ) -> Self {
-        let (mut blanks, mut samples): (Vec<&Sampled>, Vec<&Sampled>) = samples
-            .iter()
-            .filter(|sample| replaces_value(&sample.call.f))
-            .partition(|sample| is_blank(&sample.value));
-
-        // A blank value such as 0 counts only if it was written to its key, and some writes omit
-        // the field. Otherwise it is a placeholder.
-        let is_optional = usage.writes < updates.writes;
-        blanks.retain(|sample| is_optional && written.has(sample));
+        let blanks = meaningful_blanks(all_samples, usage, written, updates);
+        let mut samples = non_blank_samples(all_samples);
         samples.extend(&blanks);
-        let real_blanks: FxHashSet<Value> =
-            blanks.iter().map(|sample| sample.value.clone()).collect();
-
-        let distinct_values: FxHashSet<&Value> =
-            samples.iter().map(|sample| &sample.value).collect();
-        let distinct_per_key: FxHashSet<_> = samples
-            .iter()
-            .map(|sample| (&sample.call.key, &sample.value))
-            .collect();
-        let functions: FxHashSet<&Function> = samples.iter().map(|sample| &sample.call.f).collect();
-        let have_written_types = !distinct_values.is_empty()
-            && distinct_values
-                .iter()
-                .all(|value| written.has_type_of(value));
-
-        // A completed plain write that lacks the field may have found its key absent.
-        let mut plain_writes_with_field = usage.writes;
-        if usage.role == Role::Answers {
-            plain_writes_with_field =
-                plain_writes_with_field.saturating_sub(updates.conditional_answers);
-        }
-        let plain_writes_without_field = updates
-            .completed_plain_writes
-            .saturating_sub(plain_writes_with_field);
+        let values = distinct(samples.iter().map(|sample| &sample.value));
 
         Evidence {
             count: samples.len(),
             written: samples.iter().filter(|sample| written.has(sample)).count(),
-            echoes: samples
-                .iter()
-                .filter(|sample| sample.call.value.as_ref() == Some(&sample.value))
-                .count(),
-            are_zero_or_one: distinct_values
-                .iter()
-                .all(|value| matches!(value, Value::Bool(_) | Value::Int(0 | 1))),
-            are_texts: distinct_values
-                .iter()
-                .all(|value| matches!(value, Value::Str(_))),
-            have_written_types,
-            repeats_on_a_key: distinct_values.len() > 1 && distinct_per_key.len() < samples.len(),
-            is_missing_on_first_writes: (1..=2 * written.possible_first_writes)
-                .contains(&plain_writes_without_field),
-            real_blanks: real_blanks.into_iter().collect(),
-            functions: functions.into_iter().cloned().collect(),
+            echoes: samples.iter().filter(|sample| is_echo(sample)).count(),
+            are_zero_or_one: values.iter().copied().all(is_zero_or_one),
+            are_texts: values.iter().all(|value| matches!(value, Value::Str(_))),
+            have_written_types: !values.is_empty()
+                && values.iter().all(|value| written.has_type_of(value)),
+            repeats_on_a_key: values.len() > 1 && has_repeat_on_key(&samples),
+            is_missing_on_first_writes: is_missing_on_first_writes(usage, written, updates),
+            real_blanks: distinct(blanks.iter().map(|sample| sample.value.clone())),
+            functions: distinct(samples.iter().map(|sample| sample.call.f.clone())),
         }
     }
 
@@ -150,4 +150,58 @@ impl Evidence {
             && 100 * self.written >= percent * self.count
             && 2 * self.echoes <= self.count
     }
+}
+
+/// Returns the samples from writes and removals whose value is not blank.
+fn non_blank_samples(samples: &[Sampled]) -> Vec<&Sampled> {
+    samples
+        .iter()
+        .filter(|sample| replaces_value(&sample.call.f) && !is_blank(&sample.value))
+        .collect()
+}
+
+/// Returns the samples whose blank value, such as 0, is no placeholder: it was written to its key,
+/// and some writes omit the field.
+fn meaningful_blanks<'s>(
+    samples: &'s [Sampled],
+    usage: &Usage,
+    written: &Written,
+    updates: &Updates,
+) -> Vec<&'s Sampled> {
+    let is_optional = usage.writes < updates.writes;
+    samples
+        .iter()
+        .filter(|sample| replaces_value(&sample.call.f) && is_blank(&sample.value))
+        .filter(|sample| is_optional && written.has(sample))
+        .collect()
+}
+
+/// Collects items without duplicates, in no particular order.
+fn distinct<T: Eq + Hash>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let set: FxHashSet<T> = items.collect();
+    set.into_iter().collect()
+}
+
+/// Whether a value is 0, 1 or a boolean.
+fn is_zero_or_one(value: &Value) -> bool {
+    matches!(value, Value::Bool(_) | Value::Int(0 | 1))
+}
+
+/// Whether two samples have the same key and the same value.
+fn has_repeat_on_key(samples: &[&Sampled]) -> bool {
+    let rows = samples
+        .iter()
+        .map(|sample| (&sample.call.key, &sample.value));
+    distinct(rows).len() < samples.len()
+}
+
+/// Whether some plain writes lack the field, and few enough that they may have found no key.
+fn is_missing_on_first_writes(usage: &Usage, written: &Written, updates: &Updates) -> bool {
+    let with_field = if usage.role == Role::Answers {
+        usage.writes.saturating_sub(updates.conditional_answers)
+    } else {
+        usage.writes
+    };
+    let without_field = updates.completed_plain_writes.saturating_sub(with_field);
+    (1..=2 * written.possible_first_writes).contains(&without_field)
 }

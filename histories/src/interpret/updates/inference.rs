@@ -10,24 +10,22 @@ use testimony_core::pairing::answers::looks_like_failure;
 use testimony_core::words::words;
 use testimony_core::{Function, Kind, Model, ReadError, Value};
 
+use super::Updates;
 use super::conditions::names_version;
 use super::evidence::{Evidence, Sampled, Written, ends_in, replaces_value};
-use super::{Denial, Replies, Updates};
 use crate::account::ledger::Ledger;
 use crate::account::unread::may_name_answer;
 use crate::account::words::{OFFSETS, PRESENCE, TOKENS, VERSION_MATCHES};
 use crate::account::{Concern, Doubt};
 use crate::interpret::extras::Extras;
-use crate::interpret::packed::{Packed, Pair};
+use crate::interpret::packed::Packed;
 use crate::interpret::rules::Rules;
 use crate::interpret::rules::clauses::Clauses;
 use crate::interpret::rules::roles::{Role, Usage, previous_within};
-use crate::interpret::rules::synonyms::{
-    GET_AND_SET, PUT_IF_ABSENT, adds, is_read, removes, writes,
-};
+use crate::interpret::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::Part;
-use crate::reading::outcomes::{Meaning, is_zero, looks_like_refusal, truth, word_of};
+use crate::reading::outcomes::{is_zero, looks_like_refusal, truth};
 
 /// The state for inferring which fields hold the conditions, replaced values and answers of
 /// updates.
@@ -44,65 +42,71 @@ pub(in crate::interpret) struct ClauseInference<'a> {
 }
 
 /// A field that may be a clause, with its values on the first updates.
-struct SampledField<'a> {
-    name: &'a Arc<str>,
-    usage: &'a Usage,
-    role: Role,
-    samples: Vec<Sampled>,
+pub(super) struct SampledField<'a> {
+    pub(super) name: &'a Arc<str>,
+    pub(super) usage: &'a Usage,
+    pub(super) role: Role,
+    pub(super) samples: Vec<Sampled>,
+}
+
+impl SampledField<'_> {
+    /// Whether the field's name suggests a condition, on the value or on something else.
+    pub(super) fn is_named_like_condition(&self) -> bool {
+        matches!(
+            self.role,
+            Role::OtherCondition | Role::Guessed(Clause::Expected)
+        )
+    }
+
+    /// Whether the field may hold values of keys, unlike options, lifetimes and flags.
+    fn may_hold_stored_values(&self) -> bool {
+        !matches!(
+            self.role,
+            Role::Options | Role::Guessed(Clause::Expiry | Clause::IfAbsent)
+        )
+    }
+
+    /// Removes and returns the samples of conditional writes, if the field holds plain answers.
+    fn take_conditional_answers(&mut self, extras: &Extras) -> Vec<Sampled> {
+        if self.usage.role != Role::Answers || self.usage.holds_previous {
+            return Vec::new();
+        }
+        self.samples
+            .extract_if(.., |update| is_conditional_write(update, extras))
+            .collect()
+    }
 }
 
 impl ClauseInference<'_> {
-    /// Infers which extra fields are clauses of updates, such as an expected or a replaced value,
-    /// and what the answers of updates mean. The evidence is whether a field's sampled values were
-    /// ever written to their keys.
+    /// Works out what the unrecognized fields on updates mean, such as an expected or a replaced
+    /// value, and what the answers of updates mean. The evidence is whether a field's sampled
+    /// values were ever written to their keys.
     pub(in crate::interpret) fn infer(mut self, extras: &Extras) -> Result<Clauses, ReadError> {
         self.clauses.answer_field = extras.answer_field();
         let fields = self.sample_fields(extras)?;
-
-        // One pass over the file finds the written values for all fields that may hold values.
-        let candidates = fields
-            .iter()
-            .filter(|field| {
-                !matches!(
-                    field.role,
-                    Role::Options | Role::Guessed(Clause::Expiry | Clause::IfAbsent)
-                )
-            })
-            .flat_map(|field| &field.samples)
-            .filter(|sample| replaces_value(&sample.call.f));
-        let written = self.find_written_values(candidates)?;
+        let written = self.find_written_values(&fields)?;
 
         let mut conditional_writes = Vec::new();
-        for SampledField {
-            name,
-            usage,
-            role,
-            mut samples,
-        } in fields
-        {
+        for mut field in fields {
             // The answers of conditional writes are no evidence about those of plain writes.
-            if usage.role == Role::Answers && !usage.holds_previous {
-                conditional_writes
-                    .extend(samples.extract_if(.., |update| is_conditional_write(update, extras)));
-            }
+            conditional_writes.extend(field.take_conditional_answers(extras));
 
-            self.infer_field(name, usage, role, &samples, &written);
-            self.doubt_null_conditions(name, usage)?;
-            if self.clauses.other_conditions.contains(name) {
-                self.doubt_versions(name, extras)?;
+            self.infer_field(&field, &written);
+            self.doubt_null_conditions(field.name, field.usage)?;
+            if self.clauses.other_conditions.contains(field.name) {
+                self.doubt_versions(field.name, extras)?;
             }
         }
 
-        let has_answer_field = extras.answer.is_some() || extras.has(&extras.answer_field());
-        self.infer_conditional_answers(has_answer_field);
+        self.infer_conditional_answers(extras);
         self.doubt_plain_write_answers();
         self.infer_found_values(&conditional_writes, &written);
         self.infer_offsets()?;
         Ok(self.clauses)
     }
 
-    /// Collects sample values of each extra field that may be a clause of updates, such as an
-    /// expected value, a replaced value or an answer.
+    /// Collects sample values of each extra field that may describe updates, as an expected value,
+    /// a replaced value or an answer does.
     fn sample_fields<'e>(
         &mut self,
         extras: &'e Extras,
@@ -113,27 +117,12 @@ impl ClauseInference<'_> {
             if matches!(&**name, PUT_IF_ABSENT | GET_AND_SET) {
                 continue;
             }
-
-            // A map such as `{"prev_kv":{"value":7}}` may hold the replaced value, unless maps are
-            // written as values.
-            if !self.updates.writes_maps
-                && usage.samples.iter().any(|(_, value)| {
-                    matches!(value, Value::Map(_)) && *previous_within(name, value) != Value::Null
-                })
-            {
+            if self.has_nested_previous_values(name, usage) {
                 self.clauses.nested_previous_fields.push(Arc::clone(name));
             }
 
-            let role = match self.ledger.user_reading.clause_of(name) {
-                Some(clause) => Role::Certain(clause),
-                None if usage.holds_previous && usage.role == Role::Answers => {
-                    Role::Guessed(Clause::Previous)
-                }
-                None => usage.role,
-            };
-            let is_about_updates =
-                (may_name_answer(name) || names_version(name)) && !usage.is_on_reads;
-            if role != Role::None || is_about_updates || names_answer(name) {
+            let role = self.presumed_role(name, usage);
+            if role != Role::None || may_describe_updates(name, usage) {
                 let samples = self.join_with_operations(name, usage, &usage.samples)?;
                 fields.push(SampledField {
                     name,
@@ -146,7 +135,28 @@ impl ClauseInference<'_> {
         Ok(fields)
     }
 
+    /// Whether a field holds the replaced value in a map, such as `{"prev_kv":{"value":7}}`. That
+    /// cannot be told if maps are written as values.
+    fn has_nested_previous_values(&self, name: &str, usage: &Usage) -> bool {
+        !self.updates.writes_maps
+            && usage.samples.iter().any(|(_, value)| {
+                matches!(value, Value::Map(_)) && *previous_within(name, value) != Value::Null
+            })
+    }
+
+    /// Returns the role that the user gave to a field, or else the one that it appears to have.
+    fn presumed_role(&self, name: &str, usage: &Usage) -> Role {
+        match self.ledger.user_reading.clause_of(name) {
+            Some(clause) => Role::Certain(clause),
+            None if usage.holds_previous && usage.role == Role::Answers => {
+                Role::Guessed(Clause::Previous)
+            }
+            None => usage.role,
+        }
+    }
+
     /// Joins each sampled value of the field `name` with the call and completion of its update.
+    /// Each of `values` comes with the number of that update.
     pub(super) fn join_with_operations(
         &self,
         name: &Arc<str>,
@@ -155,45 +165,42 @@ impl ClauseInference<'_> {
     ) -> Result<Vec<Sampled>, ReadError> {
         let mut samples = Vec::new();
         for (number, value) in values {
-            // An update's answer may be wrapped as those of reads are, as in `Some(5)`.
-            let opened = if usage.role == Role::Answers {
-                self.rules.unwrapped(value)
-            } else {
-                None
-            };
-            let value = opened.as_ref().unwrap_or(value);
+            let mut operation = self.packed.pair(*number);
+            self.rules.apply(*number, &mut operation)?;
+            let Some(call) = operation.call else { continue };
+            let end = operation.end.map(|end| end.event);
 
-            let mut pair = self.packed.pair(*number);
-            self.rules.apply(*number, &mut pair)?;
-            let Pair {
-                call: Some(call),
-                end,
-            } = pair
-            else {
-                continue;
-            };
-
-            let end = end.map(|end| end.event).filter(|end| end.kind == Kind::Ok);
             samples.push(Sampled {
                 number: *number,
-                value: self.clauses.described(name, value).canonical(),
+                value: self.comparable_value(name, usage, value),
                 line: call.line,
                 call: call.event,
-                end,
+                end: end.filter(|end| end.kind == Kind::Ok),
             });
         }
         Ok(samples)
     }
 
-    /// Scans all operations to find which sampled values are ever written to their keys.
-    fn find_written_values<'s>(
-        &self,
-        samples: impl Iterator<Item = &'s Sampled>,
-    ) -> Result<Written, ReadError> {
-        let mut written = Written::default();
-        written
-            .values
-            .extend(samples.map(|sample| ((sample.call.key.clone(), sample.value.clone()), false)));
+    /// Strips any wrapper from a field's value, so that it can be compared with written values.
+    fn comparable_value(&self, name: &Arc<str>, usage: &Usage, value: &Value) -> Value {
+        // An update's answer may be wrapped as those of reads are, as in `Some(5)`.
+        let unwrapped = if usage.role == Role::Answers {
+            self.rules.unwrapped(value)
+        } else {
+            None
+        };
+        let bare_value = unwrapped.as_ref().unwrap_or(value);
+        self.clauses.described(name, bare_value).canonical()
+    }
+
+    /// Finds which sampled values are ever written to their keys, in one pass for all fields.
+    fn find_written_values(&self, fields: &[SampledField<'_>]) -> Result<Written, ReadError> {
+        let candidates = fields
+            .iter()
+            .filter(|field| field.may_hold_stored_values())
+            .flat_map(|field| &field.samples)
+            .filter(|sample| replaces_value(&sample.call.f));
+        let mut written = Written::watching(candidates);
         if !self.clauses.model_has_cas || written.values.is_empty() {
             return Ok(written);
         }
@@ -203,51 +210,29 @@ impl ClauseInference<'_> {
             let Some((call, end)) = pair.of_client() else {
                 return;
             };
-            written.any_read_returns_one |=
-                is_read(&call.f) && end.is_some_and(|end| end.value == Some(Value::Int(1)));
+            written.observe(call, end);
 
             // A write can find a key absent once at the start, and once after each removal.
             let is_first_write_to_key = writes(&call.f) && written_keys.insert(call.key.clone());
             if is_first_write_to_key || removes(&call.f) {
                 written.possible_first_writes += 1;
             }
-
-            let value = match (&call.f, &call.value) {
-                (Function::Cas, Some(Value::List(pair))) => pair.last(),
-                (f, value) if writes(f) => value.as_ref(),
-                _ => None,
-            };
-            let Some(value) = value else { return };
-            written.has_texts |= matches!(value, Value::Str(_));
-            written.has_non_texts |= !matches!(value, Value::Str(_));
-            if let Some(is_written) = written
-                .values
-                .get_mut(&(call.key.clone(), value.canonical()))
-            {
-                *is_written = true;
-            }
         })?;
         Ok(written)
     }
 
-    /// Decides whether a field is a clause of updates, such as the expected or the replaced value.
-    /// Adopts the clause if the evidence suffices, and otherwise raises doubts.
-    fn infer_field(
-        &mut self,
-        name: &Arc<str>,
-        usage: &Usage,
-        role: Role,
-        samples: &[Sampled],
-        written: &Written,
-    ) {
-        let Some(line) = samples.first().map(|sample| sample.line) else {
-            if usage.says_if_absent {
+    /// Decides what a field on updates means, such as the expected or the replaced value. Asks the
+    /// user if the evidence does not suffice.
+    fn infer_field(&mut self, field: &SampledField<'_>, written: &Written) {
+        let name = field.name;
+        let Some(line) = field.samples.first().map(|sample| sample.line) else {
+            if field.usage.says_if_absent {
                 self.adopt_clause(Clause::IfAbsent, name);
             }
             return;
         };
 
-        if role == Role::Guessed(Clause::Expiry) && !usage.says_if_absent {
+        if field.role == Role::Guessed(Clause::Expiry) && !field.usage.says_if_absent {
             let question =
                 format!("with {name:?}, a key or a lock may expire, and no model has that");
             self.doubt(Concern::Violation, Clause::Expiry, name, line, question);
@@ -255,60 +240,57 @@ impl ClauseInference<'_> {
         }
 
         // A name may mislead: `expected` can hold a version. So the values have to fit too.
-        let evidence = Evidence::gather(samples, usage, written, self.updates);
-        let Some(clause) = self.confirmed_clause(usage, role, samples, &evidence) else {
-            self.doubt_field(name, usage, role, samples, &evidence);
-            return;
-        };
-
-        self.adopt_clause(clause, name);
-        self.clauses.real_blanks.extend(evidence.real_blanks);
-        self.clauses.removals_return_values |=
-            usage.role == Role::Answers && evidence.functions.iter().any(removes);
-
-        // If few writes lack a previous value, those found their key absent.
-        if clause == Clause::Previous
-            && evidence.is_missing_on_first_writes
-            && !(usage.role == Role::Answers && self.updates.has_plain_acks)
-        {
-            self.clauses
-                .functions_reporting_previous
-                .extend(evidence.functions);
-            // In etcd's v2 API, `prevValue` is a condition, which a plain write lacks.
-            if role != Role::Certain(clause) && words(name) == ["prev", "value"] {
-                let question = format!("{name:?} may be the value that an update expects");
-                self.doubt(Concern::Violation, Clause::Expected, name, line, question);
-            }
+        let evidence = Evidence::gather(&field.samples, field.usage, written, self.updates);
+        match self.confirmed_clause(field, &evidence) {
+            Some(clause) => self.adopt_field(field, clause, evidence),
+            None => self.doubt_field(field, &evidence),
         }
     }
 
-    /// Returns the clause that the user gave to a field, or that both its name and its values
-    /// support.
-    fn confirmed_clause(
-        &self,
-        usage: &Usage,
-        role: Role,
-        samples: &[Sampled],
-        evidence: &Evidence,
-    ) -> Option<Clause> {
-        let answers_are_replaced_values = evidence.written_percent_at_least(100)
-            && evidence.is_missing_on_first_writes
-            && !evidence.are_zero_or_one
-            && !self.updates.has_plain_acks;
-        let clause = match role {
+    /// Reads a field as `clause` from now on, and records what its blank or missing values mean.
+    fn adopt_field(&mut self, field: &SampledField<'_>, clause: Clause, evidence: Evidence) {
+        let holds_answers = field.usage.role == Role::Answers;
+        self.adopt_clause(clause, field.name);
+        self.clauses.real_blanks.extend(evidence.real_blanks);
+        self.clauses.removals_return_values |=
+            holds_answers && evidence.functions.iter().any(removes);
+
+        // If few writes lack a previous value, those found their key absent.
+        let holds_plain_acks = holds_answers && self.updates.has_plain_acks;
+        if clause == Clause::Previous && evidence.is_missing_on_first_writes && !holds_plain_acks {
+            self.clauses
+                .functions_reporting_previous
+                .extend(evidence.functions);
+            self.doubt_etcd_prev_value(field);
+        }
+    }
+
+    /// Asks whether a field called `prevValue` is a condition, as it is in etcd's v2 API.
+    fn doubt_etcd_prev_value(&mut self, field: &SampledField<'_>) {
+        let name = field.name;
+        if field.role != Role::Certain(Clause::Previous) && words(name) == ["prev", "value"] {
+            let line = field.samples[0].line;
+            let question = format!("{name:?} may be the value that an update expects");
+            self.doubt(Concern::Violation, Clause::Expected, name, line, question);
+        }
+    }
+
+    /// Returns the meaning that the user gave to a field, or that its name and values both support.
+    fn confirmed_clause(&self, field: &SampledField<'_>, evidence: &Evidence) -> Option<Clause> {
+        let is_mostly_written = evidence.written_percent_at_least(75);
+        let clause = match field.role {
             Role::Certain(clause) => return Some(clause),
-            _ if usage.says_if_absent => Clause::IfAbsent,
-            Role::Guessed(Clause::Answer) if are_tokens(samples) => Clause::Answer,
-            Role::Guessed(clause @ (Clause::Expected | Clause::Previous))
-                if evidence.written_percent_at_least(75) =>
-            {
-                clause
+            _ if field.usage.says_if_absent => Clause::IfAbsent,
+            Role::Guessed(Clause::Answer) if are_tokens(&field.samples) => Clause::Answer,
+            Role::Guessed(Clause::Expected) if is_mostly_written => Clause::Expected,
+            Role::Guessed(Clause::Previous) if is_mostly_written => Clause::Previous,
+            Role::Answers if fits_old_values_exactly(evidence) && !self.updates.has_plain_acks => {
+                Clause::Previous
             }
-            Role::Answers if answers_are_replaced_values => Clause::Previous,
             _ => return None,
         };
 
-        // A clause that the user's reading has settled is not given to a further field.
+        // If the user has said which fields have this meaning, do not add another.
         if self.ledger.user_reading.clause(clause).is_some() {
             return None;
         }
@@ -350,48 +332,45 @@ impl ClauseInference<'_> {
             .doubt(doubt.confirmed_by(Entry::Updates(clause, Vec::new())));
     }
 
-    /// Raises doubts about an unread field that may hold an update's condition, replaced value or
+    /// Asks the user about an unread field that may hold an update's condition, replaced value or
     /// answer.
-    fn doubt_field(
-        &mut self,
-        name: &Arc<str>,
-        usage: &Usage,
-        role: Role,
-        samples: &[Sampled],
-        evidence: &Evidence,
-    ) {
-        if matches!(role, Role::None | Role::Guessed(Clause::Previous)) {
-            self.doubt_flag(name, usage, samples);
+    fn doubt_field(&mut self, field: &SampledField<'_>, evidence: &Evidence) {
+        if matches!(field.role, Role::None | Role::Guessed(Clause::Previous)) {
+            self.doubt_flag(field.name, field.usage, &field.samples);
         }
-        if matches!(
-            self.clauses.model,
-            Some(Model::Set | Model::Log | Model::Stream)
-        ) {
-            let is_only_on_insertions = self.infer_insertions(name, role, samples);
+        if let Some(Model::Set | Model::Log | Model::Stream) = self.clauses.model {
+            let is_only_on_insertions =
+                self.infer_insertions(field.name, field.role, &field.samples);
             if is_only_on_insertions {
                 return;
             }
         }
 
-        let clause = plausible_clause(name, usage, role, samples, evidence);
-        if let Some(clause) = clause {
-            let what = match clause {
-                Clause::Expected => "the value that an update expects",
-                Clause::Previous => "the value that an update replaced",
-                _ => "the answer of an update",
-            };
-            let question = format!("{name:?} is not read here, and may be {what}");
-            self.doubt(Concern::Pass, clause, name, samples[0].line, question);
+        let guess = plausible_clause(field, evidence);
+        if let Some(clause) = guess {
+            self.suggest_clause(field, clause);
         }
 
         // The field may also be a condition that no model has, such as a version.
-        if matches!(role, Role::OtherCondition | Role::Guessed(Clause::Expected)) {
-            self.clauses.other_conditions.push(Arc::clone(name));
+        if field.is_named_like_condition() {
+            self.clauses.other_conditions.push(Arc::clone(field.name));
         }
         let user_named_condition = self.ledger.user_reading.clause(Clause::Expected).is_some();
-        if clause.is_none() && !usage.is_on_reads && !user_named_condition {
-            self.doubt_condition(name, usage, role, samples);
+        if guess.is_none() && !field.usage.is_on_reads && !user_named_condition {
+            self.doubt_condition(field);
         }
+    }
+
+    /// Puts a pass in doubt, offering to read an unread field as `clause`.
+    fn suggest_clause(&mut self, field: &SampledField<'_>, clause: Clause) {
+        let name = field.name;
+        let meaning = match clause {
+            Clause::Expected => "the value that an update expects",
+            Clause::Previous => "the value that an update replaced",
+            _ => "the answer of an update",
+        };
+        let question = format!("{name:?} is not read here, and may be {meaning}");
+        self.doubt(Concern::Pass, clause, name, field.samples[0].line, question);
     }
 
     /// Raises a doubt if conditional updates lack an answer, and the unread field `name` is a flag
@@ -438,22 +417,14 @@ impl ClauseInference<'_> {
         let false_may_refuse =
             !is_default && !looks_like_failure(name) && !looks_like_refusal(name);
 
-        let mut has_yes_or_no = false;
-        let mut has_refused_cas = false;
-        for sample in samples {
-            let flag = truth(&sample.value);
-            let is_refusal = false_may_refuse && sample.end.is_some() && flag == Some(false);
-            has_yes_or_no |= is_refusal || flag == Some(true);
-            if let (Function::Cas, Some(Value::List(arguments))) =
-                (&sample.call.f, &sample.call.value)
-            {
-                // A `prev` of 0 may be the value that a successful comparison expected.
-                has_refused_cas |= is_refusal && !arguments.contains(&sample.value);
-            }
-        }
+        let has_success = samples
+            .iter()
+            .any(|sample| truth(&sample.value) == Some(true));
+        let has_refusal = false_may_refuse && samples.iter().any(completed_with_false);
+        let has_refused_cas = false_may_refuse && samples.iter().any(may_be_refused_cas);
 
         let mut concerns = Vec::new();
-        if has_yes_or_no {
+        if has_success || has_refusal {
             concerns.push(Concern::Violation);
         }
         if has_refused_cas && !self.updates.cas_replies.has_no {
@@ -461,212 +432,89 @@ impl ClauseInference<'_> {
         }
         concerns
     }
+}
 
-    /// Infers how the file answers conditional updates: whether a missing answer means a refusal,
-    /// whether 0 and 1 mean no and yes, and whether an answer is the value that was found.
-    fn infer_conditional_answers(&mut self, has_answer_field: bool) {
-        let Updates {
-            cas_replies,
-            conditional_replies,
-            has_plain_acks,
-            ..
-        } = self.updates;
+/// Whether an update completed, and its sampled value means no.
+fn completed_with_false(sample: &Sampled) -> bool {
+    sample.end.is_some() && truth(&sample.value) == Some(false)
+}
 
-        // The value of a `cas` is its pair, so its answer can only be in the field of answers. An
-        // `OK` for writes says nothing about it.
-        let cas_field = Arc::clone(&self.clauses.answer_field);
-        let cas_has_plain_acks = false;
-        self.clauses.unanswered_cas_is_refused = self.infer_unanswered_is_refused(
-            cas_replies,
-            cas_has_plain_acks,
-            &cas_field,
-            has_answer_field,
-        );
-
-        // A conditional write may instead have its answer in the field of values.
-        let has_results = has_answer_field || self.updates.slots.has_results;
-        let has_null_values = self.updates.slots.has_null_values;
-        let write_field = if has_null_values && !has_results && !has_plain_acks {
-            self.field_of_values()
-        } else {
-            Arc::clone(self.field_of_answers())
-        };
-        self.clauses.unanswered_update_is_refused = self.infer_unanswered_is_refused(
-            conditional_replies,
-            *has_plain_acks,
-            &write_field,
-            has_results || has_null_values,
-        );
-
-        self.clauses.are_zero_or_one = conditional_replies.are_zero_or_one();
-        let answers_signal_success = self.clauses.are_zero_or_one
-            || conditional_replies.has_yes
-            || *has_plain_acks
-            || self.clauses.unanswered_update_is_refused;
-        let answers_fit_found_values = conditional_replies.has_expected
-            || conditional_replies.first_unanswered_if_absent.is_some();
-        self.clauses.answers_are_found_values = answers_fit_found_values && !answers_signal_success;
-    }
-
-    /// Raises a doubt for each answer of an unconditional write, such as `false` or 0, that may
-    /// mean that the write had no effect.
-    fn doubt_plain_write_answers(&mut self) {
-        let name = &self.clauses.answer_field;
-        let is_read_as_clause = self.clauses.fields.iter().any(|(_, field)| field == name);
-        if is_read_as_clause {
-            return;
-        }
-
-        let write_count = self.updates.completed_plain_writes;
-        let answers_count_rows = self.updates.has_answer_one && !self.updates.has_answer_above_one;
-        for Denial {
-            answer,
-            line,
-            times,
-        } in &self.updates.denials
-        {
-            let is_harmless_zero = *answer == Value::Int(0) && !answers_count_rows;
-            let is_recorder_default = *times == write_count && *times > 1;
-            if is_harmless_zero || is_recorder_default {
-                continue;
-            }
-
-            let entry =
-                |meaning| Entry::Outcome(format!("{name}={}", word_of(answer)).into(), meaning);
-            let doubt = |concern, meaning| {
-                let question =
-                    format!("this write counts as completed, but its answer is {answer}");
-                Doubt::new(concern, *line, question, entry(meaning))
-                    .confirmed_by(entry(Meaning::Completed))
-            };
-            self.ledger
-                .doubt(doubt(Concern::Violation, Meaning::Unknown));
-
-            // A frequent false or 0 may only say whether the key was new, and not mean failure.
-            let is_frequent_flag =
-                truth(answer).is_some() && *times >= 3 && 5 * times >= write_count;
-            if !is_frequent_flag {
-                self.ledger.doubt(doubt(Concern::Pass, Meaning::Failed));
-            }
-        }
-    }
-
-    /// Decides whether a conditional update without an answer was refused, as in a file that
-    /// records `true` and omits `false`. Raises a doubt where that is a guess. `replies` sums up
-    /// the answers that such updates did get.
-    fn infer_unanswered_is_refused(
-        &mut self,
-        replies: &Replies,
-        has_plain_acks: bool,
-        answer_field: &Arc<str>,
-        has_answer_field: bool,
-    ) -> bool {
-        let swapped_field = self
-            .ledger
-            .account
-            .reading
-            .fields(Part::Swapped)
-            .and_then(<[_]>::first);
-
-        // In a reading, `FIELD=` stands for a missing answer.
-        let word: Arc<str> = format!("{}=", swapped_field.unwrap_or(answer_field)).into();
-        if let Some(meaning) = self.ledger.user_meaning(&word) {
-            return meaning == Meaning::Refused;
-        }
-
-        if replies.has_yes_but_never_no(has_plain_acks) {
-            if let Some(line) = replies.first_unanswered {
-                self.doubt_missing_answer(word, line, Meaning::Refused, Meaning::Completed);
-            }
-            return true;
-        }
-
-        // Otherwise the update counts as a success. For a put-if-absent that is a guess, if the
-        // file has a field for answers and never says no in it.
-        let records_answers = has_answer_field || swapped_field.is_some();
-        let answers_are_found_values =
-            self.ledger.user_reading.clause_of(answer_field) == Some(Clause::Previous);
-        if records_answers
-            && !replies.has_no
-            && !answers_are_found_values
-            && let Some(line) = replies.first_unanswered_if_absent
-        {
-            self.doubt_missing_answer(word, line, Meaning::Completed, Meaning::Refused);
-        }
-        false
-    }
-
-    /// Keeps a violation from resting on the guess that a missing answer has the meaning `assumed`.
-    fn doubt_missing_answer(
-        &mut self,
-        word: Arc<str>,
-        line: u32,
-        assumed: Meaning,
-        alternative: Meaning,
-    ) {
-        let otherwise = Entry::Outcome(Arc::clone(&word), alternative);
-        let question = "this update has a condition, and no answer says whether it held".to_owned();
-        let doubt = Doubt::new(Concern::Violation, line, question, otherwise);
-        self.ledger
-            .doubt(doubt.confirmed_by(Entry::Outcome(word, assumed)));
-    }
+/// Whether a sampled value may say that a compare-and-set was refused.
+fn may_be_refused_cas(sample: &Sampled) -> bool {
+    let Some(Value::List(arguments)) = &sample.call.value else {
+        return false;
+    };
+    // A `prev` of 0 may be the value that a successful comparison expected.
+    sample.call.f == Function::Cas
+        && completed_with_false(sample)
+        && !arguments.contains(&sample.value)
 }
 
 /// Guesses what an unread field of updates may hold: the expected value, the replaced value or the
 /// answer. The guess is only good enough to ask the user.
-///
-/// `role` is what the field's name suggests. The main evidence is the percentage of the field's
-/// values that were written to their keys.
-fn plausible_clause(
-    name: &str,
-    usage: &Usage,
-    role: Role,
-    samples: &[Sampled],
-    evidence: &Evidence,
-) -> Option<Clause> {
-    if role == Role::None && may_be_answers(name, samples, usage.is_on_reads) {
+fn plausible_clause(field: &SampledField<'_>, evidence: &Evidence) -> Option<Clause> {
+    if field.role == Role::None && may_be_answers(field) {
         return Some(Clause::Answer);
     }
-    if usage.is_on_reads {
+    // A read neither expects nor replaces a value.
+    if field.usage.is_on_reads {
         return None;
     }
 
+    if may_be_expected_values(field, evidence) {
+        Some(Clause::Expected)
+    } else if may_be_replaced_values(field, evidence) {
+        Some(Clause::Previous)
+    } else {
+        None
+    }
+}
+
+/// Whether a field may hold the values that updates expect. A vaguer name needs more evidence.
+fn may_be_expected_values(field: &SampledField<'_>, evidence: &Evidence) -> bool {
+    match field.role {
+        Role::Guessed(Clause::Expected) => evidence.have_written_types,
+        // Check the name too, since a version may equal a written value by chance.
+        Role::OtherCondition if may_name_answer(field.name) => {
+            evidence.written_percent_at_least(75) && !ends_in(field.name, VERSION_MATCHES)
+        }
+        // Small numbers may equal written values by chance, so only texts may fit loosely.
+        Role::None if may_name_answer(field.name) => {
+            fits_old_values_exactly(evidence)
+                || (evidence.are_texts && fits_old_values_loosely(evidence))
+        }
+        _ => false,
+    }
+}
+
+/// Whether a field may hold the values that updates replaced.
+fn may_be_replaced_values(field: &SampledField<'_>, evidence: &Evidence) -> bool {
+    match field.role {
+        Role::Guessed(Clause::Previous) => evidence.have_written_types,
+        Role::Answers => fits_old_values_loosely(evidence),
+        _ => false,
+    }
+}
+
+/// Whether a field is no flag, holds only values written to their keys, and skips first writes.
+fn fits_old_values_exactly(evidence: &Evidence) -> bool {
+    evidence.written_percent_at_least(100)
+        && evidence.is_missing_on_first_writes
+        && !evidence.are_zero_or_one
+}
+
+/// Whether at least half of a field's values were written to their keys, and it is no revision.
+fn fits_old_values_loosely(evidence: &Evidence) -> bool {
     // A revision number would be on every write, and would never repeat on a key.
     let is_unlike_revision = evidence.is_missing_on_first_writes
         || (evidence.repeats_on_a_key && !evidence.are_zero_or_one);
-    match role {
-        // A version may equal a written value by chance.
-        Role::None | Role::OtherCondition if !may_name_answer(name) => None,
-        Role::OtherCondition
-            if evidence.written_percent_at_least(75) && !ends_in(name, VERSION_MATCHES) =>
-        {
-            Some(Clause::Expected)
-        }
-        Role::Guessed(clause @ (Clause::Expected | Clause::Previous))
-            if evidence.have_written_types =>
-        {
-            Some(clause)
-        }
-        Role::Answers if evidence.written_percent_at_least(50) && is_unlike_revision => {
-            Some(Clause::Previous)
-        }
-        Role::None
-            if evidence.are_texts
-                && is_unlike_revision
-                && evidence.written_percent_at_least(50) =>
-        {
-            Some(Clause::Expected)
-        }
-        // Small numbers may equal written values by chance, so all of them have to match.
-        Role::None
-            if !evidence.are_zero_or_one
-                && evidence.is_missing_on_first_writes
-                && evidence.written_percent_at_least(100) =>
-        {
-            Some(Clause::Expected)
-        }
-        _ => None,
-    }
+    evidence.written_percent_at_least(50) && is_unlike_revision
+}
+
+/// Whether a field without a role may still hold the answers or the versions of updates.
+fn may_describe_updates(name: &str, usage: &Usage) -> bool {
+    let has_plausible_name = may_name_answer(name) || names_version(name);
+    (has_plausible_name && !usage.is_on_reads) || names_answer(name)
 }
 
 fn names_answer(name: &str) -> bool {
@@ -684,39 +532,47 @@ fn are_tokens(samples: &[Sampled]) -> bool {
     locks.peek().is_some() && locks.all(|sample| matches!(sample.value, Value::Int(_)))
 }
 
-/// Whether an unread field may hold the answers of updates: the fencing tokens of locks, whether
-/// removals found their keys, or the new totals of additions.
-fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
-    // A number that also appears on refused acquires is the cluster's epoch, and not a fencing
-    // token.
-    let is_cluster_epoch = !ends_in(name, "token")
-        && samples.iter().any(|sample| {
-            sample.call.f == Function::Acquire
-                && sample
-                    .end
-                    .as_ref()
-                    .is_none_or(|end| end.result == Some(Value::Bool(false)))
-                && !is_zero(&sample.value)
-        });
-    if ends_in(name, TOKENS) && are_tokens(samples) && !is_cluster_epoch {
-        return true;
-    }
+/// Whether an unread field may hold the answers of updates.
+fn may_be_answers(field: &SampledField<'_>) -> bool {
+    may_be_fencing_tokens(field) || may_be_removal_results(field) || may_be_new_totals(field)
+}
 
+/// Whether a field may hold the fencing tokens of locks.
+fn may_be_fencing_tokens(field: &SampledField<'_>) -> bool {
+    // A number that also appears on refused acquires is the cluster's epoch instead.
+    let is_on_refusals = field
+        .samples
+        .iter()
+        .any(|sample| is_unsuccessful_acquire(sample) && !is_zero(&sample.value));
+    let is_cluster_epoch = is_on_refusals && !ends_in(field.name, "token");
+    ends_in(field.name, TOKENS) && are_tokens(&field.samples) && !is_cluster_epoch
+}
+
+/// Whether a sample is from a request for a lock that was refused or did not complete.
+fn is_unsuccessful_acquire(sample: &Sampled) -> bool {
+    let end = sample.end.as_ref();
+    sample.call.f == Function::Acquire
+        && end.is_none_or(|end| end.result == Some(Value::Bool(false)))
+}
+
+/// Whether a field may say whether removals found their keys.
+fn may_be_removal_results(field: &SampledField<'_>) -> bool {
     // If one struct records all operations, `false` may be only the field's default.
-    let tells_presence = ends_in(name, PRESENCE)
-        && samples.iter().any(|sample| {
-            removes(&sample.call.f)
-                && lacks_answer(sample)
-                && truth(&sample.value).is_some_and(|is_true| is_true || !is_on_reads)
-        });
-    if tells_presence {
-        return true;
-    }
+    let is_false_meaningful = !field.usage.is_on_reads;
+    ends_in(field.name, PRESENCE)
+        && field
+            .samples
+            .iter()
+            .filter(|sample| removes(&sample.call.f) && lacks_answer(sample))
+            .filter_map(|sample| truth(&sample.value))
+            .any(|was_found| was_found || is_false_meaningful)
+}
 
-    // The field may hold the new totals of additions.
-    !is_on_reads
-        && may_name_answer(name)
-        && samples.iter().all(|sample| {
+/// Whether a field may hold a counter's total after each addition.
+fn may_be_new_totals(field: &SampledField<'_>) -> bool {
+    !field.usage.is_on_reads
+        && may_name_answer(field.name)
+        && field.samples.iter().all(|sample| {
             adds(&sample.call.f) && matches!(sample.value, Value::Int(_)) && lacks_answer(sample)
         })
 }
