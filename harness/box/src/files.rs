@@ -95,9 +95,8 @@ impl Files {
             })
     }
 
-    /// Answers `open`, `openat` and `creat`, and records how the run uses the file. A file in
-    /// `/proc` or `/sys` may be hidden or replaced by generated text, which `proc_net_text`
-    /// supplies for `/proc/net`. The kernel opens all others.
+    /// Handles the system calls `open`, `openat` and `creat`, and records how the run uses the
+    /// file. `proc_net_text` generates the contents of the files in `/proc/net`.
     pub(crate) fn open(
         &mut self,
         machine: &mut Machine,
@@ -108,27 +107,28 @@ impl Files {
         let origin = self.origin(&path);
         let opened = match origin {
             Origin::Project if is_hidden(&path) => return Err(Errno::NOENT),
-            Origin::Kernel
-                if let Ok(name) = path.strip_prefix("/proc/net")
-                    && let Some(text) = proc_net_text(machine, call, name) =>
-            {
-                open_generated_file(machine, call, &text)?
-            }
-            Origin::Kernel => match procfs::content(machine, call, &path) {
-                Content::Real => machine.execute(call)?,
-                Content::Absent => return Err(Errno::NOENT),
-                Content::Text(text) => open_generated_file(machine, call, &text)?,
-            },
+            Origin::Kernel => open_proc_or_sys_file(machine, call, &path, proc_net_text)?,
             _ => machine.execute(call)?,
         };
 
-        let descriptor = int(register(opened));
-        let file = machine.descriptor(call, descriptor)?;
-        if matches!(origin, Origin::Project | Origin::System)
-            && file.kind() == FileType::RegularFile
-        {
+        self.record_open(machine, call, path, origin, int(register(opened)))?;
+        Ok(Reply::Value(opened))
+    }
+
+    /// Records that a program has opened the file at `path` as the descriptor `fd`.
+    fn record_open(
+        &mut self,
+        machine: &mut Machine,
+        call: &Call,
+        path: PathBuf,
+        origin: Origin,
+        fd: i32,
+    ) -> Result<()> {
+        let file = machine.descriptor(call, fd)?;
+        let is_from_host = matches!(origin, Origin::Project | Origin::System);
+        if is_from_host && file.kind() == FileType::RegularFile {
             self.record_dependency(machine, &path);
-            track_possible_library(machine, call, &path, descriptor)?;
+            track_possible_library(machine, call, &path, fd)?;
         }
 
         // A file from outside the box counts as unchanging, unless the run has opened it to write.
@@ -138,12 +138,10 @@ impl Files {
                 self.written.insert(path);
             }
         } else if origin != Origin::Run && !self.written.contains(&path) {
-            machine
-                .process(call.process)?
-                .unchanging_descriptors
-                .insert(descriptor);
+            let process = machine.process(call.process)?;
+            process.unchanging_descriptors.insert(fd);
         }
-        Ok(Reply::Value(opened))
+        Ok(())
     }
 
     /// After an exec, records the program at `path` and its loader as files that the run needs.
@@ -166,6 +164,25 @@ impl Files {
             }
             _ => false,
         };
+    }
+}
+
+/// Opens a file in `/proc` or `/sys`, which may be hidden or replaced by generated text.
+fn open_proc_or_sys_file(
+    machine: &mut Machine,
+    call: &mut Call,
+    path: &Path,
+    proc_net_text: &mut dyn FnMut(&mut Machine, &Call, &Path) -> Option<String>,
+) -> Result<i64> {
+    if let Ok(name) = path.strip_prefix("/proc/net")
+        && let Some(text) = proc_net_text(machine, call, name)
+    {
+        return open_generated_file(machine, call, &text);
+    }
+    match procfs::content(machine, call, path) {
+        Content::Real => machine.execute(call),
+        Content::Absent => Err(Errno::NOENT),
+        Content::Text(text) => open_generated_file(machine, call, &text),
     }
 }
 

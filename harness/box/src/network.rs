@@ -90,47 +90,41 @@ impl Network {
         self.end_attempts_during_cuts()
     }
 
-    /// Answers `socket`. The box emulates TCP and UDP sockets, and leaves most other families to
-    /// the kernel.
+    /// Handles the system call `socket`. TCP and UDP sockets are emulated, and most other families
+    /// are left to the kernel.
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
-        /// The other bits of a socket's type are flags, such as `SOCK_NONBLOCK`.
-        const SOCK_TYPE_MASK: i32 = 0xf;
-
         let family = call.int(0);
-        let kind = call.int(1) & SOCK_TYPE_MASK;
         let protocol = call.int(2);
-
-        if family == libc::AF_NETLINK {
-            // The kernel knows no TCP socket of the box. Without its answer, `ss` reads `/proc`.
-            if protocol == libc::NETLINK_SOCK_DIAG && self.behaviours.lists_listeners {
-                return Err(Errno::PROTONOSUPPORT);
+        match family {
+            libc::AF_INET | libc::AF_INET6 => self.create_emulated_socket(machine, call, family),
+            libc::AF_NETLINK => {
+                // The kernel cannot list emulated sockets. Refuse, so that `ss` reads `/proc`.
+                if protocol == libc::NETLINK_SOCK_DIAG && self.behaviours.lists_listeners {
+                    return Err(Errno::PROTONOSUPPORT);
+                }
+                self.list_interfaces(machine, call)
             }
-            return self.list_interfaces(machine, call);
+            _ => Ok(Reply::Kernel),
         }
-        let is_v6 = family == libc::AF_INET6;
-        if !is_v6 && family != libc::AF_INET {
-            return Ok(Reply::Kernel);
-        }
+    }
 
-        let is_udp = match (kind, protocol) {
-            (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => false,
-            (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => true,
-            // Go asks for multipath TCP first, which not every kernel has.
-            (libc::SOCK_STREAM, libc::IPPROTO_MPTCP) => return Err(Errno::PROTONOSUPPORT),
-            _ => {
-                machine.journal.note_difference(Difference::OtherProtocol);
-                return Err(Errno::PROTONOSUPPORT);
-            }
-        };
+    /// Gives the program a Unix socket in place of the TCP or UDP socket that it asks for, because
+    /// the kernel's TCP follows real time.
+    fn create_emulated_socket(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        family: i32,
+    ) -> Answer {
+        let is_udp = requested_protocol(machine, call)? == libc::IPPROTO_UDP;
 
-        // The program gets a Unix socket in its place, because the kernel's TCP follows real time.
         let unix_socket_args = [register(libc::AF_UNIX), call.args[1], 0];
         let fd = machine.execute_as(call, call.number, &unix_socket_args)?;
         let file = machine.descriptor(call, int(register(fd)))?;
 
         let index = self.sockets.len();
         self.sockets.push(Socket {
-            is_v6,
+            is_v6: family == libc::AF_INET6,
             is_udp,
             ..Socket::on(machine.thread(call.thread)?.host)
         });
@@ -262,6 +256,26 @@ impl Network {
             return Ok(None);
         }
         Ok(self.sockets[peer].local)
+    }
+}
+
+/// Returns `IPPROTO_TCP` or `IPPROTO_UDP` for a `socket` call, and refuses any other protocol.
+fn requested_protocol(machine: &mut Machine, call: &Call) -> Result<i32> {
+    /// The other bits of a socket's type are flags, such as `SOCK_NONBLOCK`.
+    const SOCK_TYPE_MASK: i32 = 0xf;
+    const DEFAULT_PROTOCOL: i32 = 0;
+
+    let kind = call.int(1) & SOCK_TYPE_MASK;
+    let protocol = call.int(2);
+    match protocol {
+        DEFAULT_PROTOCOL | libc::IPPROTO_TCP if kind == libc::SOCK_STREAM => Ok(libc::IPPROTO_TCP),
+        DEFAULT_PROTOCOL | libc::IPPROTO_UDP if kind == libc::SOCK_DGRAM => Ok(libc::IPPROTO_UDP),
+        // Go asks for multipath TCP first, which not every kernel has.
+        libc::IPPROTO_MPTCP if kind == libc::SOCK_STREAM => Err(Errno::PROTONOSUPPORT),
+        _ => {
+            machine.journal.note_difference(Difference::OtherProtocol);
+            Err(Errno::PROTONOSUPPORT)
+        }
     }
 }
 

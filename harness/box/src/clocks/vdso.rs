@@ -29,37 +29,51 @@ const VERSION_INDEX: u16 = 2;
 /// Builds the ELF library that replaces the kernel's vDSO, so that programs read the virtual clock.
 /// Each of its tables is written at a fixed offset.
 pub(super) fn image() -> Vec<u8> {
-    // The other tables refer to a name by its offset in the string table.
-    let mut string_table = vec![0];
-    let mut add_name = |name: &str| {
-        let at = narrow::<u32>(string_table.len());
-        string_table.extend(name.bytes().chain([0]));
-        at
-    };
-    let library_name = add_name(LIBRARY);
-    let version_name = add_name(VERSION);
-    let symbols = FUNCTIONS.map(|(name, offset)| symbol(add_name(name), TEXT + offset));
-
-    // Symbol 0 and its version are empty.
-    let first_symbol = SYMBOLS + size_of::<Sym64<Le>>() as u64;
-    let first_version = VERSIONS + size_of_val(&VERSION_INDEX) as u64;
-    let definitions = [
-        version_definition(1, LIBRARY, library_name),
-        version_definition(VERSION_INDEX, VERSION, version_name),
-    ];
+    // Build the string table first, because the other tables refer to names by their offsets in it.
+    let mut strings = vec![0];
+    let library_name = add_string(&mut strings, LIBRARY);
+    let version_name = add_string(&mut strings, VERSION);
+    let mut symbols = Vec::new();
+    for (name, offset) in FUNCTIONS {
+        symbols.push(symbol(add_string(&mut strings, name), TEXT + offset));
+    }
 
     let mut image = Vec::new();
     write_at(&mut image, 0, &[header()]);
     write_at(&mut image, SEGMENTS, &segments());
     write_at(&mut image, DYNAMIC, &dynamic_section(library_name));
-    write_at(&mut image, HASH, &hash_table(narrow::<u32>(symbols.len())));
-    write_at(&mut image, first_symbol, &symbols);
-    let versions = FUNCTIONS.map(|_| VERSION_INDEX.to_le_bytes());
-    write_at(&mut image, first_version, versions.as_flattened());
-    write_at(&mut image, DEFINITIONS, &definitions.concat());
-    write_at(&mut image, NAMES, &string_table);
+    write_symbol_tables(&mut image, &symbols);
+    write_version_tables(&mut image, library_name, version_name);
+    write_at(&mut image, NAMES, &strings);
     write_at(&mut image, TEXT, &CODE);
     image
+}
+
+/// Appends a NUL-terminated string to an ELF string table, and returns its offset.
+fn add_string(table: &mut Vec<u8>, text: &str) -> u32 {
+    let offset = narrow::<u32>(table.len());
+    table.extend(text.bytes().chain([0]));
+    offset
+}
+
+/// Writes the hash table and the symbol table, whose entry 0 stays empty.
+fn write_symbol_tables(image: &mut Vec<u8>, symbols: &[Sym64<Le>]) {
+    write_at(image, HASH, &hash_table(narrow::<u32>(symbols.len())));
+    let first_symbol = SYMBOLS + size_of::<Sym64<Le>>() as u64;
+    write_at(image, first_symbol, symbols);
+}
+
+/// Writes the version of each symbol but the empty symbol 0, and the definitions of the versions.
+fn write_version_tables(image: &mut Vec<u8>, library_name: u32, version_name: u32) {
+    let first_version = VERSIONS + size_of_val(&VERSION_INDEX) as u64;
+    let versions = FUNCTIONS.map(|_| VERSION_INDEX.to_le_bytes());
+    write_at(image, first_version, versions.as_flattened());
+
+    let definitions = [
+        version_definition(1, LIBRARY, library_name),
+        version_definition(VERSION_INDEX, VERSION, version_name),
+    ];
+    write_at(image, DEFINITIONS, &definitions.concat());
 }
 
 /// Builds an ELF hash table with one bucket, whose chain leads from the last symbol to the first.

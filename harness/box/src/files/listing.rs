@@ -29,31 +29,20 @@ const TYPE_SHIFT: u32 = 12;
 const BUFFER_BYTES: usize = 32 * 1024;
 
 impl Files {
-    /// Lists a folder in the order of its names and with the box's own inode numbers, so that the
-    /// listing is the same on every file system.
+    /// Handles the system call `getdents64`, which returns the next entries of a folder. They are
+    /// sorted by name and get virtual inode numbers, so that they are alike on every file system.
     pub(crate) fn getdents64(&mut self, machine: &mut Machine, call: &Call) -> Answer {
         let fd = call.int(0);
         let [_, buffer_at, buffer_size, ..] = call.args;
         let folder = machine.descriptor(call, fd)?;
-        let key = (call.process, fd);
 
-        // Reading the whole folder moves its offset, so an offset of 0 means that the descriptor is
-        // new or rewound.
-        if tell(&folder.file)? == 0 {
-            let mut entries = read_entries(&folder.file)?;
-            if self.origin(&path_of_descriptor(call, fd)?) == Origin::Project {
-                entries.remove(PYTHON_CACHE.as_bytes());
-            }
-            self.listings.insert(key, entries);
-        }
-
-        let mut entries = self.listings.remove(&key).unwrap_or_default();
-        let bytes = self.take_entries_that_fit(&mut entries, folder.stat.st_dev, size(buffer_size));
+        let mut unread = self.take_unread_entries(call, fd, &folder.file)?;
+        let bytes = self.take_entries_that_fit(&mut unread, folder.stat.st_dev, size(buffer_size));
 
         // The rest waits for the next call. An empty answer would mean the end of the folder, so a
         // buffer that is too small for one entry is an error.
-        if !entries.is_empty() {
-            self.listings.insert(key, entries);
+        if !unread.is_empty() {
+            self.listings.insert((call.process, fd), unread);
             if bytes.is_empty() {
                 return Err(Errno::INVAL);
             }
@@ -61,6 +50,26 @@ impl Files {
 
         call.thread.write(buffer_at, &bytes)?;
         Reply::count(bytes.len())
+    }
+
+    /// Takes the entries of a folder that the calling process has not yet read through `fd`.
+    fn take_unread_entries(
+        &mut self,
+        call: &Call,
+        fd: i32,
+        folder: &OwnedFd,
+    ) -> Result<BTreeMap<Vec<u8>, FolderEntry>, Errno> {
+        let key = (call.process, fd);
+        // Reading the whole folder moves its offset, so an offset of 0 means that the descriptor is
+        // new or rewound.
+        if tell(folder)? == 0 {
+            let mut entries = read_entries(folder)?;
+            if self.origin(&path_of_descriptor(call, fd)?) == Origin::Project {
+                entries.remove(PYTHON_CACHE.as_bytes());
+            }
+            self.listings.insert(key, entries);
+        }
+        Ok(self.listings.remove(&key).unwrap_or_default())
     }
 
     /// Removes as many of the first `entries` as fit into `capacity` bytes, and encodes each as a

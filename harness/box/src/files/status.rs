@@ -104,21 +104,31 @@ impl FileStatus {
 }
 
 impl Files {
-    /// Answers `stat`, `lstat`, `fstat` and `newfstatat`. The kernel fills in the `struct stat`,
-    /// and the fields that could differ between runs or file systems are then overwritten.
+    /// Handles the system calls `stat`, `lstat`, `fstat` and `newfstatat` deterministically.
     pub(crate) fn stat(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
-        let (path, address) = match call.number {
-            libc::SYS_fstat => (path_of_descriptor(call, call.int(0))?, call.args[1]),
-            libc::SYS_newfstatat => (path_of(call)?, call.args[2]),
-            _ => (path_of(call)?, call.args[1]),
+        let path = match call.number {
+            libc::SYS_fstat => path_of_descriptor(call, call.int(0))?,
+            _ => path_of(call)?,
+        };
+        let buffer_at = match call.number {
+            libc::SYS_newfstatat => call.args[2],
+            _ => call.args[1],
         };
         let origin = self.origin(&path);
         if origin == Origin::Project && is_hidden(&path) {
             return Err(Errno::NOENT);
         }
 
+        // Let the kernel fill in the `struct stat`, and correct it before the program sees it.
         machine.execute(call)?;
-        let mut status = FileStatus::decode(call.thread.read_words(address)?);
+        let mut status = FileStatus::decode(call.thread.read_words(buffer_at)?);
+        self.make_deterministic(&mut status, origin);
+        call.thread.write_words(buffer_at, &status.encode())?;
+        Reply::DONE
+    }
+
+    /// Overwrites the fields of a file's status that could differ between runs or file systems.
+    fn make_deterministic(&mut self, status: &mut FileStatus, origin: Origin) {
         let file = (status.device, status.inode);
         let is_folder = status.mode & u64::from(libc::S_IFMT) == u64::from(libc::S_IFDIR);
 
@@ -131,21 +141,16 @@ impl Files {
 
         // System files keep their real mtime, which their package sets. Python and Java validate
         // their caches by it.
-        let is_system_file = origin == Origin::System && !is_folder;
-        if !is_system_file {
-            let modified_at = match self.inodes.modified.get(&file) {
-                Some(modified_at) => *modified_at,
-                None if is_folder && origin == Origin::Run => {
-                    self.inodes.last_folder_change.max(START)
-                }
-                None => START,
-            };
-            let time_of_day = WallClock::default().reading(libc::CLOCK_REALTIME, modified_at);
-            status.mtime = encode_duration(time_of_day, NANOSECOND);
+        if origin == Origin::System && !is_folder {
+            return;
         }
-
-        call.thread.write_words(address, &status.encode())?;
-        Reply::DONE
+        let modified_at = match self.inodes.modified.get(&file) {
+            Some(modified_at) => *modified_at,
+            None if is_folder && origin == Origin::Run => self.inodes.last_folder_change.max(START),
+            None => START,
+        };
+        let time_of_day = WallClock::default().reading(libc::CLOCK_REALTIME, modified_at);
+        status.mtime = encode_duration(time_of_day, NANOSECOND);
     }
 }
 

@@ -68,42 +68,57 @@ pub(crate) fn never_preempt() -> Result<()> {
     checked(done).map(drop)
 }
 
-/// Drops what this process would pass on to a program from the caller's shell: ignored and blocked
-/// signals, and open files. Switches random addresses off, and lets `rdtsc` fault.
+/// Resets the process state that survives an exec, so that a program starts alike from any shell.
+/// Also switches off two sources of nondeterminism: random addresses and `rdtsc`.
 pub(crate) fn reset_inherited_state() -> Result<()> {
-    // `struct sigaction` with the default handler, and an empty set of signals.
-    let zeros = [0_u64; 4];
+    restore_default_signal_handlers();
+    unblock_all_signals();
+    close_extra_files_on_exec()?;
 
-    // SAFETY: the kernel reads at most the four words of `zeros`. Descriptors stay open until the
-    // exec.
-    unsafe {
-        for signal in 1..=LAST_SIGNAL {
+    // SAFETY: the call takes no pointer, and affects the memory layout only after an exec.
+    checked(unsafe { libc::personality(register(libc::ADDR_NO_RANDOMIZE)) })?;
+    allow_rdtsc(false)
+}
+
+fn restore_default_signal_handlers() {
+    // A `struct sigaction` of zeros has the default handler.
+    let action = [0_u64; 4];
+    for signal in 1..=LAST_SIGNAL {
+        // SAFETY: the kernel reads at most the four words of `action`.
+        unsafe {
             libc::syscall(
                 libc::SYS_rt_sigaction,
                 signal,
-                zeros.as_ptr(),
+                action.as_ptr(),
                 0_u64,
                 WORD_BYTES,
             );
         }
+    }
+}
 
+fn unblock_all_signals() {
+    let empty_set = [0_u64];
+    // SAFETY: the kernel reads only the one word of `empty_set`.
+    unsafe {
         libc::syscall(
             libc::SYS_rt_sigprocmask,
             libc::SIG_SETMASK,
-            zeros.as_ptr(),
+            empty_set.as_ptr(),
             0_u64,
             WORD_BYTES,
         );
-
-        let first = libc::STDERR_FILENO + 1;
-        let last = u32::MAX;
-        let at_exec = libc::CLOSE_RANGE_CLOEXEC;
-        checked(libc::syscall(libc::SYS_close_range, first, last, at_exec))?;
-
-        checked(libc::personality(register(libc::ADDR_NO_RANDOMIZE)))?;
     }
+}
 
-    allow_rdtsc(false)
+/// Marks all descriptors except the three standard streams as close-on-exec.
+fn close_extra_files_on_exec() -> Result<()> {
+    let first = libc::STDERR_FILENO + 1;
+    let last = u32::MAX;
+    let at_exec = libc::CLOSE_RANGE_CLOEXEC;
+    // SAFETY: the descriptors stay open until the exec.
+    checked(unsafe { libc::syscall(libc::SYS_close_range, first, last, at_exec) })?;
+    Ok(())
 }
 
 /// Decides whether `rdtsc` works or faults in this thread. Reading the real clock needs it.

@@ -50,46 +50,48 @@ impl Machine {
         }
     }
 
-    /// Registers the thread or process that `call` has created, and schedules parent and child.
+    /// Starts tracking the thread or process that a `clone`, `fork` or `vfork` has just created.
     pub(crate) fn register_child(&mut self, call: &Call) -> Result<()> {
-        let flags = match call.number {
-            libc::SYS_clone => int(call.args[0]),
-            libc::SYS_vfork => libc::CLONE_VFORK,
-            _ => 0,
-        };
-
-        let child = call.thread.event_thread_id()?;
+        let parent = call.thread;
+        let child = parent.event_thread_id()?;
         self.await_stop(child);
-        let is_thread = flags & libc::CLONE_THREAD != 0;
-        if !is_thread {
+
+        let is_new_process = !has_clone_flag(call, libc::CLONE_THREAD);
+        if is_new_process {
             let process = self.process(call.process)?.fork(child)?;
             self.processes.insert(child, process);
         }
+        let thread = self.new_child_thread(call, child)?;
+        self.threads.insert(child, thread);
 
+        // Both go on, except that the parent of a `vfork` waits until its child execs or exits.
+        self.wake(child);
+        self.wake(parent);
+        if has_clone_flag(call, libc::CLONE_VFORK) {
+            self.thread(parent)?.wait = Some(Wait::on(Cause::Vfork(child)));
+            self.schedule(parent, NEVER);
+        }
+        Ok(())
+    }
+
+    /// Builds the record of the thread that `call` has created, from that of its parent.
+    fn new_child_thread(&mut self, call: &Call, child: Tracee) -> Result<Thread> {
+        let shares_process = has_clone_flag(call, libc::CLONE_THREAD);
         let parent = self.thread(call.thread)?;
-        let has_short_delays = is_thread && parent.stable_id.has_short_delays;
+        let has_short_delays = shares_process && parent.stable_id.has_short_delays;
         let stable_id = parent
             .stable_id
             .child(parent.children_created, has_short_delays);
         parent.children_created += 1;
 
-        let process = if is_thread { call.process } else { child };
+        let process = if shares_process { call.process } else { child };
         let mut thread = Thread::new(process, stable_id);
         thread.host = parent.host;
-        if flags & libc::CLONE_CHILD_CLEARTID != 0 && is_thread {
+        if shares_process && has_clone_flag(call, libc::CLONE_CHILD_CLEARTID) {
             let [_, _, _, child_tid_at, ..] = call.args;
             thread.exit_futex = child_tid_at;
         }
-        self.threads.insert(child, thread);
-
-        // Both go on, except that the parent of a `vfork` waits until its child execs or exits.
-        self.wake(child);
-        self.wake(call.thread);
-        if flags & libc::CLONE_VFORK != 0 {
-            self.thread(call.thread)?.wait = Some(Wait::on(Cause::Vfork(child)));
-            self.schedule(call.thread, NEVER);
-        }
-        Ok(())
+        Ok(thread)
     }
 
     /// Records an exec, after which `thread` is the only thread of its process and has its id.
@@ -183,4 +185,14 @@ impl Machine {
             self.wake_signal_receivers(Tracee(parent));
         }
     }
+}
+
+/// Whether a `clone` has this flag. A `vfork` counts as having `CLONE_VFORK`, and a `fork` none.
+fn has_clone_flag(call: &Call, flag: i32) -> bool {
+    let flags = match call.number {
+        libc::SYS_clone => int(call.args[0]),
+        libc::SYS_vfork => libc::CLONE_VFORK,
+        _ => 0,
+    };
+    flags & flag != 0
 }

@@ -77,38 +77,23 @@ impl Machine {
     ///
     /// Whichever thread runs next would take a signal of the process. Linux prefers the first
     /// thread, and Python depends on that, so the chosen thread is due at once.
-    pub(crate) fn wake_signal_receivers(&mut self, process: Tracee) {
-        // Sets of signals have one bit for each signal.
-        let mut already_assigned = 0;
-        let mut pending = 0;
+    pub(crate) fn wake_signal_receivers(&mut self, process_id: Tracee) {
+        let mut assignment = SignalAssignment::default();
         let mut receivers = Vec::new();
         for (thread_id, thread) in &self.threads {
-            if thread.process != process {
-                continue;
-            }
-
-            let signals = Signals::read(*thread_id);
-            pending |= signals.pending();
-            let deliverable = signals.deliverable(*thread_id, thread.wait.as_ref());
-
-            // A signal for the whole process goes only to the first thread that can take it.
-            let available = signals.pending_for_thread | !already_assigned;
-            if deliverable & available != 0 {
-                already_assigned |= deliverable & signals.pending_for_process;
+            if thread.process == process_id && assignment.offer(*thread_id, thread.wait.as_ref()) {
                 receivers.push((*thread_id, thread.due.min(self.moment)));
             }
         }
 
-        for (thread, due) in receivers {
-            self.schedule(thread, due);
+        for (thread_id, due) in receivers {
+            self.schedule(thread_id, due);
         }
 
-        let Some(process) = self.processes.get_mut(&process) else {
-            return;
-        };
-        process.may_have_pending_signal = pending != 0;
-
-        update_signalfds(process, pending);
+        if let Some(process) = self.processes.get_mut(&process_id) {
+            process.may_have_pending_signal = assignment.pending != 0;
+            update_signalfds(process, assignment.pending);
+        }
     }
 
     /// Whether a signal keeps the thread from beginning this wait.
@@ -124,6 +109,32 @@ impl Machine {
         }
         self.wake_signal_receivers(process);
         false
+    }
+}
+
+/// Assigns the pending signals of a process to its threads. Each set has one bit for each signal.
+#[derive(Default)]
+struct SignalAssignment {
+    /// The signals that are pending for any thread seen so far.
+    pending: u64,
+    /// The signals for the whole process that already have a receiver.
+    assigned: u64,
+}
+
+impl SignalAssignment {
+    /// Offers a thread its pending signals, and returns whether it takes any.
+    fn offer(&mut self, thread: Tracee, wait: Option<&Wait>) -> bool {
+        let signals = Signals::read(thread);
+        self.pending |= signals.pending();
+        let deliverable = signals.deliverable(thread, wait);
+
+        // A signal for the whole process goes only to the first thread that can take it.
+        let available = signals.pending_for_thread | !self.assigned;
+        if deliverable & available == 0 {
+            return false;
+        }
+        self.assigned |= deliverable & signals.pending_for_process;
+        true
     }
 }
 

@@ -28,8 +28,8 @@ pub(super) struct Attempt {
 }
 
 impl Network {
-    /// Answers `connect` as TCP or UDP would, although `descriptor` is a Unix socket. A
-    /// connection to another host passes the relay, which applies the faults of links.
+    /// Handles the system call `connect` for emulated TCP and UDP sockets, and leaves all other
+    /// sockets to the kernel.
     pub(crate) fn connect(
         &mut self,
         machine: &mut Machine,
@@ -48,25 +48,28 @@ impl Network {
         }
 
         self.note_reuse(machine, index, &descriptor)?;
-        let attempt = self.prepare_attempt(call, index)?;
-        let socket = &mut self.sockets[index];
-        let is_same_host = socket.host == attempt.server_host;
-        socket.bind_unix_name(&descriptor, index)?;
+        self.begin_tcp_connection(machine, call, descriptor, index)
+    }
 
-        let stable_id = machine.thread(call.thread)?.stable_id;
-        let rng = machine.scheduler.choices(stable_id, machine.moment);
-        let connected = without_blocking(&descriptor, || {
-            if is_same_host {
-                self.connect_directly(&descriptor, index, attempt, rng)
-            } else {
-                self.connect_by_relay(&descriptor, index, attempt, rng)
-            }
-        });
+    /// Emulates a TCP `connect` by connecting the Unix socket that stands in for the TCP socket.
+    fn begin_tcp_connection(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        descriptor: Rc<Descriptor>,
+        index: usize,
+    ) -> Answer {
+        let attempt = self.prepare_attempt(call, index)?;
+        self.sockets[index].bind_unix_name(&descriptor, index)?;
+
+        let thread_id = machine.thread(call.thread)?.stable_id;
+        let rng = machine.scheduler.choices(thread_id, machine.moment);
+        let connected = self.connect_unix_socket(&descriptor, index, attempt, rng);
         if connected == Err(Errno::AGAIN) {
             // The listener's queue is full.
             return retry_soon(machine);
         }
-        // Runs that were stored before the box had TCP states get the result at once.
+        // Runs that were stored before TCP states were emulated get the result at once.
         if !self.behaviours.has_tcp_states {
             return connected.and(Reply::DONE);
         }
@@ -75,11 +78,35 @@ impl Network {
         // program asks for it, or waits for it.
         self.store_handshake_result(index, attempt, connected)?;
         if descriptor.blocks()? {
-            return self.report_handshake(machine, call, descriptor, index);
+            self.report_handshake(machine, call, descriptor, index)
+        } else {
+            self.report_in_progress(&descriptor, index)
         }
+    }
 
+    /// Connects a socket without blocking. A connection to another host passes the relay, which
+    /// applies the faults of links.
+    fn connect_unix_socket(
+        &mut self,
+        descriptor: &Rc<Descriptor>,
+        index: usize,
+        attempt: Attempt,
+        rng: impl FnMut() -> u64,
+    ) -> Result<()> {
+        let is_same_host = self.sockets[index].host == attempt.server_host;
+        without_blocking(descriptor, || {
+            if is_same_host {
+                self.connect_directly(descriptor, index, attempt, rng)
+            } else {
+                self.connect_by_relay(descriptor, index, attempt, rng)
+            }
+        })
+    }
+
+    /// Answers a non-blocking `connect`, and wakes epoll unless a cut link holds the handshake up.
+    fn report_in_progress(&mut self, descriptor: &Rc<Descriptor>, index: usize) -> Answer {
         if self.sockets[index].handshake != Handshake::AwaitsHeal {
-            self.wake_epoll(&descriptor, index)?;
+            self.wake_epoll(descriptor, index)?;
         }
         Err(Errno::INPROGRESS)
     }
@@ -149,7 +176,7 @@ impl Network {
         })
     }
 
-    /// Answers a `connect` with the result of the socket's handshake, or waits for that.
+    /// Answers a `connect` with the result of the socket's TCP handshake, or waits for that.
     fn report_handshake(
         &mut self,
         machine: &mut Machine,
@@ -163,24 +190,31 @@ impl Network {
             State::SynSent => Err(Errno::ALREADY),
 
             // The handshake has failed, or the connection has ended since.
-            State::Close => {
-                let error = self.take_error(index, &descriptor);
-                let socket = &mut self.sockets[index];
-                if socket.peer.is_none() {
-                    reset_after_refusal(socket);
-                } else if error.is_none() {
-                    // Linux may let this socket connect again, but a Unix socket connects only
-                    // once.
-                    machine.journal.note_difference(Difference::Reuse);
-                }
-                Err(error.unwrap_or(Errno::CONNABORTED))
-            }
+            State::Close => Err(self.take_connect_error(machine, &descriptor, index)),
 
             _ => {
                 self.sockets[index].handshake = Handshake::Reported;
                 Reply::DONE
             }
         }
+    }
+
+    /// Takes the error for a `connect` on a closed socket, and lets a refused socket try again.
+    fn take_connect_error(
+        &mut self,
+        machine: &mut Machine,
+        descriptor: &Descriptor,
+        index: usize,
+    ) -> Errno {
+        let error = self.take_error(index, descriptor);
+        let socket = &mut self.sockets[index];
+        if socket.peer.is_none() {
+            reset_after_refusal(socket);
+        } else if error.is_none() {
+            // Linux may let this socket connect again, but a Unix socket connects only once.
+            machine.journal.note_difference(Difference::Reuse);
+        }
+        error.unwrap_or(Errno::CONNABORTED)
     }
 
     /// Connects the named socket with this index to a listener on the server's host.

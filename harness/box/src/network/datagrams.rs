@@ -178,54 +178,60 @@ impl Network {
         self.bind_to(descriptor, index, wildcard)
     }
 
-    /// Answers a call of the `write` or `send` family on the UDP socket with this index. `sendmmsg`
-    /// sends only its first message, which its specification allows.
+    /// Emulates a system call of the `write` or `send` family on a UDP socket. `sendmmsg` sends
+    /// only its first message, which its specification allows.
     pub(crate) fn send_datagram(
         &mut self,
         machine: &mut Machine,
         call: &Call,
         descriptor: &Descriptor,
-        index: usize,
+        socket_index: usize,
     ) -> Answer {
-        // Linux chooses a port before it looks at the destination.
+        // Choose a source port first, because Linux does so even if the destination is invalid.
         if self.behaviours.has_udp_states {
-            self.choose_port(descriptor, index)?;
+            self.choose_port(descriptor, socket_index)?;
         }
-
-        let is_empty_batch = call.number == SYS_sendmmsg && call.int(2) == 0;
-        if is_empty_batch {
+        if is_empty_sendmmsg(call) {
             return Reply::DONE;
         }
-        let destination = match explicit_destination(call)? {
-            Some(destination) => destination,
-            None => self
-                .mailbox(index)?
-                .connected_to
-                .ok_or(Errno::DESTADDRREQ)?,
-        };
 
-        let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
-        if total > PAYLOAD_BYTES_MAX {
+        // Read and validate the arguments.
+        let destination = self.explicit_or_connected_destination(call, socket_index)?;
+        let payload: Outgoing = streams::outgoing(machine, call)?;
+        if payload.total > PAYLOAD_BYTES_MAX {
             return Err(Errno::MSGSIZE);
         }
-        let Addressing { from, to, host } =
-            self.resolve_addresses(machine, descriptor, index, destination)?;
-        if let Some(error) = self.take_error(index, descriptor) {
+        let addresses = self.resolve_addresses(machine, descriptor, socket_index, destination)?;
+
+        // If an earlier datagram was refused, report that instead of sending, as Linux does.
+        if let Some(error) = self.take_error(socket_index, descriptor) {
             return Err(error);
         }
 
         let packet = Packet {
-            sender: index,
-            from,
-            to,
-            bytes,
+            sender: socket_index,
+            from: addresses.from,
+            to: addresses.to,
+            bytes: payload.bytes,
         };
-        self.transmit(&packet, host, machine.moment)?;
-        reply_with_length(call, (total as u64).cast_signed())
+        self.transmit(&packet, addresses.host, machine.moment)?;
+        reply_with_length(call, (payload.total as u64).cast_signed())
     }
 
-    /// Answers a call of the `read` or `recv` family on the UDP socket with this index. The kernel
-    /// supplies the payload, and the socket's mailbox the address of the sender.
+    /// Returns the address that a sending call names, or else that of the socket's connected peer.
+    fn explicit_or_connected_destination(
+        &mut self,
+        call: &Call,
+        index: usize,
+    ) -> Result<SocketAddr> {
+        match explicit_destination(call)? {
+            Some(destination) => Ok(destination),
+            None => self.mailbox(index)?.connected_to.ok_or(Errno::DESTADDRREQ),
+        }
+    }
+
+    /// Emulates a system call of the `read` or `recv` family on the UDP socket with this index. The
+    /// kernel supplies the payload, and the socket's mailbox the address of the sender.
     pub(crate) fn receive_datagram(
         &mut self,
         machine: &mut Machine,
@@ -237,33 +243,53 @@ impl Network {
             return Err(error);
         }
 
-        // The mailbox has a sender for each unread datagram, so without one there is nothing to
-        // read.
-        let Some(sender) = self.mailbox(index)?.senders.front().copied() else {
-            if !may_block(call, &descriptor)? {
-                return Err(Errno::AGAIN);
-            }
-            if self.sockets[index].shut_read {
-                return Reply::DONE;
-            }
-            return wait_for(machine, call, descriptor, PollFlags::IN);
+        // The mailbox has an entry for each unread datagram.
+        let Some(entry) = self.mailbox(index)?.senders.front().copied() else {
+            return self.wait_for_datagram(machine, call, descriptor, index);
         };
 
         // The kernel would name a Unix socket as the sender. Note where the program wants that
         // address, to overwrite it after the read.
         let address_buffer = sender_address_buffer(call)?;
-
-        let received = receive_one_message(machine, call);
-        // The kernel also consumes the datagram if the read fails with `EFAULT`.
-        if flags(call) & libc::MSG_PEEK == 0 && matches!(received, Ok(_) | Err(Errno::FAULT)) {
-            self.mailbox(index)?.senders.pop_front();
-        }
-        let received = received?;
+        let length = self.receive_payload(machine, call, index)?;
 
         // An entry without a sender stands for a pending refusal.
-        let sender = sender.ok_or(Errno::CONNREFUSED)?;
+        let sender = entry.ok_or(Errno::CONNREFUSED)?;
         address::write(call, address_buffer, sender, self.sockets[index].is_v6)?;
-        reply_with_length(call, received)
+        reply_with_length(call, length)
+    }
+
+    /// Blocks a read on an empty UDP socket, unless it must not block or the socket is shut down.
+    fn wait_for_datagram(
+        &self,
+        machine: &mut Machine,
+        call: &mut Call,
+        descriptor: Rc<Descriptor>,
+        index: usize,
+    ) -> Answer {
+        if !may_block(call, &descriptor)? {
+            return Err(Errno::AGAIN);
+        }
+        if self.sockets[index].shut_read {
+            return Reply::DONE;
+        }
+        wait_for(machine, call, descriptor, PollFlags::IN)
+    }
+
+    /// Has the kernel read one datagram, and keeps the mailbox in step. Returns the length.
+    fn receive_payload(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        index: usize,
+    ) -> Result<i64> {
+        let received = receive_one_message(machine, call);
+        // The kernel also consumes the datagram if the read fails with `EFAULT`.
+        let is_peek = flags(call) & libc::MSG_PEEK != 0;
+        if !is_peek && matches!(received, Ok(_) | Err(Errno::FAULT)) {
+            self.mailbox(index)?.senders.pop_front();
+        }
+        received
     }
 
     /// Finds the source and destination of a datagram to `asked`. Binds the socket if it has no
@@ -324,43 +350,48 @@ impl Network {
         Ok(())
     }
 
-    /// Delivers the datagrams that are due, and drops those on a cut link. Returns when more will
-    /// be due.
+    /// Delivers the datagrams in flight that are due, and returns when the next one will be.
     pub(super) fn carry_datagrams(&mut self, now: u64) -> Result<u64> {
         let mut next_due = NEVER;
         let mut blocked_routes = Vec::new();
         for datagram in std::mem::take(&mut self.datagrams) {
-            let Datagram { departure, .. } = &datagram;
-            let due = self.links.due_after(departure, datagram.lateness);
-
-            // Drop the datagram if its link cannot carry it in time.
-            let conditions = self.links.conditions(departure.route);
-            let longest_delay = nanos(conditions.delay + conditions.jitter) + datagram.lateness;
-            if due > departure.at + longest_delay + QUEUE_TIME_MAX {
+            let route = datagram.departure.route;
+            let due = self.links.due_after(&datagram.departure, datagram.lateness);
+            if due > self.delivery_deadline(&datagram) {
+                // Drop the datagram, because its link is cut or too slow.
                 continue;
             }
 
-            if blocked_routes.contains(&departure.route) {
+            if blocked_routes.contains(&route) {
                 self.datagrams.push(datagram);
-                continue;
+            } else if due <= now {
+                self.deliver_datagram(&datagram, now)?;
+            } else {
+                // A waiting datagram holds up the later ones on its link, unless a fault has chosen
+                // it to be reordered.
+                if datagram.lateness == 0 {
+                    blocked_routes.push(route);
+                }
+                next_due = next_due.min(due);
+                self.datagrams.push(datagram);
             }
-            if due <= now {
-                self.links
-                    .record_crossing(departure, datagram.packet.bytes.len(), now);
-                let (_, receiver) = departure.route;
-                self.deliver_packet(&datagram.packet, receiver)?;
-                continue;
-            }
-
-            // A waiting datagram holds up the later ones on its link, unless a fault has chosen it
-            // to be reordered.
-            if datagram.lateness == 0 {
-                blocked_routes.push(departure.route);
-            }
-            next_due = next_due.min(due);
-            self.datagrams.push(datagram);
         }
         Ok(next_due)
+    }
+
+    /// Returns the latest time at which a datagram may arrive.
+    fn delivery_deadline(&self, datagram: &Datagram) -> u64 {
+        let conditions = self.links.conditions(datagram.departure.route);
+        let longest_delay = nanos(conditions.delay + conditions.jitter) + datagram.lateness;
+        datagram.departure.at + longest_delay + QUEUE_TIME_MAX
+    }
+
+    /// Records that a datagram has crossed its link, and hands it to the receiving host.
+    fn deliver_datagram(&mut self, datagram: &Datagram, now: u64) -> Result<()> {
+        let length = datagram.packet.bytes.len();
+        self.links.record_crossing(&datagram.departure, length, now);
+        let (_, receiver) = datagram.departure.route;
+        self.deliver_packet(&datagram.packet, receiver)
     }
 
     /// Delivers a packet to the socket on `host` that matches its addresses most specifically.
@@ -415,6 +446,11 @@ impl Network {
     fn mailbox(&mut self, index: usize) -> Result<&mut Mailbox> {
         self.mailboxes.get_mut(&index).ok_or(Errno::BADF)
     }
+}
+
+/// Whether the call is a `sendmmsg` without any message.
+fn is_empty_sendmmsg(call: &Call) -> bool {
+    call.number == SYS_sendmmsg && call.int(2) == 0
 }
 
 /// Answers a call that has moved one datagram of length `bytes`. `sendmmsg` and `recvmmsg` return

@@ -116,17 +116,15 @@ impl ExitWatch {
         crashed.any(|absence| self.exits[absence.exit].injection == injection)
     }
 
-    /// Attributes a node's exit to the fault that is allowed to end that node, and starts waiting
-    /// for the node's return. Returns the number of the fault's injection. Returns `None` if there
-    /// is no such fault, if the exit is an unexplained crash, or if the node is still down from an
-    /// earlier exit.
+    /// Records that a node's process has exited, and returns the ID of the injected fault that
+    /// caused it. Returns `None` for an unexplained crash, or if the node was already down.
     pub(super) fn exited(
         &mut self,
         now: Nanos,
         node: &NodeName,
         is_explained: bool,
     ) -> Option<u64> {
-        // A node that ends again before it has answered is still absent from its first exit.
+        // A node that exits again before it has answered is still absent from its first exit.
         if let Some(absence) = self.absent.get_mut(node) {
             absence.next_status_may_be_stale = true;
             absence.was_seen_down = true;
@@ -139,14 +137,23 @@ impl ExitWatch {
         if !is_explained {
             return None;
         }
-        let ArmedFault {
-            injection,
-            allows_one_exit,
-        } = *self.armed.get(node)?;
-        if allows_one_exit {
+        let injection = self.attribute_exit_to_fault(node)?;
+        self.begin_absence(now, node, injection);
+        Some(injection)
+    }
+
+    /// Returns the ID of the fault that may end `node`, and disarms it if it allows only one exit.
+    fn attribute_exit_to_fault(&mut self, node: &NodeName) -> Option<u64> {
+        let fault = self.armed.get(node)?;
+        let injection = fault.injection;
+        if fault.allows_one_exit {
             self.armed.remove(node);
         }
+        Some(injection)
+    }
 
+    /// Records an exit that a fault has caused, and starts waiting for the node's return.
+    fn begin_absence(&mut self, now: Nanos, node: &NodeName, injection: u64) {
         let absence = Absence {
             exit: self.exits.len(),
             next_status_may_be_stale: true,
@@ -160,7 +167,6 @@ impl ExitWatch {
             at: now,
             back_at: None,
         });
-        Some(injection)
     }
 
     /// Takes the status answers since the last call. Returns the injections whose nodes are back.

@@ -236,15 +236,51 @@ impl Description {
         self
     }
 
-    /// The first table that contradicts another, or that a run would silently ignore.
+    /// Validates the `[system]` configuration. Returns the message for the first table that
+    /// contradicts another, or that a run would silently ignore.
     pub(crate) fn problem(&self, nodes: &[NodeName], has_containers: bool) -> Option<String> {
-        let prepares = self
+        self.problem_of_client()
+            .or_else(|| self.problem_of_missing_start(has_containers))
+            .or_else(|| self.problem_of_variations(nodes))
+            .map(str::to_owned)
+            .or_else(|| self.problem_of_roles(nodes))
+    }
+
+    /// Validates the tables that say how to call the system.
+    fn problem_of_client(&self) -> Option<&str> {
+        let has_client_program = self.client.is_some();
+        if has_client_program && !self.http.is_empty() {
+            Some("[system.client] and [system.http] both say how to call the system: remove one")
+        } else if self.connection.is_some() && !self.uses_http() {
+            Some("[system.connection] is for HTTP requests; a client program connects by itself")
+        } else {
+            self.replica.as_ref()?.problem(has_client_program)
+        }
+    }
+
+    /// Returns an error message if `[system.start]` is missing although another setting needs it.
+    fn problem_of_missing_start(&self, has_containers: bool) -> Option<&'static str> {
+        if self.start.is_some() {
+            return None;
+        }
+        let has_prepare = self
             .setup
             .as_ref()
             .is_some_and(|setup| setup.prepare.is_some());
-        let varies = self.first.is_some() || self.upgrade.is_some() || !self.roles.is_empty();
-        let needs_start = !has_containers && (varies || prepares || self.members.is_some());
+        let has_variations =
+            self.first.is_some() || self.upgrade.is_some() || !self.roles.is_empty();
 
+        if !has_containers && (has_variations || has_prepare || self.members.is_some()) {
+            Some("`first`, `roles`, `upgrade`, `members` and `setup.prepare` need [system.start]")
+        } else if !self.survives.is_empty() {
+            Some("`survives` needs [system.start]: Testimony damages only nodes that it starts")
+        } else {
+            None
+        }
+    }
+
+    /// Validates the tables that vary how nodes start: `first`, `upgrade` and `roles`.
+    fn problem_of_variations(&self, nodes: &[NodeName]) -> Option<&'static str> {
         let misplaces_role_keys = self
             .first
             .iter()
@@ -252,30 +288,17 @@ impl Description {
             .any(|variation| !variation.nodes.is_empty() || variation.clients.is_some());
         let roles_without_nodes = self.roles.values().filter(|role| role.nodes.is_empty());
 
-        let problem = if self.client.is_some() && !self.http.is_empty() {
-            "[system.client] and [system.http] both say how to call the system: remove one"
-        } else if self.connection.is_some() && !self.uses_http() {
-            "[system.connection] is for HTTP requests; a client program connects by itself"
-        } else if let Some(replica) = &self.replica
-            && let Some(problem) = replica.problem(self.client.is_some())
-        {
-            problem
-        } else if self.start.is_none() && needs_start {
-            "`first`, `roles`, `upgrade`, `members` and `setup.prepare` need [system.start]"
-        } else if self.start.is_none() && !self.survives.is_empty() {
-            "`survives` needs [system.start]: Testimony damages only nodes that it starts"
-        } else if misplaces_role_keys {
-            "`nodes` and `clients` belong in [system.roles.NAME], not in `first` or `upgrade`"
+        if misplaces_role_keys {
+            Some("`nodes` and `clients` belong in [system.roles.NAME], not in `first` or `upgrade`")
         } else if self.upgrade == Some(Variation::default()) {
-            "[system.upgrade] changes nothing: give `program`, `command`, `args` or `env`"
+            Some("[system.upgrade] changes nothing: give `program`, `command`, `args` or `env`")
         } else if roles_without_nodes.count() > 1 {
-            "only one role may leave out `nodes` to take the remaining nodes"
+            Some("only one role may leave out `nodes` to take the remaining nodes")
         } else if !nodes.iter().any(|node| self.serves_clients(node)) {
-            "every node has a role with `clients = false`, so there is nothing to call"
+            Some("every node has a role with `clients = false`, so there is nothing to call")
         } else {
-            return self.problem_of_roles(nodes);
-        };
-        Some(problem.to_owned())
+            None
+        }
     }
 
     fn problem_of_roles(&self, nodes: &[NodeName]) -> Option<String> {

@@ -173,31 +173,10 @@ impl<V: Vocabulary> Template<V> {
     pub fn parse(source: &str) -> Result<Self, String> {
         let mut parts = Parts::default();
         let mut rest = source;
-        while let Some(at) = rest.find('{') {
-            let (before, from_brace) = rest.split_at(at);
-            parts.push_text(before);
-
-            let consumed = if from_brace.starts_with("{{") {
-                parts.push_text("{");
-                "{{".len()
-            } else if let Some(word) = leading_variable(from_brace) {
-                parts.push_variable(check_variable_allowed::<V>(word)?);
-                word.len() + "{}".len()
-            } else if let Some(word) = leading_word_with_prefix(from_brace, ServiceWord::PREFIX)
-                && V::HAS_SERVICES
-            {
-                parts.push_variable(check_service_word(word)?);
-                word.len() + "{}".len()
-            } else if let Some(word) = leading_placeholder(from_brace) {
-                parts.push_placeholder(look_up_placeholder::<V>(word)?);
-                word.len() + "{}".len()
-            } else {
-                // Any other brace stands for itself, so that JSON can be written as it is.
-                refuse_misspelt::<V>(from_brace)?;
-                parts.push_text("{");
-                "{".len()
-            };
-            rest = &from_brace[consumed..];
+        while let Some(brace) = rest.find('{') {
+            parts.push_text(&rest[..brace]);
+            let consumed = Self::parse_at_brace(&rest[brace..], &mut parts)?;
+            rest = &rest[brace + consumed..];
         }
         refuse_unopened::<V>(source)?;
         parts.push_text(rest);
@@ -207,6 +186,34 @@ impl<V: Vocabulary> Template<V> {
             parts: parts.list,
             vocabulary: PhantomData,
         })
+    }
+
+    /// Adds the placeholder or literal brace at the start of `text` to `parts`, and returns the
+    /// number of bytes consumed.
+    fn parse_at_brace(text: &str, parts: &mut Parts) -> Result<usize, String> {
+        if text.starts_with("{{") {
+            parts.push_text("{");
+            Ok("{{".len())
+        } else if let Some(name) = leading_variable(text) {
+            // `{var.NAME}`
+            parts.push_variable(check_variable_allowed::<V>(name)?);
+            Ok(name.len() + "{}".len())
+        } else if let Some(name) = leading_word_with_prefix(text, ServiceWord::PREFIX)
+            && V::HAS_SERVICES
+        {
+            // `{service.NAME.port}`
+            parts.push_variable(check_service_word(name)?);
+            Ok(name.len() + "{}".len())
+        } else if let Some(name) = leading_placeholder(text) {
+            // `{key}`
+            parts.push_placeholder(look_up_placeholder::<V>(name)?);
+            Ok(name.len() + "{}".len())
+        } else {
+            // Any other brace stands for itself, so that JSON can be written as it is.
+            refuse_misspelt::<V>(text)?;
+            parts.push_text("{");
+            Ok("{".len())
+        }
     }
 
     /// Reads a text in which only `{var.NAME}` is a placeholder, and `{{` stays as it is.

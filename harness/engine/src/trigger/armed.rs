@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::event::NodeEvent;
 use super::log::RareCounts;
-use super::rarity::Rarity;
+use super::rarity::{RareEvent, Rarity};
 use super::spacing::{EarlierStrikes, Spacing};
 use super::{Backlog, Calm, DiskCall, EventPattern, Strike, Trigger};
 use crate::chance::Chance;
@@ -119,43 +119,37 @@ struct Deferred {
     until: Nanos,
 }
 
-impl ArmedTriggers {
-    /// Sets up a run's triggers. Those with the same `chain` form a group, in which a trigger on
-    /// `calm` begins each episode of faults.
-    pub(crate) fn new(triggers: &[Trigger], nodes: Vec<NodeName>, seed: u64) -> Self {
-        let mut armed = Vec::with_capacity(triggers.len());
-        for trigger in triggers {
-            // In a group with episodes, a limited trigger may not fire until the first has begun.
-            let awaits_episode = !opens_episodes(trigger)
-                && triggers
-                    .iter()
-                    .any(|other| opens_episodes(other) && other.chain == trigger.chain);
-            let left = match trigger.times {
-                Some(_) if awaits_episode => Some(0),
-                times => times.map(u64::from),
-            };
-            armed.push(Armed {
-                left,
-                has_fired: false,
-                has_yielded: false,
-                calls: vec![0; nodes.len()],
-                episode_end: None,
-                lagging: None,
-                trigger: trigger.clone(),
-            });
-        }
+/// The circumstances of an event on which a trigger's chance to fire depends.
+struct EventContext {
+    now: Nanos,
+    node: usize,
+    time_without_faults: Duration,
+    /// Scales the chance of a trigger on rare events, in percent.
+    rarity_weight: u32,
+}
 
+/// The indexes of the nodes that a triggered fault involves.
+struct StrikeTargets {
+    victim: usize,
+    /// The other end, if the fault cuts a single link.
+    peer: usize,
+    /// The node that a fault for a follower hits if the victim leads.
+    any_other: usize,
+}
+
+impl ArmedTriggers {
+    /// Sets up the state of a run's triggers, which inject faults in response to events of nodes.
+    pub(crate) fn new(triggers: &[Trigger], nodes: Vec<NodeName>, seed: u64) -> Self {
+        let armed = triggers
+            .iter()
+            .map(|trigger| arm(trigger, triggers, nodes.len()))
+            .collect();
         let has_episodes = triggers.iter().any(opens_episodes);
-        // Events are counted by their rarity only if a trigger waits for rare ones.
-        let failover = triggers.iter().find_map(|trigger| match trigger.on {
-            EventPattern::Rare(failover) => Some(failover),
-            _ => None,
-        });
 
         ArmedTriggers {
             triggers: armed,
             chance: Chance::new(seed, "triggers"),
-            rarity: failover.map(|failover| Rarity::new(failover, nodes.len())),
+            rarity: rarity_if_needed(triggers, nodes.len()),
             episodes: has_episodes.then_some(0),
             deferred: vec![None; nodes.len()],
             awaitable: Vec::new(),
@@ -223,67 +217,101 @@ impl ArmedTriggers {
             return Vec::new();
         }
 
-        // A disk call that has not begun concerns only triggers on `before`. A sync is reported
-        // again when it goes on, and the other triggers see it then.
-        if let NodeEvent::Before { call, files, .. } = event {
-            let Some(index) = self.count_call(now, node, *call, files) else {
-                return Vec::new();
-            };
-            return self.fire(index, now, node, event).into_iter().collect();
+        match event {
+            // A disk call that has not begun concerns only triggers on `before`. A sync is reported
+            // again when it goes on, and the other triggers see it then.
+            NodeEvent::Before { call, files, .. } => {
+                let Some(index) = self.count_call(now, node, *call, files) else {
+                    return Vec::new();
+                };
+                self.fire(index, now, node, event).into_iter().collect()
+            }
+            NodeEvent::MemberChange { .. } => self.decide_at_member_change(now, node, event),
+            _ => self.decide_at_ordinary_event(now, node, event, calm),
         }
-        if let NodeEvent::MemberChange { .. } = event {
-            return self.decide_at_member_change(now, node, event);
-        }
+    }
 
+    /// Returns the faults to inject in response to an event, such as a node sending a message.
+    fn decide_at_ordinary_event(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+        time_without_faults: Duration,
+    ) -> Vec<Decision> {
         self.note_send(node, event);
+
         // A fault that was deferred earlier may be waiting for this event.
-        let mut decisions: Vec<Decision> =
-            self.take_deferred(now, node, event).into_iter().collect();
-        let rare = self
-            .rarity
-            .as_mut()
-            .and_then(|rarity| rarity.count(now, node, event, self.episodes));
+        let mut faults = Vec::from_iter(self.take_deferred(now, node, event));
 
-        let mut has_fired = false;
-        for index in 0..self.triggers.len() {
-            if self.triggers[index].yields_to(&self.earlier, now) {
-                continue;
-            }
-            let armed = &self.triggers[index];
-            let trigger = &armed.trigger;
-            if armed.left == Some(0) {
-                continue;
-            }
+        // Some triggers prefer rare events, so find out how rare this one is.
+        let rare_event = self.count_for_rarity(now, node, event);
+        let context = EventContext {
+            now,
+            node,
+            time_without_faults,
+            rarity_weight: rare_event.as_ref().map_or(0, |rare| rare.weight),
+        };
 
-            // A trigger on `calm` begins an episode, preferably at the leader. The others fire only
-            // until that episode ends.
-            let is_in_episode = armed.episode_end.is_none_or(|end| now <= end);
-            let weight_percent = match &trigger.on {
-                EventPattern::Calm(needed) if calm < *needed || !self.calm.has(trigger.awaits) => 0,
-                EventPattern::Calm(_) if self.leader == Some(node) => 100,
-                EventPattern::Calm(_) => FOLLOWER_WEIGHT,
-                EventPattern::Rare(_) if is_in_episode => {
-                    rare.as_ref().map_or(0, |rare| rare.weight)
-                }
-                pattern if is_in_episode && is_met(pattern, event) => 100,
-                _ => 0,
-            };
-
-            // Both factors are percentages, so their product is in ten-thousandths.
-            if weight_percent > 0
-                && self.chance.below(10_000) < u64::from(weight_percent * trigger.percent)
-            {
-                has_fired = true;
-                decisions.extend(self.fire(index, now, node, event));
+        // Give every trigger its chance to fire.
+        let mut any_fired = false;
+        for trigger_index in 0..self.triggers.len() {
+            if self.should_fire(trigger_index, event, &context) {
+                any_fired = true;
+                faults.extend(self.fire(trigger_index, now, node, event));
             }
         }
 
+        self.record_coverage(rare_event, any_fired);
+        faults
+    }
+
+    /// Counts an event, and returns how rare it is if it is rare and a trigger waits for such ones.
+    fn count_for_rarity(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+    ) -> Option<RareEvent> {
+        self.rarity.as_mut()?.count(now, node, event, self.episodes)
+    }
+
+    /// Records whether a rare event fired a trigger, for [`Self::coverage`].
+    fn record_coverage(&mut self, rare_event: Option<RareEvent>, any_fired: bool) {
         if let Some(rarity) = &mut self.rarity
-            && let Some(rare) = rare
+            && let Some(rare_event) = rare_event
         {
-            rarity.note(rare.signature, has_fired);
+            rarity.note(rare_event.signature, any_fired);
         }
-        decisions
+    }
+
+    /// Decides at random whether the trigger with this index fires at an event.
+    fn should_fire(&mut self, index: usize, event: &NodeEvent, context: &EventContext) -> bool {
+        let is_too_soon = self.triggers[index].yields_to(&self.earlier, context.now);
+        let armed = &self.triggers[index];
+        if is_too_soon || armed.left == Some(0) {
+            return false;
+        }
+
+        // Both factors are percentages, so their product is in ten-thousandths.
+        let weight = self.weight_percent(armed, event, context);
+        weight > 0 && self.chance.below(10_000) < u64::from(weight * armed.trigger.percent)
+    }
+
+    /// Returns the percentage by which an event scales a trigger's chance to fire.
+    fn weight_percent(&self, armed: &Armed, event: &NodeEvent, context: &EventContext) -> u32 {
+        // A trigger on `calm` begins an episode, preferably at the leader. The others fire only
+        // until that episode ends.
+        let is_in_episode = armed.episode_end.is_none_or(|end| context.now <= end);
+        match &armed.trigger.on {
+            EventPattern::Calm(needed) if context.time_without_faults < *needed => 0,
+            EventPattern::Calm(_) if !self.calm.has(armed.trigger.awaits) => 0,
+            EventPattern::Calm(_) if self.leader == Some(context.node) => 100,
+            EventPattern::Calm(_) => FOLLOWER_WEIGHT,
+            EventPattern::Rare(_) if is_in_episode => context.rarity_weight,
+            pattern if is_in_episode && is_met(pattern, event) => 100,
+            _ => 0,
+        }
     }
 
     /// Only the triggers that wait for an operator's request see one. To all others it is no event,
@@ -389,8 +417,8 @@ impl ArmedTriggers {
         slot.take().map(|deferred| deferred.decision)
     }
 
-    /// Fires a trigger and draws its fault. Returns `None` if the fault is deferred to a later
-    /// event.
+    /// Fires the trigger with this index, and returns the fault to inject now. Returns `None` if
+    /// the fault is deferred to a later event.
     fn fire(
         &mut self,
         index: usize,
@@ -398,35 +426,43 @@ impl ArmedTriggers {
         node: usize,
         event: &NodeEvent,
     ) -> Option<Decision> {
-        let armed = &mut self.triggers[index];
-        armed.has_fired = true;
-        armed.left = armed.left.map(|left| left - 1);
-        let chain = armed.trigger.chain;
-        if matches!(armed.trigger.on, EventPattern::Calm(_)) {
-            let end = armed.trigger.episode.map(|length| now + length);
-            self.open_episode(chain, end);
-        }
+        self.record_firing(index, now);
 
         let receiver = event
             .peer()
             .filter(|peer| *peer < self.nodes.len() && *peer != node);
         let decision = self.draw(index, node, receiver);
-        // From now on only the disk calls of the lagging node fire the group's triggers, which the
-        // busy nodes would otherwise use up.
+        self.focus_on_lagging_node(&decision);
+
+        let trigger = &self.triggers[index].trigger;
+        if self.chance.percent(trigger.defer) {
+            let expires_at = now + trigger.duration.min;
+            self.defer(decision, node, receiver, expires_at);
+            return None;
+        }
+        Some(decision)
+    }
+
+    /// Counts a firing against the trigger's limit, and begins an episode if it is one on `calm`.
+    fn record_firing(&mut self, index: usize, now: Nanos) {
+        let armed = &mut self.triggers[index];
+        armed.has_fired = true;
+        armed.left = armed.left.map(|left| left - 1);
+        if opens_episodes(&armed.trigger) {
+            let chain = armed.trigger.chain;
+            let end = armed.trigger.episode.map(|length| now + length);
+            self.open_episode(chain, end);
+        }
+    }
+
+    /// If the fault makes a node fall behind, lets only that node's disk calls fire the group's
+    /// triggers, which the busy nodes would otherwise use up.
+    fn focus_on_lagging_node(&mut self, decision: &Decision) {
         if let Some(goal) = decision.until {
-            for armed in group(&mut self.triggers, chain) {
+            for armed in group(&mut self.triggers, decision.chain) {
                 armed.lagging = Some(goal.node);
             }
         }
-
-        let trigger = &self.triggers[index].trigger;
-        if !self.chance.percent(trigger.defer) {
-            return Some(decision);
-        }
-
-        let until = now + trigger.duration.min;
-        self.defer(decision, node, receiver, until);
-        None
     }
 
     /// Makes a fault wait for a later event of a randomly chosen kind. The fault expires at
@@ -463,63 +499,107 @@ impl ArmedTriggers {
         }
     }
 
-    /// Draws the strike of a trigger for an event of `node`, which has a `receiver` if it is a
-    /// send. Seeded runs depend on every draw here and on their order, also on those that stay
-    /// unused.
+    /// Chooses a random fault for the trigger with this index, at an event of `node`. If the event
+    /// is a send, `receiver` gets the message.
+    ///
+    /// Seeded runs depend on every random draw here and on their order, also on the unused ones.
     fn draw(&mut self, index: usize, node: usize, receiver: Option<usize>) -> Decision {
-        let trigger = &self.triggers[index].trigger;
+        let allowed = &self.triggers[index].trigger.strike;
+        let strike = allowed[self.chance.index(allowed.len())];
+
+        let targets = self.draw_targets(index, node, receiver);
+        let victims = self
+            .draw_victim_group(index, strike, node)
+            .unwrap_or_else(|| vec![targets.victim]);
+
         let chance = &mut self.chance;
-        let strike = trigger.strike[chance.index(trigger.strike.len())];
-
-        let hits_receiver = chance.percent(trigger.peer);
-        let mut victim = match receiver {
-            Some(receiver) if hits_receiver => receiver,
-            _ => node,
-        };
-        let node_count = self.nodes.len();
-        // A fault that lasts until its node has missed updates spares the leader: it needs updates,
-        // and some systems never replace their leader.
-        let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
-        if spares_leader {
-            victim = (victim + 1) % node_count;
-        }
-
-        // A strike at a single link needs the node at its other end.
-        let any_other = (victim + 1 + chance.index(node_count - 1)) % node_count;
-        let peer = match receiver {
-            Some(receiver) if !spares_leader && !hits_receiver && chance.percent(50) => receiver,
-            _ => any_other,
-        };
-
-        // The group is the node and the receivers of its latest message.
-        let group = [&[node], &self.latest_sends[node].receivers[..]].concat();
-        // Make no random draw if the trigger lacks `group`, so that stored plans still replay
-        // exactly.
-        let hits_group = trigger.group > 0
-            && chance.percent(trigger.group)
-            && strike.can_hit(group.len(), node_count);
-        let victims = if hits_group { group } else { vec![victim] };
-
-        let duration = span(chance, trigger.duration);
-        let fault = match strike.fault(&self.nodes, &victims, peer, duration, chance) {
-            Some(fault) => fault,
-            None => self.draw_dependent_fault(index, strike, victim, any_other),
-        };
-
-        let trigger = &self.triggers[index].trigger;
-        let chance = &mut self.chance;
+        let duration = span(chance, self.triggers[index].trigger.duration);
+        let fault = strike
+            .fault(&self.nodes, &victims, targets.peer, duration, chance)
+            .unwrap_or_else(|| self.draw_dependent_fault(index, strike, &targets));
 
         let duration = if fault.is_instant() {
             Duration::ZERO
         } else {
             duration
         };
-        let is_cut = matches!(fault, Fault::Partition { .. } | Fault::OneWay { .. });
-        let resets = is_cut && trigger.resets > 0 && chance.percent(trigger.resets);
+        self.draw_options(index, strike.kind(), fault, targets.victim, duration)
+    }
+
+    /// Chooses the nodes that a fault involves, at an event of `node`.
+    fn draw_targets(
+        &mut self,
+        index: usize,
+        node: usize,
+        receiver: Option<usize>,
+    ) -> StrikeTargets {
+        let trigger = &self.triggers[index].trigger;
+        let chance = &mut self.chance;
+        let node_count = self.nodes.len();
+
+        let hits_receiver = chance.percent(trigger.peer);
+        let mut victim = match receiver {
+            Some(receiver) if hits_receiver => receiver,
+            _ => node,
+        };
+
+        // Spare the leader if the fault lasts until its victim has missed some updates. Updates
+        // need a leader, and some systems never replace theirs.
+        let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
+        if spares_leader {
+            victim = (victim + 1) % node_count;
+        }
+
+        // A fault of a single link needs a second node. If the victim has just sent a message,
+        // take its receiver half of the time.
+        let any_other = draw_node_except(victim, node_count, chance);
+        let victim_is_sender = !spares_leader && !hits_receiver;
+        let peer = match receiver {
+            Some(receiver) if victim_is_sender && chance.percent(50) => receiver,
+            _ => any_other,
+        };
+        StrikeTargets {
+            victim,
+            peer,
+            any_other,
+        }
+    }
+
+    /// Decides at random whether a fault hits `node` together with the receivers of its latest
+    /// message. If so, returns all those nodes.
+    fn draw_victim_group(
+        &mut self,
+        index: usize,
+        strike: Strike,
+        node: usize,
+    ) -> Option<Vec<usize>> {
+        if !draw_if_enabled(&mut self.chance, self.triggers[index].trigger.group) {
+            return None;
+        }
+        let group = [&[node], &self.latest_sends[node].receivers[..]].concat();
+        strike
+            .can_hit(group.len(), self.nodes.len())
+            .then_some(group)
+    }
+
+    /// Completes a fault with the options of its trigger, some of which apply only by chance.
+    fn draw_options(
+        &mut self,
+        index: usize,
+        kind: FaultKind,
+        fault: Fault,
+        victim: usize,
+        duration: Duration,
+    ) -> Decision {
+        let trigger = &self.triggers[index].trigger;
+        let chance = &mut self.chance;
+
+        let cuts_links = matches!(fault, Fault::Partition { .. } | Fault::OneWay { .. });
+        let resets_connections = cuts_links && draw_if_enabled(chance, trigger.resets);
         Decision {
-            kind: strike.kind(),
+            kind,
             fault,
-            resets: resets.then_some(victim),
+            resets: resets_connections.then_some(victim),
             until: trigger.until.map(|backlog| BacklogGoal {
                 backlog,
                 node: victim,
@@ -530,52 +610,90 @@ impl ArmedTriggers {
             chain: trigger.chain,
             max_down: trigger.max_down,
             max_removed: trigger.max_removed,
-            holds: trigger.holds > 0 && chance.percent(trigger.holds),
+            holds: draw_if_enabled(chance, trigger.holds),
             spacing: trigger.spacing(),
         }
     }
 
-    /// Draws the fault for a strike that depends on the leader or on the scenario: a transfer of
-    /// leadership, a cut from a service, or a command of the user. A fault for a follower hits
-    /// `any_other` if `victim` leads.
+    /// Builds a fault that depends on the leader or on the scenario: a transfer of leadership, a
+    /// cut from a random service, or a random command of the user.
     fn draw_dependent_fault(
         &mut self,
         index: usize,
         strike: Strike,
-        victim: usize,
-        any_other: usize,
+        targets: &StrikeTargets,
     ) -> Fault {
-        let chance = &mut self.chance;
-        let node_for = |aim| match (aim, self.leader) {
-            (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
-            // Without a known leader this selector resolves to no node, and the fault is dropped.
-            (_, None) => Selector::Leader,
-            (Aim::Leader, Some(leader)) => Selector::Node(self.nodes[leader].clone()),
-            (Aim::Follower, Some(leader)) => {
-                let follower = if leader == victim { any_other } else { victim };
-                Selector::Node(self.nodes[follower].clone())
-            }
-        };
-
         match strike {
             Strike::Transfer => Fault::Transfer {
-                to: node_for(Aim::Follower),
+                to: self.select_node(Aim::Follower, targets),
             },
             Strike::CutService => {
-                let service = Selector::any_service(self.declared.services(), chance);
-                let groups = vec![vec![node_for(Aim::Any)], vec![service]];
+                let service = Selector::any_service(self.declared.services(), &mut self.chance);
+                let groups = vec![vec![self.select_node(Aim::Any, targets)], vec![service]];
                 Fault::Partition { groups }
             }
             _ => {
                 let commands = self.declared.commands(&self.triggers[index].trigger.faults);
-                let (name, aim) = commands
-                    .get(chance.index(commands.len()))
-                    .cloned()
-                    .unwrap_or_default();
-                self.declared.planned(name, node_for(aim))
+                let chosen = self.chance.index(commands.len());
+                let (name, aim) = commands.get(chosen).cloned().unwrap_or_default();
+                self.declared.planned(name, self.select_node(aim, targets))
             }
         }
     }
+
+    /// Selects a node with the role that `aim` asks for, preferably the victim.
+    fn select_node(&self, aim: Aim, targets: &StrikeTargets) -> Selector {
+        let node = match self.leader {
+            _ if aim == Aim::Any => targets.victim,
+            // Without a known leader this selector resolves to no node, and the fault is dropped.
+            None => return Selector::Leader,
+            Some(leader) if aim == Aim::Leader => leader,
+            Some(leader) if leader == targets.victim => targets.any_other,
+            Some(_) => targets.victim,
+        };
+        Selector::Node(self.nodes[node].clone())
+    }
+}
+
+/// Returns the index of a random node other than `excluded`, if the cluster has another.
+fn draw_node_except(excluded: usize, node_count: usize, chance: &mut Chance) -> usize {
+    (excluded + 1 + chance.index(node_count - 1)) % node_count
+}
+
+/// Creates the initial state of one trigger. Triggers with the same `chain` form a group.
+fn arm(trigger: &Trigger, all_triggers: &[Trigger], node_count: usize) -> Armed {
+    // In a group with episodes, a limited trigger may not fire until the first has begun.
+    let awaits_episode = !opens_episodes(trigger)
+        && all_triggers
+            .iter()
+            .any(|other| opens_episodes(other) && other.chain == trigger.chain);
+    let left = match trigger.times {
+        Some(_) if awaits_episode => Some(0),
+        times => times.map(u64::from),
+    };
+    Armed {
+        left,
+        has_fired: false,
+        has_yielded: false,
+        calls: vec![0; node_count],
+        episode_end: None,
+        lagging: None,
+        trigger: trigger.clone(),
+    }
+}
+
+/// Creates the statistics of events if a trigger waits for rare ones.
+fn rarity_if_needed(triggers: &[Trigger], node_count: usize) -> Option<Rarity> {
+    triggers.iter().find_map(|trigger| match trigger.on {
+        EventPattern::Rare(failover) => Some(Rarity::new(failover, node_count)),
+        _ => None,
+    })
+}
+
+/// Decides at random whether to use an option. It draws no number if the option is off, so that
+/// stored plans without the option still replay exactly.
+fn draw_if_enabled(chance: &mut Chance, percent: u32) -> bool {
+    percent > 0 && chance.percent(percent)
 }
 
 fn opens_episodes(trigger: &Trigger) -> bool {

@@ -202,7 +202,7 @@ impl Trigger {
         }
     }
 
-    /// The trigger's problem in a cluster of this size, with a remedy.
+    /// Validates the trigger for a cluster of this size. Returns the message for the first mistake.
     pub(crate) fn problem(&self, nodes: u32) -> Option<String> {
         for strike in &self.strike {
             let needed = strike.kind().nodes_min();
@@ -211,6 +211,23 @@ impl Trigger {
             }
         }
 
+        let problem = if self.strike.is_empty() {
+            "name at least one fault in `strike`"
+        } else if self.has_percentage_over_100() {
+            "a percentage is 0 to 100"
+        } else if self.percent == 0 || self.times == Some(0) || self.max_down == Some(0) {
+            "it would never fire: `percent`, `times` and `max_down` are at least 1"
+        } else if self.max_removed == 0 {
+            "`max_removed` is at least 1"
+        } else if self.duration.min.is_zero() {
+            "give a duration above zero, for example 1s"
+        } else {
+            self.until_problem().or_else(|| self.pattern_problem())?
+        };
+        Some(problem.to_owned())
+    }
+
+    fn has_percentage_over_100(&self) -> bool {
         let percentages = [
             self.percent,
             self.peer,
@@ -221,28 +238,19 @@ impl Trigger {
             self.holds,
             self.overlap.unwrap_or(0),
         ];
-        let has_zero_in_until = self
-            .until
-            .is_some_and(|backlog| backlog.updates == 0 || backlog.rate == Some(0));
+        percentages.iter().any(|percent| *percent > 100)
+    }
 
-        let problem = if self.strike.is_empty() {
-            "name at least one fault in `strike`"
-        } else if percentages.iter().any(|percent| *percent > 100) {
-            "a percentage is 0 to 100"
-        } else if self.percent == 0 || self.times == Some(0) || self.max_down == Some(0) {
-            "it would never fire: `percent`, `times` and `max_down` are at least 1"
-        } else if self.max_removed == 0 {
-            "`max_removed` is at least 1"
-        } else if self.duration.min.is_zero() {
-            "give a duration above zero, for example 1s"
-        } else if has_zero_in_until {
-            "the `updates` and the `rate` of `until` are at least 1"
-        } else if self.until.is_some() && self.times.is_none() {
-            "each fault with `until` makes the run longer, so limit them with `times`"
+    /// Validates the setting `until`, if the trigger has it.
+    fn until_problem(&self) -> Option<&'static str> {
+        let backlog = self.until?;
+        if backlog.updates == 0 || backlog.rate == Some(0) {
+            Some("the `updates` and the `rate` of `until` are at least 1")
+        } else if self.times.is_none() {
+            Some("each fault with `until` makes the run longer, so limit them with `times`")
         } else {
-            self.pattern_problem()?
-        };
-        Some(problem.to_owned())
+            None
+        }
     }
 
     /// The mistake in `on`, or a key that does not fit the events that it names.

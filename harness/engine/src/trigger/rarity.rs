@@ -130,11 +130,8 @@ impl Rarity {
         self.burst = self.failover / BURSTS_IN_A_FAILOVER;
     }
 
-    /// Counts an event under its signature, which alike events share. Returns `None` if it is too
-    /// frequent for the number of `episodes` of faults so far, where those are counted.
-    ///
-    /// A rare event gets a weight in percent, which scales the chance that a trigger fires. The
-    /// weight falls as the count rises, so each signature is struck about equally often.
+    /// Counts an event together with similar ones, and returns how rare it is. Returns `None` if it
+    /// is common, measured against the number of `episodes` of faults so far, if those are counted.
     pub(super) fn count(
         &mut self,
         now: Nanos,
@@ -145,14 +142,9 @@ impl Rarity {
         let first_event_at = *self.since.get_or_insert(now);
         let elapsed = now.since(first_event_at);
 
-        // A log with random words has arbitrarily many signatures, so only the first are counted.
         let signature = self.signature(now, node, event);
-        if !self.counts.contains_key(&signature) && self.counts.len() < SIGNATURES_MAX {
-            self.counts.insert(signature.clone(), 0);
-        }
-        let count = self.counts.get_mut(&signature)?;
-        *count += 1;
-        if episodes.is_some_and(|episodes| *count > PER_EPISODE * (episodes + 1)) {
+        let count = self.increment_count(&signature)?;
+        if episodes.is_some_and(|episodes| count > PER_EPISODE * (episodes + 1)) {
             return None;
         }
 
@@ -165,13 +157,28 @@ impl Rarity {
             *burst_end = now + self.burst;
         }
 
+        let weight = self.weight_percent(count, elapsed);
+        Some(RareEvent { signature, weight })
+    }
+
+    /// Counts one more event with this signature, and returns the new count. Returns `None` if the
+    /// table is full, since a log with random words has arbitrarily many signatures.
+    fn increment_count(&mut self, signature: &Signature) -> Option<u64> {
+        if !self.counts.contains_key(signature) && self.counts.len() < SIGNATURES_MAX {
+            self.counts.insert(signature.clone(), 0);
+        }
+        let count = self.counts.get_mut(signature)?;
+        *count += 1;
+        Some(*count)
+    }
+
+    /// Returns the percentage that scales a trigger's chance to fire at an event seen `count`
+    /// times. It falls as the count rises, so each kind of event gets about equally many faults.
+    fn weight_percent(&self, count: u64, elapsed: Duration) -> u32 {
         // The weight is 100 for an event that comes once in `USUAL_FAILOVERS` failovers.
-        let expected = self.failover.as_nanos() * USUAL_FAILOVERS * u128::from(*count);
+        let expected = self.failover.as_nanos() * USUAL_FAILOVERS * u128::from(count);
         let weight = u32::try_from(100 * elapsed.as_nanos() / expected.max(1));
-        Some(RareEvent {
-            signature,
-            weight: weight.unwrap_or(u32::MAX).min(WEIGHT_MAX),
-        })
+        weight.unwrap_or(u32::MAX).min(WEIGHT_MAX)
     }
 
     /// Counts a rare event that could fire a trigger, and whether it did.
@@ -187,62 +194,81 @@ impl Rarity {
             .collect()
     }
 
-    /// Classifies an event so that alike ones are counted together: by its kind and size, and by
-    /// whether it follows silence, replies or repeats. Updates the node's recent activity.
+    /// Classifies an event so that similar ones are counted together, for example as "large sync
+    /// after silence". Updates the node's recent activity.
     fn signature(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Signature {
-        let form = self.form(event);
-        let (output, to) = match event {
-            NodeEvent::Log(line) => return Signature::Log(words(line)),
-            NodeEvent::Role(role) => return Signature::Role(*role),
-            NodeEvent::Vote => return Signature::Vote,
+        match event {
+            NodeEvent::Log(line) => Signature::Log(words(line)),
+            NodeEvent::Role(role) => Signature::Role(*role),
+            NodeEvent::Vote => Signature::Vote,
+            NodeEvent::Answer => self.classify_other_output(now, node, Output::Answer),
+            NodeEvent::Sync { bytes } => {
+                let size = size_class(*bytes, &mut self.smallest_sync);
+                self.classify_other_output(now, node, Output::Sync(size))
+            }
+            NodeEvent::Send { to, bytes, .. } => {
+                let form = self.form(event);
+                self.record_receipt(node, *to);
+                self.classify_send(now, node, *to, *bytes, form)
+            }
             NodeEvent::Before { .. } | NodeEvent::MemberChange { .. } => {
                 unreachable!("only their own triggers see held calls and requests")
             }
-            NodeEvent::Answer => (Output::Answer, None),
-            NodeEvent::Sync { bytes } => (
-                Output::Sync(size_class(*bytes, &mut self.smallest_sync)),
-                None,
-            ),
-            NodeEvent::Send { to, bytes, .. } => {
-                let output = match form {
-                    Some(form) => Output::Message(form),
-                    None => Output::Send(size_class(*bytes, &mut self.smallest_send)),
-                };
-                (output, Some(*to))
-            }
-        };
-
-        // After a message, its receiver's next output is no repetition, and may be a reply.
-        if let Some(receiver) = to.and_then(|to| self.nodes.get_mut(to)) {
-            receiver.last = None;
-            receiver.peer = Some(node);
         }
+    }
 
-        let recent = &mut self.nodes[node];
-        let before = match to {
-            Some(to) => recent.sent_at.insert((to, form), now),
-            None => recent.other_output_at.insert(output, now),
+    /// Records that a node was sent a message, so its next output is no repetition and may reply.
+    fn record_receipt(&mut self, sender: usize, receiver: usize) {
+        if let Some(recent) = self.nodes.get_mut(receiver) {
+            recent.last = None;
+            recent.peer = Some(sender);
+        }
+    }
+
+    /// Classifies a message between nodes, and records it. A simulated message has no `form`.
+    fn classify_send(
+        &mut self,
+        now: Nanos,
+        sender: usize,
+        receiver: usize,
+        bytes: usize,
+        form: Option<Form>,
+    ) -> Signature {
+        let output = match form {
+            Some(form) => Output::Message(form),
+            None => Output::Send(size_class(bytes, &mut self.smallest_send)),
         };
-        let follows_silence = before.is_none_or(|before| now.since(before) > self.failover / 2);
+        let previous_at = self.nodes[sender].sent_at.insert((receiver, form), now);
+        let follows_silence = self.is_long_ago(previous_at, now);
 
         // Guess from the peer whether a simulated message is a reply. A real reply is told apart by
         // its bytes.
-        let is_reply = follows_silence && form.is_none() && to.is_some() && to == recent.peer;
-        recent.peer = to.or(recent.peer);
-
-        let latest = LastOutput {
-            output,
-            follows_silence,
-        };
-        let repeats = recent.last == Some(latest);
-        recent.last = Some(latest);
+        let previous_peer = self.nodes[sender].peer.replace(receiver);
+        let is_reply = follows_silence && form.is_none() && previous_peer == Some(receiver);
 
         Signature::Output {
             output,
             follows_silence,
             is_reply,
-            repeats,
+            repeats: self.nodes[sender].record_output(output, follows_silence),
         }
+    }
+
+    /// Classifies a disk sync or an answer to a client, and records it.
+    fn classify_other_output(&mut self, now: Nanos, node: usize, output: Output) -> Signature {
+        let previous_at = self.nodes[node].other_output_at.insert(output, now);
+        let follows_silence = self.is_long_ago(previous_at, now);
+        Signature::Output {
+            output,
+            follows_silence,
+            is_reply: false,
+            repeats: self.nodes[node].record_output(output, follows_silence),
+        }
+    }
+
+    /// Whether something last happened more than half a failover ago, or never.
+    fn is_long_ago(&self, last_at: Option<Nanos>, now: Nanos) -> bool {
+        last_at.is_none_or(|last_at| now.since(last_at) > self.failover / 2)
     }
 
     /// The form by which a real server's message is counted.
@@ -256,6 +282,17 @@ impl Rarity {
         self.texts
             .extend(form.filter(|form| matches!(form, Form::Words(_))));
         form
+    }
+}
+
+impl RecentOutput {
+    /// Records the node's latest output, and returns whether it repeats the previous one.
+    fn record_output(&mut self, output: Output, follows_silence: bool) -> bool {
+        let latest = LastOutput {
+            output,
+            follows_silence,
+        };
+        self.last.replace(latest) == Some(latest)
     }
 }
 

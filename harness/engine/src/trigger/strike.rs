@@ -125,53 +125,43 @@ impl Strike {
         }
     }
 
-    /// The fault that hits the nodes with the indexes `victims`. A strike at a single link cuts the
-    /// link to `nodes[peer]`. Returns `None` if the fault depends on the leader or on the scenario.
+    /// Builds a concrete fault of this type for the given victims, such as "kill n1 and n3". A
+    /// fault that cuts a single link cuts the one between victim and peer.
     pub(crate) fn fault(
         self,
         nodes: &[NodeName],
-        victims: &[usize],
-        peer: usize,
+        victim_indexes: &[usize],
+        peer_index: usize,
         duration: Duration,
         chance: &mut Chance,
     ) -> Option<Fault> {
-        let all_nodes = nodes.iter().cloned().map(Selector::Node);
-        let peer = vec![Selector::Node(nodes[peer].clone())];
-        let victims: Vec<Selector> = victims
-            .iter()
-            .map(|place| Selector::Node(nodes[*place].clone()))
-            .collect();
-        let mut others: Vec<Selector> = all_nodes.clone().collect();
+        let peer = select_by_index(nodes, &[peer_index]);
+        let victims = select_by_index(nodes, victim_indexes);
+        let mut others = select_all(nodes);
         others.retain(|node| !victims.contains(node));
 
         Some(match self {
+            // Faults of processes and disks.
             Strike::Kill => Fault::Kill { nodes: victims },
             Strike::KillAll => Fault::Kill {
-                nodes: all_nodes.collect(),
+                nodes: select_all(nodes),
             },
             Strike::PowerLoss => power_loss(victims),
-            Strike::PowerLossAll => power_loss(all_nodes.collect()),
+            Strike::PowerLossAll => power_loss(select_all(nodes)),
             Strike::FailCall => Fault::FailCall { nodes: victims },
             Strike::Pause => Fault::Pause { nodes: victims },
+
+            // Faults of the network.
             Strike::Isolate => partition(victims, others),
             Strike::Mute => one_way(victims, others),
             Strike::Deafen => one_way(others, victims),
             Strike::CutPair => partition(victims, peer),
             Strike::CutOneWay => one_way(victims, peer),
-            Strike::Split => {
-                // The victim takes one of the places on the smaller side.
-                chance.shuffle(&mut others);
-                let majority = others.split_off((nodes.len() / 2).saturating_sub(1));
-                partition([victims, others].concat(), majority)
-            }
-            Strike::Delay => {
-                let factor = chance.log_uniform_u32(1, DELAY_FACTOR_MAX);
-                Fault::Slow {
-                    nodes: victims,
-                    delay: duration.saturating_mul(factor),
-                    jitter: Duration::ZERO,
-                }
-            }
+            Strike::Split => split_in_half(victims, others, nodes.len(), chance),
+            Strike::Delay => delay_messages(victims, duration, chance),
+            Strike::Duplicate => duplicate_messages(victims, duration),
+
+            // Administrative requests, which have a single victim.
             Strike::Snapshot => Fault::Snapshot {
                 node: victims[0].clone(),
             },
@@ -181,18 +171,55 @@ impl Strike {
             Strike::Replace => Fault::Replace {
                 node: victims[0].clone(),
             },
-            Strike::Duplicate => Fault::Lossy {
-                nodes: victims,
-                flaws: Flaws {
-                    lost: 0,
-                    doubled: 100,
-                    late: LATE_COPIES,
-                    lateness: duration.saturating_mul(DELAY_FACTOR_MAX),
-                },
-            },
+
+            // The caller builds these, because they depend on the leader or on the scenario.
             Strike::Command | Strike::Transfer | Strike::CutService => return None,
         })
     }
+}
+
+fn select_all(nodes: &[NodeName]) -> Vec<Selector> {
+    nodes.iter().cloned().map(Selector::Node).collect()
+}
+
+fn select_by_index(nodes: &[NodeName], indexes: &[usize]) -> Vec<Selector> {
+    indexes
+        .iter()
+        .map(|index| Selector::Node(nodes[*index].clone()))
+        .collect()
+}
+
+/// Partitions the cluster at random, with the victim in one of the places of the smaller half.
+fn split_in_half(
+    victims: Vec<Selector>,
+    mut others: Vec<Selector>,
+    node_count: usize,
+    chance: &mut Chance,
+) -> Fault {
+    chance.shuffle(&mut others);
+    let majority = others.split_off((node_count / 2).saturating_sub(1));
+    partition([victims, others].concat(), majority)
+}
+
+/// Delays the nodes' messages by a random multiple of the fault's duration.
+fn delay_messages(nodes: Vec<Selector>, duration: Duration, chance: &mut Chance) -> Fault {
+    let factor = chance.log_uniform_u32(1, DELAY_FACTOR_MAX);
+    Fault::Slow {
+        nodes,
+        delay: duration.saturating_mul(factor),
+        jitter: Duration::ZERO,
+    }
+}
+
+/// Duplicates all the nodes' messages, and delays some copies beyond the fault's duration.
+fn duplicate_messages(nodes: Vec<Selector>, duration: Duration) -> Fault {
+    let flaws = Flaws {
+        lost: 0,
+        doubled: 100,
+        late: LATE_COPIES,
+        lateness: duration.saturating_mul(DELAY_FACTOR_MAX),
+    };
+    Fault::Lossy { nodes, flaws }
 }
 
 fn partition(side: Vec<Selector>, other: Vec<Selector>) -> Fault {

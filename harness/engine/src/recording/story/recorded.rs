@@ -27,53 +27,64 @@ pub fn of_recording(
     story
 }
 
-/// Turns the clients' events into entries of the run's timeline (story): one for each call, and one
-/// for its result.
+/// Builds the clients' part of a run's timeline: one entry for each call, and one for its result.
 fn calls(events: &[Event]) -> Vec<Moment> {
-    let mut moments = Vec::new();
-    // The open call of each process, in words, and the node that was asked.
-    let mut pending_calls: BTreeMap<u64, (String, _)> = BTreeMap::new();
+    let mut timeline = Vec::new();
+    let mut pending_calls: BTreeMap<u64, &Event> = BTreeMap::new();
 
     for event in events {
-        let (Some(time), Process::Client(client)) = (event.time, &event.process) else {
+        let Process::Client(client) = event.process else {
             continue;
         };
-        let process = ProcessId(*client).to_string();
-
-        let what = if let Some(ending) = completion_of(event) {
-            let Some((call, called_node)) = pending_calls.remove(client) else {
-                continue;
-            };
-            // Name the node that answered only if it is not the one that was asked.
-            let other_node = match &event.node {
-                Some(node) if event.node != called_node => format!(", from {node}"),
-                _ => String::new(),
-            };
-            Happening::Ended {
-                process,
-                call,
-                ending: ending_in_words(&ending) + &other_node,
-            }
-        } else {
-            let call = call_in_words(&Call {
-                f: event.f.clone(),
-                key: event.key.clone(),
-                value: event.value.clone(),
-            });
-            pending_calls.insert(*client, (call.clone(), event.node.clone()));
-            let node = event.node.as_deref().unwrap_or_default().to_owned();
-            Happening::Called {
-                process,
-                node,
-                call,
-            }
+        let Some(time) = event.time.map(Nanos) else {
+            continue;
         };
-        moments.push(Moment {
-            time: Nanos(time),
-            what,
-        });
+
+        if event.kind == Kind::Invoke {
+            // Remember the call, because the entry for its result names it again.
+            pending_calls.insert(client, event);
+            let what = call_entry(ProcessId(client), event);
+            timeline.push(Moment { time, what });
+        } else if let Some(call) = pending_calls.remove(&client)
+            && let Some(what) = result_entry(ProcessId(client), call, event)
+        {
+            timeline.push(Moment { time, what });
+        }
     }
-    moments
+    timeline
+}
+
+/// Builds the timeline entry for the start of a call.
+fn call_entry(client: ProcessId, call: &Event) -> Happening {
+    Happening::Called {
+        process: client.to_string(),
+        node: call.node.as_deref().unwrap_or_default().to_owned(),
+        call: describe_call(call),
+    }
+}
+
+/// Builds the timeline entry for the end of a call. Returns `None` if `result` ends no call.
+fn result_entry(client: ProcessId, call: &Event, result: &Event) -> Option<Happening> {
+    let outcome = ending_in_words(&completion_of(result)?);
+    // Name the node that answered only if it is not the one that was asked.
+    let ending = match &result.node {
+        Some(node) if result.node != call.node => format!("{outcome}, from {node}"),
+        _ => outcome,
+    };
+    Some(Happening::Ended {
+        process: client.to_string(),
+        call: describe_call(call),
+        ending,
+    })
+}
+
+/// Puts a call's function, key and argument into words.
+fn describe_call(call: &Event) -> String {
+    call_in_words(&Call {
+        f: call.f.clone(),
+        key: call.key.clone(),
+        value: call.value.clone(),
+    })
 }
 
 fn completion_of(event: &Event) -> Option<Ending> {
@@ -98,50 +109,63 @@ fn completion_of(event: &Event) -> Option<Ending> {
     })
 }
 
-/// The moments of the story for one injection: its start and its heal, and the pauses, crashes and
-/// restarts of nodes that come with them.
+/// Builds the timeline entries for one fault, which may never have started or never have ended.
 fn faults(record: &InjectionRecord) -> Vec<Moment> {
-    let injection = record.injection;
-    let action = record.action.to_string();
-    let mut begins = vec![Happening::Injected {
-        injection,
-        action: action.clone(),
-    }];
-    let mut ends = Vec::new();
-    if !record.action.is_instant() {
-        ends.push(Happening::Healed { injection, action });
+    let mut timeline = Vec::new();
+    if let Some(time) = record.started_at {
+        for what in fault_start_entries(record) {
+            timeline.push(Moment { time, what });
+        }
     }
+    if let Some(time) = record.ended_at {
+        for what in fault_end_entries(record) {
+            timeline.push(Moment { time, what });
+        }
+    }
+    timeline
+}
 
+/// Lists what happens when a fault starts: it is injected, and its nodes may pause or crash.
+fn fault_start_entries(record: &InjectionRecord) -> Vec<Happening> {
+    let mut entries = vec![Happening::Injected {
+        injection: record.injection,
+        action: record.action.to_string(),
+    }];
     match &record.action {
         Action::Pause { nodes } => {
-            for name in nodes {
-                let node = name.to_string();
-                begins.push(Happening::Paused { node: node.clone() });
-                ends.push(Happening::Resumed { node });
-            }
+            let names = nodes.iter().map(ToString::to_string);
+            entries.extend(names.map(|node| Happening::Paused { node }));
         }
         Action::Kill { nodes } | Action::Upgrade { nodes } => {
-            for name in nodes {
-                let node = name.to_string();
-                begins.push(Happening::Crashed {
-                    node: node.clone(),
-                    lost: 0,
-                });
-                ends.push(Happening::Started { node });
-            }
+            let names = nodes.iter().map(ToString::to_string);
+            entries.extend(names.map(|node| Happening::Crashed { node, lost: 0 }));
         }
         _ => {}
     }
+    entries
+}
 
-    // A fault may never have begun, or never have ended.
-    let mut moments = Vec::new();
-    if let Some(time) = record.started_at {
-        moments.extend(begins.into_iter().map(|what| Moment { time, what }));
+/// Lists what happens when a fault ends: it is healed, and its nodes may resume or restart.
+fn fault_end_entries(record: &InjectionRecord) -> Vec<Happening> {
+    let mut entries = Vec::new();
+    if !record.action.is_instant() {
+        entries.push(Happening::Healed {
+            injection: record.injection,
+            action: record.action.to_string(),
+        });
     }
-    if let Some(time) = record.ended_at {
-        moments.extend(ends.into_iter().map(|what| Moment { time, what }));
+    match &record.action {
+        Action::Pause { nodes } => {
+            let names = nodes.iter().map(ToString::to_string);
+            entries.extend(names.map(|node| Happening::Resumed { node }));
+        }
+        Action::Kill { nodes } | Action::Upgrade { nodes } => {
+            let names = nodes.iter().map(ToString::to_string);
+            entries.extend(names.map(|node| Happening::Started { node }));
+        }
+        _ => {}
     }
-    moments
+    entries
 }
 
 fn roles(samples: &[StatusSample]) -> Vec<Moment> {

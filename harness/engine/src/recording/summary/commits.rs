@@ -32,8 +32,8 @@ pub(super) fn row<'a>(f: &'a Function, value: Option<&Value>) -> &'a str {
     }
 }
 
-/// Checks that enough transactions committed for the run to mean anything: of each shape, such as
-/// read-only or single update, and of all updating shapes together. Returns the first shortfall.
+/// Checks that enough transactions committed for the run to mean anything, and returns the first
+/// shortfall. Transactions are counted by shape, such as read-only or single update.
 pub(super) fn too_few(summary: &RunSummary) -> Option<Shortcoming> {
     let updating_shapes = [
         Function::Txn.name(),
@@ -50,13 +50,14 @@ pub(super) fn too_few(summary: &RunSummary) -> Option<Shortcoming> {
         return None;
     }
 
-    // Each shape has to commit a share of its calls. A steady rate also suffices, since calls fail
-    // fast and often while a node is down.
-    let needed_by_rate = summary
-        .worked
-        .as_secs()
-        .saturating_mul(ENOUGH_PER_SECOND)
-        .max(UPDATES_MIN);
+    check_commits_per_shape(summary).or_else(|| check_total_updates(summary, &updating_shapes))
+}
+
+/// Checks that each shape of transaction committed a minimum share of its calls. A steady rate
+/// also suffices, since calls fail fast and often while a node is down.
+fn check_commits_per_shape(summary: &RunSummary) -> Option<Shortcoming> {
+    let seconds = summary.worked.as_secs();
+    let needed_by_rate = seconds.saturating_mul(ENOUGH_PER_SECOND).max(UPDATES_MIN);
     for (shape, counts) in &summary.operations {
         let needed_by_share = counts.invoked / CALLS_PER_COMMIT_MAX;
         let needed = needed_by_share.min(needed_by_rate);
@@ -68,7 +69,11 @@ pub(super) fn too_few(summary: &RunSummary) -> Option<Shortcoming> {
             });
         }
     }
+    None
+}
 
+/// Checks that at least [`UPDATES_MIN`] updating transactions committed in all.
+fn check_total_updates(summary: &RunSummary, updating_shapes: &[&str]) -> Option<Shortcoming> {
     let committed: u64 = updating_shapes
         .iter()
         .filter_map(|shape| summary.operations.get(*shape))

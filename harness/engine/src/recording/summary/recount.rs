@@ -24,37 +24,50 @@ impl RunSummary {
             summary.injections.entry(planned.kind).or_default().planned += 1;
         }
         for record in injections {
-            let counts = summary.injections.entry(record.kind).or_default();
-            // A triggered fault is not in the plan, and counts as planned once its trigger has
-            // fired.
-            let is_triggered = plan
-                .injections
-                .iter()
-                .all(|planned| planned.id != record.injection);
-            if is_triggered {
-                counts.planned += 1;
-            }
-            if record.verified {
-                counts.verified += 1;
-            }
-            if record.healed {
-                counts.healed += 1;
-            }
+            summary.count_finished_fault(plan, record);
         }
+        summary.count_unfinished_faults(plan, events, injections);
+        summary
+    }
 
-        // A fault that was in effect when the run died has no record, only a start in the history.
+    /// Adds the outcome of a fault to the counts of its kind.
+    fn count_finished_fault(&mut self, plan: &Plan, record: &InjectionRecord) {
+        let counts = self.injections.entry(record.kind).or_default();
+        // A triggered fault is not in the plan, and counts as planned once its trigger has fired.
+        let is_triggered = plan
+            .injections
+            .iter()
+            .all(|planned| planned.id != record.injection);
+        if is_triggered {
+            counts.planned += 1;
+        }
+        if record.verified {
+            counts.verified += 1;
+        }
+        if record.healed {
+            counts.healed += 1;
+        }
+    }
+
+    /// Counts the planned faults that were still in effect when the run died, or had not started.
+    fn count_unfinished_faults(
+        &mut self,
+        plan: &Plan,
+        events: &[Event],
+        finished: &[InjectionRecord],
+    ) {
+        // A fault that was still in effect has no record, so look for its start in the history.
         let started_ids: BTreeSet<u64> = events.iter().filter_map(started_injection).collect();
         let mut counted_ids: BTreeSet<u64> =
-            injections.iter().map(|record| record.injection).collect();
+            finished.iter().map(|record| record.injection).collect();
         for planned in &plan.injections {
             if started_ids.contains(&planned.id) && !counted_ids.contains(&planned.id) {
                 counted_ids.insert(planned.id);
-                summary.injections.entry(planned.kind).or_default().verified += 1;
+                self.injections.entry(planned.kind).or_default().verified += 1;
             }
         }
 
-        summary.injections_cut_off = plan.injections.len().saturating_sub(counted_ids.len()) as u64;
-        summary
+        self.injections_cut_off = plan.injections.len().saturating_sub(counted_ids.len()) as u64;
     }
 
     /// Counts the operations that a workload program has recorded, on the clock of the run.

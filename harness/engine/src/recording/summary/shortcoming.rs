@@ -128,10 +128,10 @@ pub enum Shortcoming {
 /// Lists the reasons why a run tested too little to count as a pass. `plan` matters only if it
 /// lists its calls, or has a workload of the user's own.
 pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
+    // If no operation ever completed, skip most checks. They would fail as a consequence, and
+    // their advice would mislead.
     let ended_in_warm_up = summary.finished && !summary.interrupted && !summary.reached_faults;
     if ended_in_warm_up && summary.completed() == 0 {
-        // No operation completed. The other shortcomings follow from that, and advice about them
-        // would mislead.
         let mut found = vec![Shortcoming::NothingCompleted {
             invoked: summary.invoked(),
             worked: summary.worked,
@@ -140,6 +140,16 @@ pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortco
         return found;
     }
 
+    let mut found = check_ran_to_end(summary);
+    found.extend(check_misread_answers(summary));
+    found.extend(check_workload(summary, plan));
+    found.extend(check_faults(summary));
+    found.extend(check_recovery_and_final_reads(summary));
+    found
+}
+
+/// Checks that the run finished, and that the user did not cut it short.
+fn check_ran_to_end(summary: &RunSummary) -> Vec<Shortcoming> {
     let mut found = Vec::new();
     if !summary.finished {
         found.push(Shortcoming::Unfinished);
@@ -151,26 +161,24 @@ pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortco
             faults: summary.injections_cut_off,
         });
     }
-    found.extend(check_misread_answers(summary));
+    found
+}
 
-    if let Some(plan) = plan
-        && let Some(script) = &plan.script
-    {
-        found.extend(check_listed_operations(summary, plan, script));
-    } else {
+/// Checks that enough operations completed, by the rules for the plan's kind of workload.
+fn check_workload(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
+    if let Some(plan) = plan {
+        if let Some(script) = &plan.script {
+            return check_listed_operations(summary, plan, script);
+        }
         // A run without a history may have only assertions, so the lab judges whether it has tested
         // enough.
-        let lacks_history =
-            summary.mix.is_empty() && plan.is_some_and(|plan| !RunSpec::of(plan).has_history());
-        if !lacks_history {
-            let has_own_model = plan.is_some_and(|plan| plan.model() == Model::Own);
-            found.extend(check_operations(summary, has_own_model));
+        if summary.mix.is_empty() && !RunSpec::of(plan).has_history() {
+            return Vec::new();
         }
     }
 
-    found.extend(check_faults(summary));
-    found.extend(check_recovery_and_final_reads(summary));
-    found
+    let has_own_model = plan.is_some_and(|plan| plan.model() == Model::Own);
+    check_operations(summary, has_own_model)
 }
 
 fn check_misread_answers(summary: &RunSummary) -> impl Iterator<Item = Shortcoming> {
@@ -275,51 +283,54 @@ fn missing_functions(summary: &RunSummary, completed: u64) -> Vec<Shortcoming> {
         .collect()
 }
 
-/// The reasons why a run's faults tested too little: they ran out of time, too few took effect, or
-/// a heal failed.
+/// Checks that fault injection worked: there was time for every fault, at least half of the
+/// attempts took effect, and no heal failed. Returns what went wrong.
 fn check_faults(summary: &RunSummary) -> Vec<Shortcoming> {
-    let all = summary.all_injections();
+    let totals = summary.all_injections();
     let mut found = Vec::new();
+    found.extend(check_time_for_faults(summary));
 
-    let late: Vec<_> = summary
-        .troubles
-        .iter()
-        .filter(|injection| injection.trouble == Trouble::OutOfTime)
-        .collect();
-    let late_count = late.len() as u64;
-    if let Some(first) = late.first() {
-        found.push(Shortcoming::FaultsOutOfTime {
-            count: late_count,
-            reason: first.reason.clone(),
-        });
-    }
-
-    // Half of the faults that were tried have to take effect. One was not tried if the run was
-    // interrupted or out of time, or if its node refused to run.
-    let refused = summary
-        .troubles
-        .iter()
-        .filter(|injection| injection.trouble == Trouble::NodeRefused)
-        .count() as u64;
-    let untried = summary
-        .injections_cut_off
-        .saturating_add(late_count + refused);
-    let tried = all.planned.saturating_sub(untried);
-    if tried > 0 && all.verified == 0 {
-        found.push(Shortcoming::NoFaultTookEffect { planned: tried });
-    } else if all.verified * 2 < tried {
+    let attempted = totals.planned.saturating_sub(count_skipped_faults(summary));
+    if attempted > 0 && totals.verified == 0 {
+        found.push(Shortcoming::NoFaultTookEffect { planned: attempted });
+    } else if totals.verified * 2 < attempted {
         found.push(Shortcoming::FewFaultsTookEffect {
-            planned: tried,
-            verified: all.verified,
+            planned: attempted,
+            verified: totals.verified,
         });
     }
 
-    if all.heal_failed > 0 {
+    if totals.heal_failed > 0 {
         found.push(Shortcoming::HealFailed {
-            count: all.heal_failed,
+            count: totals.heal_failed,
         });
     }
     found
+}
+
+/// Reports the faults for which the run had no time left, if there are any.
+fn check_time_for_faults(summary: &RunSummary) -> Option<Shortcoming> {
+    let late: Vec<_> = summary
+        .troubles
+        .iter()
+        .filter(|fault| fault.trouble == Trouble::OutOfTime)
+        .collect();
+    let first = late.first()?;
+    Some(Shortcoming::FaultsOutOfTime {
+        count: late.len() as u64,
+        reason: first.reason.clone(),
+    })
+}
+
+/// Counts the faults that were never attempted, because the run was interrupted or out of time, or
+/// because their node refused to run.
+fn count_skipped_faults(summary: &RunSummary) -> u64 {
+    let late_or_refused = summary
+        .troubles
+        .iter()
+        .filter(|fault| matches!(fault.trouble, Trouble::OutOfTime | Trouble::NodeRefused))
+        .count() as u64;
+    summary.injections_cut_off.saturating_add(late_or_refused)
 }
 
 fn check_recovery_and_final_reads(summary: &RunSummary) -> Vec<Shortcoming> {

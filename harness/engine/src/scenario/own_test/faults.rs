@@ -127,19 +127,10 @@ impl DeclaredFault {
         })
     }
 
-    /// The first of its keys that contradicts another.
+    /// Validates a `[system.faults.NAME]` table, and returns the message for its first mistake.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         let injects_at_leader =
             matches!(&self.inject, FaultStep::Request(request) if request.to_leader);
-        let has_bad_path = self
-            .requests()
-            .any(|request| !request.path.source().starts_with('/'));
-        let has_bad_method = self
-            .requests()
-            .filter_map(|request| request.method.as_ref())
-            .any(|method| {
-                method.is_empty() || !method.bytes().all(|byte| byte.is_ascii_uppercase())
-            });
 
         let problem = if self.built_in.is_some() && (self.heal.is_some() || self.node != Aim::Any) {
             "a fault with `as` is over at once, and the nemesis chooses its node: remove `heal` \
@@ -152,14 +143,28 @@ impl DeclaredFault {
             "`exit_log` needs `exits = true`"
         } else if self.exits && injects_at_leader {
             r#"`exits` is about the fault's node: write `node = "leader"` in place of `to_leader`"#
-        } else if has_bad_path {
+        } else if !self.requests().all(FaultRequest::has_absolute_path) {
             "a `path` begins with a slash"
-        } else if has_bad_method {
+        } else if !self.requests().all(FaultRequest::has_valid_method) {
             "a `method` is a word in capitals, such as POST"
         } else {
             return None;
         };
         Some(problem)
+    }
+}
+
+impl FaultRequest {
+    fn has_absolute_path(&self) -> bool {
+        self.path.source().starts_with('/')
+    }
+
+    /// Whether the HTTP method is left out, or is a word in capitals.
+    fn has_valid_method(&self) -> bool {
+        let Some(method) = &self.method else {
+            return true;
+        };
+        !method.is_empty() && method.bytes().all(|byte| byte.is_ascii_uppercase())
     }
 }
 

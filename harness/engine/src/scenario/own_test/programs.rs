@@ -119,38 +119,55 @@ impl OwnWorkload {
     /// message for the first mistake, or `None` if the table is valid.
     pub(crate) fn problem(&self) -> Option<String> {
         let program = self.program();
-        let has_program_keys = self.repeat
-            || self.completed.is_some()
-            || self.timeout.is_some()
-            || self.finding_codes.is_some();
-        let is_bundled = self.kind().is_some_and(|kind| kind != WorkloadKind::Own);
+        let has_bundled_model = self.kind().is_some_and(|kind| kind != WorkloadKind::Own);
 
         let problem = if program.is_some() && !self.operations.is_empty() {
             "give `command` or `operations`, not both"
-        } else if self.model.is_some() && !is_bundled {
+        } else if self.model.is_some() && !has_bundled_model {
             "give either `model`, a bundled model such as kv or set, or `model_program`"
         } else if let Some(program) = program {
-            let records_history = self.kind().is_some();
-            if records_history && (self.repeat || self.completed.is_some()) {
-                "a program that records a history runs once, and its history counts its \
-                 operations: remove `repeat` and `completed`"
-            } else {
-                return program.problem().map(str::to_owned);
-            }
+            self.problem_of_command(&program)?
         } else if self.operations.is_empty() {
             "give a `command`, or `operations`"
-        } else if self.model_program.is_none() {
-            "`operations` need a `model_program`"
-        } else if has_program_keys {
-            "`repeat`, `completed`, `timeout` and `finding_codes` need a `command`"
         } else {
-            for (name, operation) in &self.operations {
-                if let Some(problem) = operation.problem(name) {
-                    return Some(format!("the operation `{name}` {problem}"));
-                }
-            }
-            return None;
+            return self.problem_of_operations();
         };
         Some(problem.to_owned())
+    }
+
+    /// Validates a workload that runs a `command`.
+    fn problem_of_command(&self, program: &TestProgram) -> Option<&'static str> {
+        let records_history = self.kind().is_some();
+        if records_history && (self.repeat || self.completed.is_some()) {
+            return Some(
+                "a program that records a history runs once, and its history counts its \
+                 operations: remove `repeat` and `completed`",
+            );
+        }
+        program.problem()
+    }
+
+    /// Validates a workload that declares `operations`.
+    fn problem_of_operations(&self) -> Option<String> {
+        if self.model_program.is_none() {
+            return Some("`operations` need a `model_program`".to_owned());
+        }
+
+        let has_command_keys = self.repeat
+            || self.completed.is_some()
+            || self.timeout.is_some()
+            || self.finding_codes.is_some();
+        if has_command_keys {
+            return Some(
+                "`repeat`, `completed`, `timeout` and `finding_codes` need a `command`".to_owned(),
+            );
+        }
+
+        for (name, operation) in &self.operations {
+            if let Some(problem) = operation.problem(name) {
+                return Some(format!("the operation `{name}` {problem}"));
+            }
+        }
+        None
     }
 }

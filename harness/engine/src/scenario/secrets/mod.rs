@@ -196,32 +196,37 @@ fn in_base64(value: &str) -> [String; 3] {
     })
 }
 
-/// The character itself, and then its escapes.
+/// Lists the ways in which a character may be written, so that a secret is redacted even where it
+/// has been escaped. For `&`, these include `&` itself, which comes first, `%26` and `&amp;`.
 fn spellings(character: char) -> Vec<String> {
     let plain = character.to_string();
     if character.is_ascii_alphanumeric() {
         return vec![plain];
     }
 
-    let in_url: String = plain.bytes().map(|byte| format!("%{byte:02X}")).collect();
-    let in_json: String = plain
+    let url_escape: String = plain.bytes().map(|byte| format!("%{byte:02X}")).collect();
+    let json_escape: String = plain
         .encode_utf16()
         .map(|unit| format!("\\u{unit:04X}"))
         .collect();
-    let code = u32::from(character);
+    let code_point = u32::from(character);
     let mut all = vec![
         plain,
         format!("\\{character}"),
-        in_url.to_lowercase(),
-        in_url,
-        in_json.to_lowercase(),
-        in_json,
-        format!("&#{code};"),
-        format!("&#x{code:x};"),
+        url_escape.to_lowercase(),
+        url_escape,
+        json_escape.to_lowercase(),
+        json_escape,
+        format!("&#{code_point};"),
+        format!("&#x{code_point:x};"),
     ];
+    all.extend(special_escapes(character).iter().map(ToString::to_string));
+    all
+}
 
-    // Some characters have an escape of their own in JSON, a URL, HTML or a shell.
-    let named: &[&str] = match character {
+/// Returns the escapes that JSON, URLs, HTML or shells have for this character alone.
+fn special_escapes(character: char) -> &'static [&'static str] {
+    match character {
         '\n' => &["\\n"],
         '\r' => &["\\r"],
         '\t' => &["\\t"],
@@ -232,9 +237,7 @@ fn spellings(character: char) -> Vec<String> {
         '"' => &["&quot;"],
         '\'' => &["&apos;", r"'\''"],
         _ => &[],
-    };
-    all.extend(named.iter().map(|escape| (*escape).to_owned()));
-    all
+    }
 }
 
 /// The text as a part of a URL.

@@ -71,57 +71,28 @@ struct HereDocument {
 }
 
 impl Reader<'_> {
-    /// Scans a script's commands to find the context in which it ends, such as within quotes or a
-    /// comment, since `self.value` is inserted there.
+    /// Scans an unfinished shell script to learn how a value must be quoted when appended to it.
     ///
-    /// At the end of the script, this and the nested scanners return `Break` with the value quoted
-    /// for that context. With `in_parentheses`, it returns `Continue` at the closing parenthesis.
+    /// Returns `Break` with the quoted value at the end of the script. With `in_parentheses`, it
+    /// returns `Continue` if the closing parenthesis comes first.
     fn scan_commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
         let mut command = SimpleCommand::default();
         let mut pending_here_documents = Vec::new();
-        // A pattern of `case` ends with a parenthesis that closes nothing.
-        let mut open_cases = 0;
+        // Track `case` statements, because their patterns end with a `)` that closes nothing.
+        let mut case_depth = 0;
 
         while let Some(character) = self.next() {
             if WORD_SEPARATORS.contains(character) {
-                // These two are keywords only as the first word of a command.
-                if command.words.is_empty() {
-                    match command.word.as_str() {
-                        "case" => open_cases += 1,
-                        "esac" => open_cases -= 1,
-                        _ => {}
-                    }
-                }
+                case_depth += case_depth_change(&command);
                 command.end_word();
             }
 
             match character {
-                '\\' => match self.next() {
-                    Some('\n') => {}
-                    Some(escaped) => command.word.push(escaped),
-                    // A trailing backslash would escape the opening quote, so a newline consumes
-                    // it.
-                    None => return Break(format!("\n{}", command.quote(self.value))),
-                },
-                '\'' => {
-                    let (text, is_closed) = self.until("'");
-                    command.word += &text;
-                    if !is_closed {
-                        return Break(format!("'{}'", command.quote(self.value)));
-                    }
-                }
-                '"' => self.scan_double_quotes(&mut command)?,
-                '`' => self.scan_backquotes("\\`$")?,
-                '$' if self.eat("((") => self.scan_arithmetic()?,
                 '(' => self.scan_commands(true)?,
-                ')' if in_parentheses && open_cases <= 0 => return Continue(()),
-                '#' if command.word.is_empty() => match self.rest.find('\n') {
-                    Some(end) => self.rest = &self.rest[end..],
-                    // A newline in the value would end the comment.
-                    None => return Break(self.value.replace('\n', " ")),
-                },
-                // `<<` opens a here-document, whose text begins on the next line. `<<<` does not.
-                '<' if !self.eat("<<") && self.eat("<") => {
+                ')' if in_parentheses && case_depth <= 0 => return Continue(()),
+
+                // The body of a here-document (`<<EOF`) begins on the next line, so scan it there.
+                '<' if self.eat_here_document_operator() => {
                     pending_here_documents.push(self.scan_delimiter(&command));
                 }
                 '\n' => {
@@ -130,14 +101,56 @@ impl Reader<'_> {
                         self.scan_here_document(&document)?;
                     }
                 }
+
                 ';' | '&' | '|' | ')' => command = SimpleCommand::default(),
                 ' ' | '\t' | '<' | '>' => {}
-                _ => command.word.push(character),
+                '#' if command.word.is_empty() => self.scan_comment()?,
+                _ => self.scan_word_part(character, &mut command)?,
             }
         }
 
-        // The script has ended outside all quotes, and the value is inserted there.
+        // The script has ended outside all quotes, so the value needs quotes of its own.
         Break(command.quote(self.value))
+    }
+
+    /// Consumes the rest of `<<` or `<<<` after the first `<`. Returns whether it was `<<`.
+    fn eat_here_document_operator(&mut self) -> bool {
+        let is_here_string = self.eat("<<");
+        !is_here_string && self.eat("<")
+    }
+
+    /// Skips a comment up to the end of its line.
+    fn scan_comment(&mut self) -> ControlFlow<String> {
+        let Some(end) = self.rest.find('\n') else {
+            // A newline in the value would end the comment.
+            return Break(self.value.replace('\n', " "));
+        };
+        self.rest = &self.rest[end..];
+        Continue(())
+    }
+
+    /// Scans the escape, quoted text, expansion or plain character that begins with `first`.
+    fn scan_word_part(&mut self, first: char, command: &mut SimpleCommand) -> ControlFlow<String> {
+        match first {
+            '\\' => match self.next() {
+                Some('\n') => {}
+                Some(escaped) => command.word.push(escaped),
+                // A trailing backslash would escape the opening quote, so a newline consumes it.
+                None => return Break(format!("\n{}", command.quote(self.value))),
+            },
+            '\'' => {
+                let (text, is_closed) = self.until("'");
+                command.word += &text;
+                if !is_closed {
+                    return Break(format!("'{}'", command.quote(self.value)));
+                }
+            }
+            '"' => self.scan_double_quotes(command)?,
+            '`' => self.scan_backquotes("\\`$")?,
+            '$' if self.eat("((") => self.scan_arithmetic()?,
+            _ => command.word.push(first),
+        }
+        Continue(())
     }
 
     fn scan_double_quotes(&mut self, command: &mut SimpleCommand) -> ControlFlow<String> {
@@ -251,6 +264,16 @@ impl Reader<'_> {
         let (text, rest) = parts.unwrap_or((self.rest, ""));
         self.rest = rest;
         (text.to_owned(), parts.is_some())
+    }
+}
+
+/// Returns by how much the command's current word changes the nesting of `case` statements.
+fn case_depth_change(command: &SimpleCommand) -> i32 {
+    // These two are keywords only as the first word of a command.
+    match command.word.as_str() {
+        "case" if command.words.is_empty() => 1,
+        "esac" if command.words.is_empty() => -1,
+        _ => 0,
     }
 }
 

@@ -157,8 +157,7 @@ impl Key {
         }
     }
 
-    /// Updates what is known about this key when a call on it ends: which values it was seen to
-    /// have, and whether it has an update that no read has shown yet.
+    /// Updates what is known about this key when a call on it ends, to guide later calls.
     pub(super) fn note_outcome(&mut self, call: &Call, ending: &Ending, is_full_read: bool) {
         if is_full_read {
             self.pending_reads = self.pending_reads.saturating_sub(1);
@@ -166,35 +165,47 @@ impl Key {
         if is_update(&call.f) {
             self.pending_updates = self.pending_updates.saturating_sub(1);
         }
-
-        // Later calls ask for this element or remove it, however its addition has ended.
-        if let (KeyKind::Set, Function::Add, Some(element)) = (self.kind, &call.f, &call.value) {
-            self.push_recent_value(element.clone(), ELEMENTS_MAX);
-        }
+        self.note_added_element(call);
 
         match ending {
-            Ending::Ok(answer) if call.f == Function::Read => {
-                self.note_log_length(call, answer);
-                self.note_value(answer.value.clone().unwrap_or_default());
-                self.updates_paused_until = Nanos::ZERO;
-            }
+            Ending::Ok(answer) if call.f == Function::Read => self.note_read(call, answer),
+            // A compare-and-swap that did not match may reveal the current value.
             Ending::Ok(answer) if answer.swapped == Some(false) => {
                 if let Some(actual) = &answer.actual {
                     self.note_value(actual.clone());
                 }
             }
             Ending::Ok(answer) if is_update(&call.f) => self.note_completed_update(call, answer),
+            Ending::Info(_) if is_update(&call.f) => self.note_unknown_update(),
             // A full read cleared `has_unread_update` when it was called, but has shown nothing.
-            Ending::Ok(_) | Ending::Fail(_) if is_full_read => self.has_unread_update = true,
-            // An update of unknown outcome may have taken effect.
-            Ending::Info(_) if is_update(&call.f) => {
-                self.unknown_updates = self.unknown_updates.saturating_add(1);
-                self.has_unread_update = true;
-                self.updated = true;
-            }
-            Ending::Info(_) if is_full_read => self.has_unread_update = true,
-            Ending::Ok(_) | Ending::Fail(_) | Ending::Info(_) => {}
+            _ if is_full_read => self.has_unread_update = true,
+            _ => {}
         }
+    }
+
+    /// Remembers the element if the call tried to add one to a set, so that later calls can ask for
+    /// it or remove it, however the addition has ended.
+    fn note_added_element(&mut self, call: &Call) {
+        if matches!(self.kind, KeyKind::Set)
+            && call.f == Function::Add
+            && let Some(element) = &call.value
+        {
+            self.push_recent_value(element.clone(), ELEMENTS_MAX);
+        }
+    }
+
+    /// Records what a read has returned, and lets paused updates resume.
+    fn note_read(&mut self, call: &Call, answer: &Answer) {
+        self.note_log_length(call, answer);
+        self.note_value(answer.value.clone().unwrap_or_default());
+        self.updates_paused_until = Nanos::ZERO;
+    }
+
+    /// Records an update of unknown outcome, which may have taken effect.
+    fn note_unknown_update(&mut self) {
+        self.unknown_updates = self.unknown_updates.saturating_add(1);
+        self.has_unread_update = true;
+        self.updated = true;
     }
 
     /// Schedules `reads` reads before the next update, if the key was updated since the last time.
