@@ -43,20 +43,9 @@ impl Links {
     /// # Errors
     /// If the kernel has no more ports or descriptors.
     pub async fn open(nodes: &BTreeMap<NodeName, SocketAddr>, seed: u64) -> io::Result<Links> {
-        const SEED_SPACING: u64 = 1 << 32;
-
-        let mut directed_links = Vec::new();
-        for from in nodes.keys() {
-            for to in nodes.keys() {
-                if from != to {
-                    directed_links.push(Link::new(from, to));
-                }
-            }
-        }
-
-        // A `Way` holds the faults and counters of one link. All are made first, because the
-        // replies on a connection cross the opposite link.
-        let ways: BTreeMap<Link, Arc<Way>> = directed_links
+        // Create the state of all links first, because replies cross the opposite link.
+        let directed_links = all_directed_links(nodes);
+        let states: BTreeMap<Link, Arc<Way>> = directed_links
             .iter()
             .map(|link| (link.clone(), Way::new()))
             .collect();
@@ -68,14 +57,12 @@ impl Links {
         };
         for (index, link) in directed_links.iter().enumerate() {
             let (listener, address) = proxy::listen().await?;
-            let opposite_way = &ways[&Link::new(&link.to, &link.from)];
-            // The proxies' seeds are far apart, because each proxy seeds its connections with the
-            // numbers that follow its own seed.
-            let seed = seed.wrapping_add(index as u64 * SEED_SPACING);
-            let proxy = Proxy::new(Arc::clone(&ways[link]), Arc::clone(opposite_way), seed);
-            links
-                ._listeners
-                .spawn(Arc::clone(&proxy).serve(listener, nodes[&link.to]));
+            let forward = Arc::clone(&states[link]);
+            let backward = Arc::clone(&states[&Link::new(&link.to, &link.from)]);
+            let proxy = Proxy::new(forward, backward, proxy_seed(seed, index));
+
+            let server = Arc::clone(&proxy).serve(listener, nodes[&link.to]);
+            links._listeners.spawn(server);
             links.addresses.insert(link.clone(), address);
             links.proxies.insert(link.clone(), proxy);
         }
@@ -167,4 +154,24 @@ impl Links {
             .get(link)
             .ok_or_else(|| NoSuchLink(link.clone()))
     }
+}
+
+/// Lists a link from each node to each other node.
+fn all_directed_links(nodes: &BTreeMap<NodeName, SocketAddr>) -> Vec<Link> {
+    let mut links = Vec::new();
+    for from in nodes.keys() {
+        for to in nodes.keys() {
+            if from != to {
+                links.push(Link::new(from, to));
+            }
+        }
+    }
+    links
+}
+
+/// Derives the seed of one proxy. The seeds are far apart, because each proxy seeds its connections
+/// with the numbers that follow its own seed.
+fn proxy_seed(seed: u64, proxy_index: usize) -> u64 {
+    const SEED_SPACING: u64 = 1 << 32;
+    seed.wrapping_add(proxy_index as u64 * SEED_SPACING)
 }

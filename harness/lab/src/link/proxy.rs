@@ -199,23 +199,8 @@ async fn relay(
     mut resets: watch::Receiver<()>,
     rng: ChaCha8Rng,
 ) {
-    let connecting = async {
-        // An attempt during a cut reaches no node. It is reset at the heal, so that its owner tries
-        // again at once.
-        if forward.gate.shape().cut {
-            healed(forward.gate).await;
-            return None;
-        }
-
-        // A refusal travels the opposite way, so a cut there holds it up.
-        let outbound = connect.await;
-        if outbound.is_none() {
-            healed(backward.gate).await;
-        }
-        outbound
-    };
     let outbound = tokio::select! {
-        outbound = connecting => outbound,
+        outbound = connect_unless_cut(connect, forward.gate, backward.gate) => outbound,
         _ = resets.changed() => None,
     };
     let Some(outbound) = outbound else {
@@ -231,6 +216,27 @@ async fn relay(
             abort(&outbound);
         }
     }
+}
+
+/// Makes a connection attempt across a link that may be cut. Returns `None` if it fails.
+async fn connect_unless_cut(
+    connect: impl Future<Output = Option<TcpStream>>,
+    forward: &Gate,
+    backward: &Gate,
+) -> Option<TcpStream> {
+    // An attempt during a cut reaches no node. Fail it at the heal, so that its owner tries again
+    // at once.
+    if forward.shape().cut {
+        healed(forward).await;
+        return None;
+    }
+
+    // A refusal travels the opposite way, so a cut there holds it up.
+    let outbound = connect.await;
+    if outbound.is_none() {
+        healed(backward).await;
+    }
+    outbound
 }
 
 /// Carries bytes in both directions, until the end of one stream has crossed or both are broken.

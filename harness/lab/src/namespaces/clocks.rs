@@ -74,45 +74,52 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
         return Err(impossible(process, "clock faults need x86-64"));
     }
 
-    // The search of memory is slow, so it comes before the processes are stopped.
+    // A skew affects only users of the vDSO. Finding them is slow, so do it while they still run.
     let original_vdso = Vdso::pristine().map_err(error_in(process))?;
-    let vdso_users = match skew {
+    let known_users = match skew {
         Some(_) => vdso_users(process, &original_vdso)
             .await
             .map_err(error_in(process))?,
         None => BTreeSet::new(),
     };
 
-    // No thread may stand in the code that is about to be patched.
+    // Stop the processes, so that no thread executes the code while it is patched.
     let stopped = StoppedProcesses::stop_outside_ranges(process, &original_vdso.patched_ranges())
         .await
         .map_err(error_in(process))?;
     for pid in stopped.members() {
-        let memory = Memory::open(pid).map_err(error_in(pid))?;
-        let vdso = match memory.vdso().map_err(error_in(pid))? {
-            Some(vdso) if vdso.length == original_vdso.length() => vdso,
-            _ => return Err(impossible(pid, "its vDSO differs from Testimony's")),
-        };
-
-        // The earlier search for vDSO use misses a process that has only just started, so search
-        // its memory now.
-        if skew.is_some()
-            && !vdso_users.contains(&pid)
-            && !uses_vdso(&memory, &original_vdso).map_err(error_in(pid))?
-        {
-            return Err(impossible(pid, "it does not ask the vDSO for the time"));
-        }
-
-        let patch_result = match skew {
-            Some(skew) => install_stub(&memory, vdso.start, &original_vdso, skew),
-            None => restore_functions(&memory, vdso.start, &original_vdso),
-        };
-        // The outer error is one of I/O. The inner one says why this process cannot be patched.
-        if let Err(why) = patch_result.map_err(error_in(pid))? {
-            return Err(impossible(pid, why));
-        }
+        patch_process(pid, skew, &original_vdso, &known_users)?;
     }
     Ok(stopped.members().count())
+}
+
+/// Patches the vDSO of one stopped process to apply `skew`, or undoes the patch if that is `None`.
+/// `known_users` are the processes that were already found to use the vDSO.
+fn patch_process(
+    pid: u32,
+    skew: Option<Skew>,
+    original_vdso: &Vdso,
+    known_users: &BTreeSet<u32>,
+) -> Result<(), ClockError> {
+    let memory = Memory::open(pid).map_err(error_in(pid))?;
+    let vdso = match memory.vdso().map_err(error_in(pid))? {
+        Some(vdso) if vdso.length == original_vdso.length() => vdso,
+        _ => return Err(impossible(pid, "its vDSO differs from Testimony's")),
+    };
+
+    let io_result = if let Some(skew) = skew {
+        // A process that has only just started is not known yet, so search its memory now.
+        let is_user = known_users.contains(&pid)
+            || uses_vdso(&memory, original_vdso).map_err(error_in(pid))?;
+        if !is_user {
+            return Err(impossible(pid, "it does not ask the vDSO for the time"));
+        }
+        install_stub(&memory, vdso.start, original_vdso, skew)
+    } else {
+        restore_functions(&memory, vdso.start, original_vdso)
+    };
+    let patch_result = io_result.map_err(error_in(pid))?;
+    patch_result.map_err(|why| impossible(pid, why))
 }
 
 fn error_in(process: u32) -> impl FnOnce(io::Error) -> ClockError {

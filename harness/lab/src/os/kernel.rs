@@ -78,22 +78,7 @@ pub(crate) fn bind_to_interface(
     interface: u32,
     receives: bool,
 ) -> io::Result<()> {
-    let socket = socket.as_fd().as_raw_fd();
-
-    let yes: c_int = 1;
-    // SAFETY: the pointer is to an int, and its size is given.
-    let set = unsafe {
-        let value = (&raw const yes).cast::<c_void>();
-        let size = bytes::<c_int>();
-        libc::setsockopt(
-            socket,
-            libc::SOL_PACKET,
-            PACKET_IGNORE_OUTGOING,
-            value,
-            size,
-        )
-    };
-    check(set)?;
+    ignore_outgoing_frames(socket.as_fd())?;
 
     // A packet socket with the protocol 0 receives no frames.
     let address = libc::sockaddr_ll {
@@ -105,53 +90,68 @@ pub(crate) fn bind_to_interface(
         sll_halen: 0,
         sll_addr: [0; 8],
     };
+    let fd = socket.as_fd().as_raw_fd();
+    let size = bytes::<libc::sockaddr_ll>();
     // SAFETY: the pointer is to an address of this family, and its size is given.
-    let bound = unsafe {
-        let size = bytes::<libc::sockaddr_ll>();
-        libc::bind(socket, (&raw const address).cast(), size)
-    };
-    check(bound)
+    check(unsafe { libc::bind(fd, (&raw const address).cast(), size) })
 }
 
-/// Switches off an offload of a network interface. `socket` is any socket in the interface's
-/// network namespace.
-pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -> io::Result<()> {
-    // These are the kernel's `struct ethtool_value` and `struct ifreq`.
-    #[repr(C)]
-    struct Value {
-        command: u32,
-        data: u32,
-    }
-    #[repr(C)]
-    struct Request {
-        interface: [u8; libc::IFNAMSIZ],
-        value: *mut Value,
-        rest: [u8; 16],
-    }
-    const { assert!(size_of::<Request>() == size_of::<libc::ifreq>()) };
+/// Hides the frames that leave an interface from a packet socket.
+fn ignore_outgoing_frames(socket: impl AsFd) -> io::Result<()> {
+    let fd = socket.as_fd().as_raw_fd();
+    let enabled: c_int = 1;
+    let value = (&raw const enabled).cast::<c_void>();
+    let size = bytes::<c_int>();
+    // SAFETY: the pointer is to an int, and its size is given.
+    check(unsafe { libc::setsockopt(fd, libc::SOL_PACKET, PACKET_IGNORE_OUTGOING, value, size) })
+}
 
+/// The kernel's `struct ethtool_value`.
+#[repr(C)]
+struct EthtoolValue {
+    command: u32,
+    data: u32,
+}
+
+/// The kernel's `struct ifreq`, as ethtool uses it.
+#[repr(C)]
+struct EthtoolRequest {
+    interface: [u8; libc::IFNAMSIZ],
+    value: *mut EthtoolValue,
+    padding: [u8; 16],
+}
+
+/// Switches off an offload of a network interface, like `ethtool -K eth0 tso off`. `socket` is any
+/// socket in the interface's network namespace.
+pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -> io::Result<()> {
+    const OFF: u32 = 0;
+    const { assert!(size_of::<EthtoolRequest>() == size_of::<libc::ifreq>()) };
+
+    let mut value = EthtoolValue {
+        command: offload as u32,
+        data: OFF,
+    };
+    let mut request = EthtoolRequest {
+        interface: c_interface_name(interface)?,
+        value: &raw mut value,
+        padding: [0; 16],
+    };
+    let fd = socket.as_fd().as_raw_fd();
+    // SAFETY: the request has the kernel's layout, its name ends with a zero, and the value that
+    // it points to lives as long as the call.
+    check(unsafe { libc::ioctl(fd, SIOCETHTOOL, &raw mut request) })
+}
+
+/// Converts an interface's name to the zero-terminated array that the kernel expects.
+fn c_interface_name(interface: &str) -> io::Result<[u8; libc::IFNAMSIZ]> {
     let mut name = [0; libc::IFNAMSIZ];
-    let letters = interface.as_bytes();
-    if letters.len() >= name.len() {
+    if interface.len() >= name.len() {
         return Err(io::Error::other(format!(
             "{interface} is too long a name for an interface"
         )));
     }
-    name[..letters.len()].copy_from_slice(letters);
-
-    let mut value = Value {
-        command: offload as u32,
-        data: 0,
-    };
-    let mut request = Request {
-        interface: name,
-        value: &raw mut value,
-        rest: [0; 16],
-    };
-    let socket = socket.as_fd().as_raw_fd();
-    // SAFETY: the request has the kernel's layout, its name ends with a zero, and the value that
-    // it points to lives as long as the call.
-    check(unsafe { libc::ioctl(socket, SIOCETHTOOL, &raw mut request) })
+    name[..interface.len()].copy_from_slice(interface.as_bytes());
+    Ok(name)
 }
 
 /// Installs a seccomp filter for this thread and all its future programs and children. Returns the

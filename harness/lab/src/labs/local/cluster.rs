@@ -59,8 +59,8 @@ pub(crate) struct LocalCluster {
 }
 
 impl LocalCluster {
-    /// Sets up the network, the disks and the command of each node of a local cluster. No node runs
-    /// yet.
+    /// Prepares a test cluster on this machine, without starting any node. Nodes that later exit
+    /// unexpectedly are reported on `deaths`.
     pub(crate) async fn build(
         plan: &RunSpec,
         target: Arc<dyn Target>,
@@ -69,56 +69,45 @@ impl LocalCluster {
         deaths: mpsc::UnboundedSender<Death>,
         clock: Clock,
     ) -> Result<LocalCluster, LabError> {
+        // Build the network first, because all command lines depend on its addresses.
         let names = plan.node_names();
         let Wiring {
-            mut nodes,
+            nodes: mut endpoints,
             network,
             mut ports,
         } = build_network(plan, folder, clock)
             .await
             .map_err(LabError::Network)?;
 
-        // The services are listed after the nodes.
-        let service_endpoints = nodes.split_off(names.len());
+        // The last endpoints are for services that the nodes depend on, such as a database.
+        let service_endpoints = endpoints.split_off(names.len());
         let services = LocalServices::new(plan, &service_endpoints, &*network, &launcher)
             .map_err(LabError::Network)?;
-        let cluster = Cluster { nodes };
+        let cluster = Cluster { nodes: endpoints };
+
+        // Set up what disk faults need now, because it cannot be added to a running node.
         let equipment = Equipment::set_up(plan, folder).map_err(LabError::Equipment)?;
 
-        let mut specs = BTreeMap::new();
+        // Ask the system under test how to launch each node.
+        let mut launch_specs = BTreeMap::new();
         for name in &names {
-            let environment = NodeEnvironment {
-                folder: folder.node(name),
-                data: folder.data(name),
-                net: network.space(name),
-                supervisor: equipment.supervisor(name),
-            };
-            // Nodes that share one address cannot share a port.
-            let extra_port = if plan.has_addresses() {
-                EXTRA_PORT
-            } else {
-                let reserved = ReservedPort::new().map_err(LabError::Network)?;
-                ports.push_mut(reserved).address().port()
-            };
-            let spec = target.node_with_extra_port(&cluster, name, extra_port);
-            specs.insert(name.clone(), (spec, environment));
+            let environment = node_environment(name, folder, &*network, &equipment);
+            let extra_port = choose_extra_port(plan, &mut ports).map_err(LabError::Network)?;
+            let command = target.node_with_extra_port(&cluster, name, extra_port);
+            launch_specs.insert(name.clone(), (command, environment));
         }
 
         let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
-        let nodes = Nodes::new(spawner, specs, deaths);
         Ok(LocalCluster {
             cluster,
-            nodes,
+            nodes: Nodes::new(spawner, launch_specs, deaths),
             services,
             network,
             seed: plan.seed,
             kills_children: plan.keys().kill_children.unwrap_or(true),
-            restarts_silent_nodes: plan.system.is_none() || !plan.behaviours().examines_stalls,
+            restarts_silent_nodes: should_restart_silent_nodes(plan),
             skews: Mutex::default(),
-            node_locks: names
-                .into_iter()
-                .map(|name| (name, Arc::default()))
-                .collect(),
+            node_locks: one_lock_per_node(names),
             target,
             equipment,
             _ports: ports,
@@ -176,6 +165,44 @@ impl LocalCluster {
     }
 }
 
+/// The folders, the network and the disk supervisor that a node's process runs with.
+fn node_environment(
+    name: &NodeName,
+    folder: &Folder,
+    network: &dyn Network,
+    equipment: &Equipment,
+) -> NodeEnvironment {
+    NodeEnvironment {
+        folder: folder.node(name),
+        data: folder.data(name),
+        net: network.space(name),
+        supervisor: equipment.supervisor(name),
+    }
+}
+
+/// Chooses a spare port for a node, besides those for its peers and its clients.
+fn choose_extra_port(plan: &RunSpec, reserved_ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
+    if plan.has_addresses() {
+        return Ok(EXTRA_PORT);
+    }
+    // Nodes that share one address cannot share a port, so reserve a free one.
+    let reserved = ReservedPort::new()?;
+    Ok(reserved_ports.push_mut(reserved).address().port())
+}
+
+/// Whether to restart a node that hangs after a disk fault. A scenario that looks for stalls needs
+/// it left alone.
+fn should_restart_silent_nodes(plan: &RunSpec) -> bool {
+    plan.system.is_none() || !plan.behaviours().examines_stalls
+}
+
+fn one_lock_per_node(names: Vec<NodeName>) -> BTreeMap<NodeName, Arc<AsyncMutex<()>>> {
+    names
+        .into_iter()
+        .map(|name| (name, Arc::default()))
+        .collect()
+}
+
 /// A network, the nodes' addresses in it, and the ports that are reserved for them.
 struct Wiring {
     nodes: Vec<ClusterNode>,
@@ -191,46 +218,74 @@ struct ListenAddresses {
 
 /// Builds the network of the plan's lab, and assigns addresses to the nodes and then the services.
 async fn build_network(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wiring> {
-    let services = plan.service_names();
-    let names = [plan.node_names(), services.clone()].concat();
+    let names = [plan.node_names(), plan.service_names()].concat();
     let lab_traits = plan.lab_kind().row();
-
-    let mut reserved_ports = Vec::new();
-    let (nodes, network): (_, Arc<dyn Network>) = if lab_traits.has_addresses {
-        // The netns lab joins the nodes by a bridge.
-        let network = netns::BridgeNetwork::build(&names, equipment::switch_seed(plan)).await?;
-        let addresses = listen_addresses(plan, &names, &mut reserved_ports, |name| {
-            network.address(name)
-        })?;
-        let nodes = describe_nodes(&names, &addresses, folder);
-        (nodes, Arc::new(Bridge::new(network, services)))
+    if lab_traits.has_addresses {
+        build_bridge_network(plan, &names, folder).await
     } else if lab_traits.has_interleavings {
-        // In the virtual lab, the supervisor of the box carries the bytes.
-        let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
-        let network = Supervised::open(&names, services, messages)?;
-        let addresses = listen_addresses(plan, &names, &mut reserved_ports, |name| {
-            Some(network.host(name)?.address().into())
-        })?;
-        let nodes = describe_nodes(&names, &addresses, folder);
-        (nodes, Arc::new(network))
+        build_virtual_network(plan, &names, folder, clock)
     } else {
-        // In the process lab, a node reaches each peer through a proxy.
-        let addresses = listen_addresses(plan, &names, &mut reserved_ports, |_| None)?;
-        let mut nodes = describe_nodes(&names, &addresses, folder);
-        let peers = nodes
-            .iter()
-            .map(|node| (node.name.clone(), node.peer_listen));
-        let links = Links::open(&peers.collect(), plan.seed).await?;
-        for node in &mut nodes {
-            node.routes = links.routes(&node.name);
-        }
-        (nodes, Arc::new(Proxies::new(links, services)))
-    };
+        build_proxy_network(plan, &names, folder).await
+    }
+}
 
+/// Builds the network of the netns lab, which joins the nodes by a Linux bridge.
+async fn build_bridge_network(
+    plan: &RunSpec,
+    names: &[NodeName],
+    folder: &Folder,
+) -> io::Result<Wiring> {
+    let mut ports = Vec::new();
+    let network = netns::BridgeNetwork::build(names, equipment::switch_seed(plan)).await?;
+    let addresses = listen_addresses(plan, names, &mut ports, |name| network.address(name))?;
+    Ok(Wiring {
+        nodes: describe_nodes(names, &addresses, folder),
+        network: Arc::new(Bridge::new(network, plan.service_names())),
+        ports,
+    })
+}
+
+/// Builds the network of the virtual lab, where the sandbox's supervisor carries the bytes.
+fn build_virtual_network(
+    plan: &RunSpec,
+    names: &[NodeName],
+    folder: &Folder,
+    clock: Clock,
+) -> io::Result<Wiring> {
+    let mut ports = Vec::new();
+    let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
+    let network = Supervised::open(names, plan.service_names(), messages)?;
+    let addresses = listen_addresses(plan, names, &mut ports, |name| {
+        Some(network.host(name)?.address().into())
+    })?;
+    Ok(Wiring {
+        nodes: describe_nodes(names, &addresses, folder),
+        network: Arc::new(network),
+        ports,
+    })
+}
+
+/// Builds the network of the process lab, where a node reaches each peer through a TCP proxy.
+async fn build_proxy_network(
+    plan: &RunSpec,
+    names: &[NodeName],
+    folder: &Folder,
+) -> io::Result<Wiring> {
+    let mut ports = Vec::new();
+    let addresses = listen_addresses(plan, names, &mut ports, |_| None)?;
+    let mut nodes = describe_nodes(names, &addresses, folder);
+
+    let peers = nodes
+        .iter()
+        .map(|node| (node.name.clone(), node.peer_listen));
+    let links = Links::open(&peers.collect(), plan.seed).await?;
+    for node in &mut nodes {
+        node.routes = links.routes(&node.name);
+    }
     Ok(Wiring {
         nodes,
-        network,
-        ports: reserved_ports,
+        network: Arc::new(Proxies::new(links, plan.service_names())),
+        ports,
     })
 }
 

@@ -64,60 +64,39 @@ impl Equipment {
             return Ok(equipment);
         }
 
-        let needs_own_disks = has_fault(plan, |kind| {
-            matches!(kind, FaultKind::FullDisk | FaultKind::ReadOnlyDisk)
-        });
-        if needs_own_disks {
+        if needs_private_disks(plan) {
             for node in plan.node_names() {
                 let disk = SmallDisk::mount(&folder.data(&node), DISK_BYTES)?;
                 equipment.disks.insert(node, disk);
             }
         }
 
-        let rules = &plan.keys().disk;
-        if !rules.is_empty() {
+        let disk_rules = &plan.keys().disk;
+        if !disk_rules.is_empty() {
             equipment.effects_file = Some(folder.file(RuleEffect::FILE));
         }
-        let triggers = &plan.keys().triggers;
-        for trigger in triggers {
-            if let EventPattern::Before(pattern) = &trigger.on {
-                equipment.awaited_calls.push(pattern.clone());
-            }
-        }
 
-        equipment.start_supervisors(plan, folder)?;
+        equipment.awaited_calls = calls_awaited_by_triggers(plan);
+        if needs_sync_interception(plan) || !equipment.awaited_calls.is_empty() {
+            equipment.start_supervisors(plan, folder)?;
+        }
         Ok(equipment)
     }
 
-    /// Starts a supervisor for each node, which intercepts its syncs, if a fault or a trigger of
-    /// the plan needs that.
+    /// Starts a supervisor for each node, which intercepts system calls such as `fsync`.
     fn start_supervisors(&mut self, plan: &RunSpec, folder: &Folder) -> io::Result<()> {
-        let rules = &plan.keys().disk;
-        let triggers = &plan.keys().triggers;
-
-        // A fault that loses unsynced data also needs a model of what is durable.
-        let drops_pages = rules.has(DiskRule::FailedSyncs)
-            && has_fault(plan, |kind| kind == FaultKind::DiskFailure);
-        let loses_unsynced_data = has_fault(plan, FaultKind::is_of_power) || drops_pages;
-        let delays_or_fails_syncs = has_fault(plan, |kind| {
-            matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure)
-        });
-        let awaits_syncs = triggers
-            .iter()
-            .any(|trigger| trigger.on == EventPattern::Sync);
-        let holds_calls = !self.awaited_calls.is_empty();
-        if !(loses_unsynced_data || delays_or_fails_syncs || awaits_syncs || holds_calls) {
-            return Ok(());
-        }
+        let disk_rules = &plan.keys().disk;
+        // To discard unsynced data, the supervisor has to track what is durable.
+        let tracks_durability = loses_unsynced_data(plan);
 
         for node in plan.node_names() {
             let data = folder.data(&node);
-            let supervisor = if loses_unsynced_data {
-                Supervisor::of_disk(VolatileDisk::with_rules(&data, rules.clone())?)?
+            let supervisor = if tracks_durability {
+                Supervisor::of_disk(VolatileDisk::with_rules(&data, disk_rules.clone())?)?
             } else {
                 Supervisor::start()?
             };
-            if holds_calls {
+            if !self.awaited_calls.is_empty() {
                 supervisor.intercept_renames();
             }
             self.supervisors.insert(node, Arc::new(supervisor));
@@ -210,4 +189,41 @@ impl Equipment {
     pub(crate) fn disk(&self, node: &NodeName) -> Option<&SmallDisk> {
         self.disks.get(node)
     }
+}
+
+/// Whether the plan has a fault of a whole file system, which must spare the machine's own.
+fn needs_private_disks(plan: &RunSpec) -> bool {
+    has_fault(plan, |kind| {
+        matches!(kind, FaultKind::FullDisk | FaultKind::ReadOnlyDisk)
+    })
+}
+
+/// The system calls that the plan's `before` triggers wait for.
+fn calls_awaited_by_triggers(plan: &RunSpec) -> Vec<CallPattern> {
+    let mut calls = Vec::new();
+    for trigger in &plan.keys().triggers {
+        if let EventPattern::Before(pattern) = &trigger.on {
+            calls.push(pattern.clone());
+        }
+    }
+    calls
+}
+
+/// Whether a fault or a trigger of the plan has to see the nodes' calls of `fsync`.
+fn needs_sync_interception(plan: &RunSpec) -> bool {
+    let delays_or_fails_syncs = has_fault(plan, |kind| {
+        matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure)
+    });
+    let triggers = &plan.keys().triggers;
+    let awaits_syncs = triggers
+        .iter()
+        .any(|trigger| trigger.on == EventPattern::Sync);
+    loses_unsynced_data(plan) || delays_or_fails_syncs || awaits_syncs
+}
+
+/// Whether the plan has a fault that discards data which a node has written but not synced.
+fn loses_unsynced_data(plan: &RunSpec) -> bool {
+    let failed_syncs_drop_pages = plan.keys().disk.has(DiskRule::FailedSyncs)
+        && has_fault(plan, |kind| kind == FaultKind::DiskFailure);
+    has_fault(plan, FaultKind::is_of_power) || failed_syncs_drop_pages
 }

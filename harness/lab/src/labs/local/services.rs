@@ -38,53 +38,45 @@ struct Readiness {
 }
 
 impl LocalServices {
-    /// Prepares the command and the readiness check of each service that the nodes depend on, at
-    /// its address in `endpoints`. Returns `None` if the plan has no services.
+    /// Prepares the services that the nodes depend on, such as a database, without starting them.
+    /// `endpoints` has their addresses, in order. Returns `None` if the plan has no services.
     pub(super) fn new(
         plan: &RunSpec,
         endpoints: &[ClusterNode],
         network: &dyn Network,
         launcher: &Launcher,
     ) -> io::Result<Option<Self>> {
-        let Some(system) = plan.description() else {
-            return Ok(None);
+        let system = match plan.description() {
+            Some(system) if !system.services.is_empty() => system,
+            _ => return Ok(None),
         };
-        if system.services.is_empty() {
-            return Ok(None);
-        }
 
+        // Work out how to launch each service, and how to tell that it is ready.
         let variables = plan.variables_with(&secrets_of(plan)?);
-        let mut specs = BTreeMap::new();
-        let mut readiness = BTreeMap::new();
+        let mut launch_specs = BTreeMap::new();
+        let mut readiness_checks = BTreeMap::new();
         for (service, endpoint) in system.services.values().zip(endpoints) {
-            let environment = NodeEnvironment {
-                folder: endpoint.folder().to_owned(),
-                data: endpoint.data.clone(),
-                net: network.space(&endpoint.name),
-                supervisor: None,
-            };
-            specs.insert(
-                endpoint.name.clone(),
-                (service.spec(endpoint, &variables), environment),
-            );
+            let environment = service_environment(endpoint, network);
+            let command = service.spec(endpoint, &variables);
+            launch_specs.insert(endpoint.name.clone(), (command, environment));
 
-            let ready = Readiness {
+            let check = Readiness {
                 address: endpoint.peer_listen,
                 command: service.ready_command(endpoint, &variables),
             };
-            readiness.insert(endpoint.name.clone(), ready);
+            readiness_checks.insert(endpoint.name.clone(), check);
         }
+        let setup = system.setup.as_ref();
+        let startup_timeout = setup.map_or(Setup::USUAL_LIMIT, Setup::limit);
 
-        let (sender, deaths) = mpsc::unbounded_channel();
+        // Report crashes on a separate channel, so that they are not blamed on the nodes.
+        let (death_sender, death_receiver) = mpsc::unbounded_channel();
         let spawner = Spawner::for_plan(launcher.clone(), plan)?;
         Ok(Some(LocalServices {
-            processes: Nodes::new(spawner, specs, sender),
-            readiness,
-            limit: system
-                .setup
-                .as_ref()
-                .map_or(Setup::USUAL_LIMIT, Setup::limit),
-            deaths: Mutex::new(Some(deaths)),
+            processes: Nodes::new(spawner, launch_specs, death_sender),
+            readiness: readiness_checks,
+            limit: startup_timeout,
+            deaths: Mutex::new(Some(death_receiver)),
         }))
     }
 
@@ -109,41 +101,61 @@ impl LocalServices {
         shell: &Shell,
         fatal_errors: mpsc::UnboundedSender<LabError>,
     ) -> Result<(), LabError> {
-        // Only the first start finds the receiver.
-        let deaths = self
-            .deaths
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
-        let Some(mut deaths) = deaths else {
+        let Some(mut deaths) = self.take_death_receiver() else {
+            // An earlier call has started the services.
             return Ok(());
         };
 
         for (name, readiness) in &self.readiness {
-            self.processes
-                .start(name)
-                .await
-                .map_err(|source| LabError::start(name.clone(), source))?;
+            let started = self.processes.start(name).await;
+            started.map_err(|source| LabError::start(name.clone(), source))?;
             tokio::select! {
                 biased;
                 Some(death) = deaths.recv() => return Err(ended(&death)),
-                ready = readiness.wait(shell, self.limit) => ready.map_err(|why| {
-                    LabError::Service(format!(
-                        "the service {name} was not ready within {}: {why}. If it only needs \
-                         longer, increase `[system.setup] timeout`",
-                        span::format(self.limit)
-                    ))
-                })?,
+                ready = readiness.wait(shell, self.limit) => {
+                    ready.map_err(|why| not_ready_error(name, self.limit, &why))?;
+                }
             }
         }
 
-        tokio::spawn(async move {
-            if let Some(death) = deaths.recv().await {
-                // The send fails only if the run loop has ended, and then the run is over.
-                let _ = fatal_errors.send(ended(&death));
-            }
-        });
+        tokio::spawn(report_first_death(deaths, fatal_errors));
         Ok(())
+    }
+
+    /// Takes the channel that reports the exits of services. Only the first call gets it.
+    fn take_death_receiver(&self) -> Option<mpsc::UnboundedReceiver<Death>> {
+        let mut deaths = self.deaths.lock().unwrap_or_else(PoisonError::into_inner);
+        deaths.take()
+    }
+}
+
+/// The folders and the network that a service's process runs with.
+fn service_environment(endpoint: &ClusterNode, network: &dyn Network) -> NodeEnvironment {
+    NodeEnvironment {
+        folder: endpoint.folder().to_owned(),
+        data: endpoint.data.clone(),
+        net: network.space(&endpoint.name),
+        supervisor: None,
+    }
+}
+
+/// The error for a service that did not become ready in time.
+fn not_ready_error(name: &NodeName, limit: Duration, why: &str) -> LabError {
+    LabError::Service(format!(
+        "the service {name} was not ready within {}: {why}. If it only needs longer, increase \
+         `[system.setup] timeout`",
+        span::format(limit)
+    ))
+}
+
+/// Waits until a service exits, and reports that as a fatal error.
+async fn report_first_death(
+    mut deaths: mpsc::UnboundedReceiver<Death>,
+    fatal_errors: mpsc::UnboundedSender<LabError>,
+) {
+    if let Some(death) = deaths.recv().await {
+        // The send fails only if the run loop has ended, and then the run is over.
+        let _ = fatal_errors.send(ended(&death));
     }
 }
 

@@ -107,26 +107,30 @@ impl MaelstromClient {
         } else {
             None
         };
-        if let Some(ending) = decoded {
-            return ending;
+        if let Some(outcome) = decoded {
+            return outcome;
         }
 
-        let problem = if reply.kind() == success_type {
-            format!("a field of this `{success_type}` is missing or of the wrong type")
-        } else {
-            let request = success_type.trim_end_matches("_ok");
-            format!("this is not a reply to `{request}`")
-        };
-        let error = LabError::Protocol {
-            node: reply.src.as_str().into(),
-            place: String::new(),
-            problem,
-            text: reply.line(),
-        };
-
-        // This ends the run. The send fails only if the run is over already.
+        // Abort the run. The send fails only if the run is over already.
+        let error = invalid_reply_error(reply, success_type);
         let _ = self.fatal_errors.send(error);
         unknown_outcome(call, "no reply that can be understood")
+    }
+}
+
+/// Explains why `reply` is not a valid message of `success_type`, such as `read_ok`.
+fn invalid_reply_error(reply: &MaelstromMessage, success_type: &str) -> LabError {
+    let problem = if reply.kind() == success_type {
+        format!("a field of this `{success_type}` is missing or of the wrong type")
+    } else {
+        let request = success_type.trim_end_matches("_ok");
+        format!("this is not a reply to `{request}`")
+    };
+    LabError::Protocol {
+        node: reply.src.as_str().into(),
+        place: String::new(),
+        problem,
+        text: reply.line(),
     }
 }
 

@@ -316,7 +316,7 @@ impl RouterState {
         now: Nanos,
         node_index: impl Fn(&str) -> Option<usize>,
     ) {
-        // A fault of its link may have ended the message on its way.
+        // Drop the message if a fault of its link has hit it on the way.
         if let Some(passage) = in_flight.passage
             && !self.links.arrives(passage)
         {
@@ -330,21 +330,28 @@ impl RouterState {
                     let _ = inbox.send(line);
                 }
             }
-            Addressee::Service(message) => {
-                let answer = self.services.answer(&message);
-                let Some(to) = node_index(&answer.dest) else {
-                    // A node forwarded the request under a client's name, so the service's answer
-                    // goes to that client.
-                    return self.deliver_to_client(answer);
-                };
-                let arrives = now + self.service_latency(to) + self.count_and_draw_latency();
-                self.schedule_delivery(arrives, Addressee::Node(to, answer.line()), None);
-            }
+            Addressee::Service(request) => self.deliver_to_service(&request, now, node_index),
             Addressee::Probe(arrivals) => {
                 // The send fails if the lab has stopped waiting for this probe.
                 let _ = arrivals.send(now);
             }
         }
+    }
+
+    /// Lets a built-in service such as `lin-kv` handle a request, and sends its answer back.
+    fn deliver_to_service(
+        &mut self,
+        request: &MaelstromMessage,
+        now: Nanos,
+        node_index: impl Fn(&str) -> Option<usize>,
+    ) {
+        let answer = self.services.answer(request);
+        let Some(node) = node_index(&answer.dest) else {
+            // A node forwarded the request under a client's name, so that client gets the answer.
+            return self.deliver_to_client(answer);
+        };
+        let arrival = now + self.service_latency(node) + self.count_and_draw_latency();
+        self.schedule_delivery(arrival, Addressee::Node(node, answer.line()), None);
     }
 }
 

@@ -85,44 +85,13 @@ impl MaelstromNode {
         let mut started = spawner.start_asserting(self.command()?).await?;
         let pipes = started.pipes.take();
         let child = Arc::new(Child::new(started)?);
-        let Some(Pipes { stdin, stdout }) = pipes else {
+        let Some(pipes) = pipes else {
             return Err(io::Error::other("the process has no standard streams"));
         };
 
-        // After `init`, the writer holds other messages back until the reader has seen the node's
-        // first output. The node might otherwise answer some before it knows its name.
-        let (inbox_sender, inbox) = mpsc::unbounded_channel();
         let (ready_sender, ready) = watch::channel(false);
-        let mut streams = JoinSet::new();
-        let first_output = Arc::new(Notify::new());
-        let writer = InputWriter {
-            init: self.init().line(),
-            first_output: Arc::clone(&first_output),
-            inbox,
-        };
-        streams.spawn(writer.write(sender(stdin)?));
-
-        let reader = Reader {
-            name: self.name.clone(),
-            place: self.place,
-            network: Arc::clone(&self.network),
-            fatal_errors: self.channels.fatal_errors.clone(),
-            ready: ready_sender,
-            first_output,
-        };
-        streams.spawn(reader.read(receiver(stdout)?));
-        self.network.set_inbox(self.place, Some(inbox_sender));
-
-        let stderr = self.folder.join("stderr");
-        let deaths = self.channels.deaths.clone();
-        tokio::spawn(watch_over(
-            self.name.clone(),
-            Arc::clone(&child),
-            // No fault of this lab allows a node to exit.
-            |_| false,
-            stderr,
-            deaths,
-        ));
+        let streams = self.connect_to_network(pipes, ready_sender)?;
+        self.spawn_exit_watcher(Arc::clone(&child));
 
         self.is_paused.store(false, Ordering::SeqCst);
         *self.current_process() = Some(NodeProcess {
@@ -131,6 +100,56 @@ impl MaelstromNode {
             _streams: streams,
         });
         Ok(())
+    }
+
+    /// Spawns the tasks that carry messages between the network and the process's stdin and stdout.
+    /// They set `ready` once the node is initialised.
+    fn connect_to_network(
+        &self,
+        pipes: Pipes,
+        ready: watch::Sender<bool>,
+    ) -> io::Result<JoinSet<()>> {
+        let (inbox_sender, inbox) = mpsc::unbounded_channel();
+        let mut tasks = JoinSet::new();
+
+        // Write incoming messages to stdin, beginning with `init`, which tells the node its name.
+        // The others wait for its first output, so that it does not answer them without a name.
+        let first_output = Arc::new(Notify::new());
+        let writer = InputWriter {
+            init: self.init().line(),
+            first_output: Arc::clone(&first_output),
+            inbox,
+        };
+        tasks.spawn(writer.write(sender(pipes.stdin)?));
+
+        // Read outgoing messages from stdout.
+        let node_index = self.place;
+        let reader = Reader {
+            name: self.name.clone(),
+            place: node_index,
+            network: Arc::clone(&self.network),
+            fatal_errors: self.channels.fatal_errors.clone(),
+            ready,
+            first_output,
+        };
+        tasks.spawn(reader.read(receiver(pipes.stdout)?));
+
+        self.network.set_inbox(node_index, Some(inbox_sender));
+        Ok(tasks)
+    }
+
+    /// Spawns a task that reports it if the process exits by itself.
+    fn spawn_exit_watcher(&self, child: Arc<Child>) {
+        let stderr = self.folder.join("stderr");
+        let deaths = self.channels.deaths.clone();
+        tokio::spawn(watch_over(
+            self.name.clone(),
+            child,
+            // No fault of this lab allows a node to exit.
+            |_| false,
+            stderr,
+            deaths,
+        ));
     }
 
     /// Kills the node, and waits until it is reaped.

@@ -79,30 +79,21 @@ impl MaelstromLab {
         }
     }
 
-    /// Sends batches of probes until the fault shows: some go missing if it loses or delays
-    /// messages, and some arrive twice if it duplicates them.
+    /// Confirms that a fault which randomly loses, delays or duplicates messages is in effect, by
+    /// sending test messages (probes) until it has hit some of them.
     pub(super) async fn verify_flaws(&self, fault: &LinkFault) -> Seen {
-        let loses = fault.effect.resent() > 0;
-        let doubles = fault.effect.flaws.doubled > 0;
-        if !loses && !doubles {
+        let expects_missing = fault.effect.resent() > 0;
+        let expects_doubled = fault.effect.flaws.doubled > 0;
+        if !expects_missing && !expects_doubled {
             return Err("the fault neither loses, duplicates nor delays messages".to_owned());
         }
 
         let mut sent = 0;
         let mut missing = 0;
         let mut doubled = 0;
-        while (loses && missing == 0) || (doubles && doubled == 0) {
-            let open = self.link_faults.open(fault);
-            if open.is_empty() {
-                return Err(ALL_CUT.to_owned());
-            }
-
-            let mut probes: Vec<ProbeMessage> = Vec::new();
-            for link in open {
-                for _ in 0..VOLLEY {
-                    probes.push(self.network.probe(link, 1));
-                }
-            }
+        while (expects_missing && missing == 0) || (expects_doubled && doubled == 0) {
+            let mut probes = self.send_probe_batch(fault)?;
+            sent += probes.len();
             sleep(WATCH).await;
 
             for probe in &mut probes {
@@ -112,12 +103,27 @@ impl MaelstromLab {
                     _ => doubled += 1,
                 }
             }
-            sent += probes.len();
         }
 
         Ok(Some(format!(
             "of {sent} probes {missing} were lost or late, {doubled} doubled"
         )))
+    }
+
+    /// Sends a batch of probes over each of the fault's links that is not cut. Fails if all are.
+    fn send_probe_batch(&self, fault: &LinkFault) -> Result<Vec<ProbeMessage>, String> {
+        let open_links = self.link_faults.open(fault);
+        if open_links.is_empty() {
+            return Err(ALL_CUT.to_owned());
+        }
+
+        let mut probes = Vec::new();
+        for link in open_links {
+            for _ in 0..VOLLEY {
+                probes.push(self.network.probe(link, 1));
+            }
+        }
+        Ok(probes)
     }
 
     /// Drops the messages in flight on these links, and verifies that a probe on each was dropped

@@ -150,48 +150,22 @@ impl Store {
         };
         let current = self.read(&key, as_of);
 
-        // A read or a failure returns early. A successful write or CAS yields the value to store.
-        let (reply, value) = match request.get("type").and_then(Json::as_str) {
-            Some("read") => {
-                let reply = match current {
-                    Some(value) => json!({ "type": "read_ok", "value": value }),
-                    None => error(NO_SUCH_KEY, "there is no such key"),
-                };
-                return (reply, None);
-            }
-            Some("write") if let Some(value) = request.get("value") => {
-                (json!({ "type": "write_ok" }), value)
-            }
-            Some("cas")
-                if let (Some(from), Some(to)) = (request.get("from"), request.get("to")) =>
-            {
-                let may_create = request.get("create_if_not_exists") == Some(&Json::Bool(true));
-                if current.is_none() && !may_create {
-                    return (error(NO_SUCH_KEY, "there is no such key"), None);
-                }
-                if let Some(current) = &current
-                    && current != from
-                {
-                    let text = format!("expected {from}, but had {current}");
-                    return (error(PRECONDITION_FAILED, &text), None);
-                }
-                (json!({ "type": "cas_ok" }), to)
-            }
-            Some("write" | "cas") => {
-                return (error(MALFORMED, "a part of the request is missing"), None);
-            }
+        let (reply, new_value) = match request.get("type").and_then(Json::as_str) {
+            Some("read") => (reply_to_read(current.as_ref()), None),
+            Some("write") => evaluate_write(request),
+            Some("cas") => evaluate_cas(request, current.as_ref()),
             _ => {
                 let text = "the service supports only `read`, `write` and `cas`";
-                return (error(NOT_SUPPORTED, text), None);
+                (error(NOT_SUPPORTED, text), None)
             }
         };
 
         // A write of the value that the key already has is no change.
-        if current.as_ref() == Some(value) {
+        if new_value == current.as_ref() {
             return (reply, None);
         }
-        let value = value.clone();
-        (reply, Some(KeyUpdate { key, value }))
+        let update = new_value.cloned().map(|value| KeyUpdate { key, value });
+        (reply, update)
     }
 
     fn read(&self, key: &str, as_of: u64) -> Option<Json> {
@@ -200,6 +174,45 @@ impl Store {
         let (_, value) = versions.get(later.checked_sub(1)?)?;
         Some(value.clone())
     }
+}
+
+/// The reply to a read of a key that has the value `current`.
+fn reply_to_read(current: Option<&Json>) -> Json {
+    match current {
+        Some(value) => json!({ "type": "read_ok", "value": value }),
+        None => error(NO_SUCH_KEY, "there is no such key"),
+    }
+}
+
+/// Returns the reply to a write, and the value to store if it succeeds.
+fn evaluate_write(request: &Map<String, Json>) -> (Json, Option<&Json>) {
+    match request.get("value") {
+        Some(value) => (json!({ "type": "write_ok" }), Some(value)),
+        None => (incomplete_request_error(), None),
+    }
+}
+
+/// Returns the reply to a compare-and-set, and the value to store if it succeeds.
+fn evaluate_cas<'a>(
+    request: &'a Map<String, Json>,
+    current: Option<&Json>,
+) -> (Json, Option<&'a Json>) {
+    let (Some(from), Some(to)) = (request.get("from"), request.get("to")) else {
+        return (incomplete_request_error(), None);
+    };
+    let may_create = request.get("create_if_not_exists") == Some(&Json::Bool(true));
+    match current {
+        None if !may_create => (error(NO_SUCH_KEY, "there is no such key"), None),
+        Some(current) if current != from => {
+            let text = format!("expected {from}, but had {current}");
+            (error(PRECONDITION_FAILED, &text), None)
+        }
+        _ => (json!({ "type": "cas_ok" }), Some(to)),
+    }
+}
+
+fn incomplete_request_error() -> Json {
+    error(MALFORMED, "a part of the request is missing")
 }
 
 fn error(code: u64, text: &str) -> Json {

@@ -54,42 +54,16 @@ impl RouterSettings {
     pub(super) fn from_plan(plan: &Plan) -> Result<Self, String> {
         let [latency, distribution, topology, first_node] =
             DEFAULTS.map(|(name, default)| plan.settings.get(name).map_or(default, String::as_str));
-
-        let topology = match topology {
-            "grid" => Topology::Grid,
-            "total" => Topology::Total,
-            "line" => Topology::Tree(1),
-            "tree" | "tree2" => Topology::Tree(2),
-            "tree3" => Topology::Tree(3),
-            "tree4" => Topology::Tree(4),
-            other => {
-                let known = "grid, line, total, tree2, tree3 or tree4";
-                return Err(unknown_value("topology", other, known));
-            }
-        };
+        let topology = parse_topology(topology)?;
 
         // The plan applies this setting, so it is only checked here.
         if !matches!(first_node, "n0" | "n1") {
             return Err(unknown_value(FIRST_NODE, first_node, "n0 or n1"));
         }
 
-        let latency = match span::parse(latency) {
-            Ok(mean) if mean <= LATENCY_MAX => mean,
-            _ => return Err(unknown_value("latency", latency, "a duration up to 1h")),
-        };
-        let distribution = match distribution {
-            "constant" => Distribution::Constant,
-            "uniform" => Distribution::Uniform,
-            "exponential" => Distribution::Exponential,
-            other => {
-                let known = "constant, uniform or exponential";
-                return Err(unknown_value("latency-dist", other, known));
-            }
-        };
-
         Ok(RouterSettings {
-            latency,
-            distribution,
+            latency: parse_latency(latency)?,
+            distribution: parse_distribution(distribution)?,
             topology: (plan.workload.name == WorkloadKind::Broadcast).then_some(topology),
         })
     }
@@ -129,6 +103,43 @@ impl RouterSettings {
             (names[node], others.map(|other| names[other]).collect())
         };
         Some((0..count).map(neighbours).collect())
+    }
+}
+
+/// Parses the setting `topology`.
+fn parse_topology(text: &str) -> Result<Topology, String> {
+    match text {
+        "grid" => Ok(Topology::Grid),
+        "total" => Ok(Topology::Total),
+        "line" => Ok(Topology::Tree(1)),
+        "tree" | "tree2" => Ok(Topology::Tree(2)),
+        "tree3" => Ok(Topology::Tree(3)),
+        "tree4" => Ok(Topology::Tree(4)),
+        _ => {
+            let known = "grid, line, total, tree2, tree3 or tree4";
+            Err(unknown_value("topology", text, known))
+        }
+    }
+}
+
+/// Parses the setting `latency`, such as `100ms`.
+fn parse_latency(text: &str) -> Result<Duration, String> {
+    match span::parse(text) {
+        Ok(mean) if mean <= LATENCY_MAX => Ok(mean),
+        _ => Err(unknown_value("latency", text, "a duration up to 1h")),
+    }
+}
+
+/// Parses the setting `latency-dist`.
+fn parse_distribution(text: &str) -> Result<Distribution, String> {
+    match text {
+        "constant" => Ok(Distribution::Constant),
+        "uniform" => Ok(Distribution::Uniform),
+        "exponential" => Ok(Distribution::Exponential),
+        _ => {
+            let known = "constant, uniform or exponential";
+            Err(unknown_value("latency-dist", text, known))
+        }
     }
 }
 

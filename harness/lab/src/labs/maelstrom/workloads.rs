@@ -50,21 +50,26 @@ fn stream(call: &Call) -> String {
     call.key.as_ref().map(key).unwrap_or_default().to_string()
 }
 
-/// The body of the request with which the client of that name makes a call.
+/// Encodes a client's call as the JSON body of a Maelstrom request, for example
+/// `{"type": "add", "delta": 3}`. Returns `None` if the protocol cannot express the call.
 pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Option<Json> {
     if workload == WorkloadKind::Watch {
         return watches::request(call);
     }
 
+    let function = &call.f;
     let value = call.value.as_ref().map(from_value);
-    Some(match &call.f {
+    Some(match function {
         Function::Echo => json!({ "type": "echo", "echo": value }),
-        Function::Read | Function::Generate => json!({ "type": call.f.name() }),
+        Function::Read | Function::Generate => json!({ "type": function.name() }),
+        Function::Txn => json!({ "type": "txn", "txn": encode_transaction_steps(call)? }),
         Function::Add => match workload {
             WorkloadKind::Broadcast => json!({ "type": "broadcast", "message": value }),
             WorkloadKind::GSet => json!({ "type": "add", "element": value }),
             _ => json!({ "type": "add", "delta": value }),
         },
+
+        // Requests to a Kafka-style log name the stream that they are for.
         Function::Send => json!({ "type": "send", "key": stream(call), "msg": value }),
         Function::Poll => json!({ "type": "poll", "offsets": { stream(call): value } }),
         Function::CommitOffset => {
@@ -73,18 +78,23 @@ pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Opti
         Function::CommittedOffset => {
             json!({ "type": "list_committed_offsets", "keys": [stream(call)] })
         }
-        Function::Txn => {
-            let steps: Json = Micro::decode(call.value.as_ref()?)?
-                .iter()
-                .map(|micro| json!([micro.verb.name(), key(&micro.key), from_value(&micro.value)]))
-                .collect();
-            json!({ "type": "txn", "txn": steps })
-        }
+
+        // Requests for a lock name the client as its owner.
         Function::Acquire | Function::Release | Function::Renew => {
-            json!({ "type": call.f.name(), "key": key(call.key.as_ref()?), "owner": client })
+            let lock = key(call.key.as_ref()?);
+            json!({ "type": function.name(), "key": lock, "owner": client })
         }
         _ => return None,
     })
+}
+
+/// Encodes a transaction as an array of `[verb, key, value]`.
+fn encode_transaction_steps(call: &Call) -> Option<Json> {
+    let steps = Micro::decode(call.value.as_ref()?)?
+        .iter()
+        .map(|step| json!([step.verb.name(), key(&step.key), from_value(&step.value)]))
+        .collect();
+    Some(steps)
 }
 
 /// Decodes a successful reply; `None` if it lacks a part, or has one of the wrong type.
@@ -100,29 +110,11 @@ pub(super) fn answer(
     let mut answer = Answer::default();
     match &call.f {
         Function::Txn => return transaction(call, body.get("txn")?.as_array()?),
-        Function::Read => {
-            answer.value = Some(match workload {
-                WorkloadKind::Broadcast => list(body.get("messages")?)?,
-                WorkloadKind::GSet => list(body.get("value")?)?,
-                _ => integer(body.get("value")?)?,
-            });
-        }
+        Function::Read => answer.value = Some(decode_read_value(workload, body)?),
         Function::Generate => answer.value = Some(to_value(body.get("id")?)),
         Function::Echo => answer.result = Some(to_value(body.get("echo")?)),
-        Function::Send => {
-            let offset = body.get("offset")?;
-            if offset.as_i64()? < 0 {
-                return None;
-            }
-            answer.result = Some(to_value(offset));
-        }
-        Function::Poll => {
-            let pairs = stream_entry(body.get("msgs")?, call)?;
-            if !pairs.is_null() && !is_batch(pairs) {
-                return None;
-            }
-            answer.result = Some(list(pairs)?);
-        }
+        Function::Send => answer.result = Some(non_negative_integer(body.get("offset")?)?),
+        Function::Poll => answer.result = Some(decode_polled_messages(call, body)?),
 
         // These two replies are valid without a number.
         Function::CommittedOffset => {
@@ -132,6 +124,32 @@ pub(super) fn answer(
         _ => {}
     }
     Some(answer)
+}
+
+/// Decodes what a read returned: the elements of a set, or the value of a counter.
+fn decode_read_value(workload: WorkloadKind, body: &Map<String, Json>) -> Option<Value> {
+    match workload {
+        WorkloadKind::Broadcast => list(body.get("messages")?),
+        WorkloadKind::GSet => list(body.get("value")?),
+        _ => integer(body.get("value")?),
+    }
+}
+
+/// Decodes the `[offset, message]` pairs that a poll returned.
+fn decode_polled_messages(call: &Call, body: &Map<String, Json>) -> Option<Value> {
+    let pairs = stream_entry(body.get("msgs")?, call)?;
+    if pairs.is_null() || is_batch(pairs) {
+        list(pairs)
+    } else {
+        None
+    }
+}
+
+fn non_negative_integer(field: &Json) -> Option<Value> {
+    if field.as_i64()? < 0 {
+        return None;
+    }
+    Some(to_value(field))
 }
 
 fn integer(field: &Json) -> Option<Value> {

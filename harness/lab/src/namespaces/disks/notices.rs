@@ -58,60 +58,32 @@ fn is_bad_argument(error: &io::Error) -> bool {
 struct Caller(PathBuf);
 
 impl Caller {
-    /// Decodes an intercepted system call into its effects on what a power loss would keep. Empty
-    /// if it has none.
+    /// Translates an intercepted system call into its effects on files, so that a simulated power
+    /// loss knows which data is durable. The arguments are in the order of the call's man page.
     fn notices(&self, call: &StoppedCall) -> io::Result<Vec<Notice>> {
         let args = call.arguments;
         Ok(match call.number.into() {
-            libc::SYS_fsync | libc::SYS_fdatasync => {
-                let path = self.descriptor_path(args[0]);
-                let metadata = path.metadata()?;
-                if !metadata.is_file() && !metadata.is_dir() {
-                    return Ok(Vec::new());
-                }
-                let scope = sync_scope(i64::from(call.number) == libc::SYS_fsync);
-                vec![Notice::Sync(path, metadata, scope)]
-            }
+            // These calls flush data to disk. `sync_file_range` is absent, as it promises nothing.
+            libc::SYS_fsync => self.decode_fsync(args, Scope::Inode)?,
+            libc::SYS_fdatasync => self.decode_fsync(args, Scope::Data)?,
             libc::SYS_sync | libc::SYS_syncfs => vec![Notice::SyncAll],
-            libc::SYS_msync if int(args[2]) & libc::MS_SYNC != 0 => {
-                let [start, length, ..] = args;
-                self.syncs_of_mapped_files(start, start.saturating_add(length))?
-            }
-            // The filter stops this call only if its flags ask for a sync.
-            libc::SYS_pwritev2 => {
-                let [file, .., flags] = args;
-                let scope = sync_scope(int(flags) & libc::RWF_SYNC != 0);
-                vec![Notice::WriteThrough(self.descriptor_path(file), scope)]
-            }
+            libc::SYS_msync => self.decode_msync(args)?,
+            libc::SYS_pwritev2 => vec![self.decode_pwritev2(args)],
 
-            libc::SYS_openat => {
-                let [folder, name, flags, ..] = args;
-                notices_of_open(self.path(folder, name)?, int(flags))
-            }
-            libc::SYS_openat2 => {
-                // The flags are the first word of a `struct open_how`.
-                let [folder, name, how, ..] = args;
-                let mut flags = [0; 8];
-                self.read(how, &mut flags)?;
-                notices_of_open(self.path(folder, name)?, int(u64::from_ne_bytes(flags)))
-            }
+            // Opening a file may empty it (`O_TRUNC`), or make each write durable (`O_SYNC`).
+            libc::SYS_openat => notices_of_open(self.path(args[0], args[1])?, int(args[2])),
+            libc::SYS_openat2 => self.decode_openat2(args)?,
             #[cfg(target_arch = "x86_64")]
             libc::SYS_open => notices_of_open(self.path(CWD, args[0])?, int(args[1])),
             #[cfg(target_arch = "x86_64")]
             libc::SYS_creat => notices_of_open(self.path(CWD, args[0])?, libc::O_TRUNC),
 
+            // These calls change the space that a file takes.
             libc::SYS_truncate => vec![Notice::Truncate(self.path(CWD, args[0])?, args[1])],
             libc::SYS_ftruncate => vec![Notice::Truncate(self.descriptor_path(args[0]), args[1])],
-            libc::SYS_fallocate => {
-                let [file, mode, offset, length, ..] = args;
-                let path = self.descriptor_path(file);
-                match int(mode) {
-                    0 => vec![Notice::Allocate(path, offset.saturating_add(length))],
-                    libc::FALLOC_FL_KEEP_SIZE => vec![Notice::Allocate(path, 0)],
-                    _ => vec![Notice::Punch(path)],
-                }
-            }
+            libc::SYS_fallocate => vec![self.decode_fallocate(args)],
 
+            // These calls give a file another name.
             SYS_RENAMEAT | libc::SYS_renameat2 | libc::SYS_linkat => vec![Notice::Name {
                 from: self.path(args[0], args[1])?,
                 to: self.path(args[2], args[3])?,
@@ -122,9 +94,56 @@ impl Caller {
                 to: self.path(CWD, args[1])?,
             }],
 
-            // `sync_file_range` promises no durability.
             _ => Vec::new(),
         })
+    }
+
+    /// Decodes `fsync` or `fdatasync`, which matter only for regular files and folders.
+    fn decode_fsync(&self, args: [u64; 6], scope: Scope) -> io::Result<Vec<Notice>> {
+        let [file, ..] = args;
+        let path = self.descriptor_path(file);
+        let metadata = path.metadata()?;
+        if metadata.is_file() || metadata.is_dir() {
+            Ok(vec![Notice::Sync(path, metadata, scope)])
+        } else {
+            Ok(Vec::new())
+        }
+    }
+
+    /// Decodes `msync`, which makes data durable only with `MS_SYNC`.
+    fn decode_msync(&self, args: [u64; 6]) -> io::Result<Vec<Notice>> {
+        let [start, length, flags, ..] = args;
+        if int(flags) & libc::MS_SYNC == 0 {
+            return Ok(Vec::new());
+        }
+        self.syncs_of_mapped_files(start, start.saturating_add(length))
+    }
+
+    /// Decodes `pwritev2`, which is intercepted only if its flags ask for a sync.
+    fn decode_pwritev2(&self, args: [u64; 6]) -> Notice {
+        let [file, .., flags] = args;
+        let scope = sync_scope(int(flags) & libc::RWF_SYNC != 0);
+        Notice::WriteThrough(self.descriptor_path(file), scope)
+    }
+
+    /// Decodes `openat2`, whose flags are the first word of a `struct open_how`.
+    fn decode_openat2(&self, args: [u64; 6]) -> io::Result<Vec<Notice>> {
+        let [folder, name, open_how, ..] = args;
+        let mut first_word = [0; 8];
+        self.read(open_how, &mut first_word)?;
+        let flags = int(u64::from_ne_bytes(first_word));
+        Ok(notices_of_open(self.path(folder, name)?, flags))
+    }
+
+    /// Decodes `fallocate`, which reserves space or changes a range, depending on its mode.
+    fn decode_fallocate(&self, args: [u64; 6]) -> Notice {
+        let [file, mode, offset, length, ..] = args;
+        let path = self.descriptor_path(file);
+        match int(mode) {
+            0 => Notice::Allocate(path, offset.saturating_add(length)),
+            libc::FALLOC_FL_KEEP_SIZE => Notice::Allocate(path, 0),
+            _ => Notice::Punch(path),
+        }
     }
 
     /// Whether the calling thread still has its memory. A killed thread loses that first, and

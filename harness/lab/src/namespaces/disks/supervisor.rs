@@ -319,23 +319,15 @@ impl SupervisorThread {
     fn listen(&mut self, process: Process, flags: PollFlags) -> Option<Process> {
         let Process { node, stage } = process;
         let listener = match stage {
-            ListenerStage::Expected(socket) => {
-                let listener = Arc::new(receive_listener(&socket)?);
-                if self.shared.disk.is_some() {
-                    kernel::wake_in_turns(&*listener);
-                }
-                listener
-            }
+            ListenerStage::Expected(socket) => self.accept_listener(&socket)?,
             ListenerStage::Listening(listener) => {
-                if flags.intersects(PollFlags::HUP | PollFlags::NVAL) {
-                    // A call of a dead process must not reach the disk after the power is back.
-                    self.waiting
-                        .retain(|waiting| !Arc::ptr_eq(&waiting.listener, &listener));
-                    self.shared.orders().holding.forget(&listener);
+                let has_ended = flags.intersects(PollFlags::HUP | PollFlags::NVAL);
+                if has_ended {
+                    self.discard_blocked_calls(&listener);
                     return None;
                 }
 
-                // A signal to this thread makes the listener report an error, once.
+                // Ignore an error flag, because a signal to this thread raises it once.
                 if flags.contains(PollFlags::IN) {
                     self.receive_call(&node, &listener);
                 }
@@ -347,6 +339,22 @@ impl SupervisorThread {
             node,
             stage: ListenerStage::Listening(listener),
         })
+    }
+
+    /// Receives and configures the seccomp listener that a new process sends over `socket`.
+    fn accept_listener(&self, socket: &OwnedFd) -> Option<Arc<OwnedFd>> {
+        let listener = receive_listener(socket)?;
+        if self.shared.disk.is_some() {
+            kernel::wake_in_turns(&listener);
+        }
+        Some(Arc::new(listener))
+    }
+
+    /// Discards the calls of a dead process, so that none reaches the disk after the power is back.
+    fn discard_blocked_calls(&mut self, listener: &Arc<OwnedFd>) {
+        self.waiting
+            .retain(|waiting| !Arc::ptr_eq(&waiting.listener, listener));
+        self.shared.orders().holding.forget(listener);
     }
 
     /// Receives the next intercepted call of a node, and handles it.

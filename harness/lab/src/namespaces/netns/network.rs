@@ -99,36 +99,28 @@ impl BridgeNetwork {
     /// packets also pass a switch in user space, which applies random packet faults. Must be called
     /// within a runtime, in the run's own namespaces.
     pub(crate) async fn build(names: &[NodeName], switch_seed: Option<u64>) -> io::Result<Self> {
-        // If a later step fails, dropping the cables removes what was made so far.
-        let mut cables = Cables {
-            links: Netlink::route()?,
-            indices: Vec::new(),
-        };
-        space::apply_settings()?;
-        cables.links.bring_up(LOOPBACK)?;
-        cables.links.add_bridge("br0", BRIDGE)?;
-        cables.indices.push(BRIDGE);
-        cables.links.add_address(BRIDGE, CONTROLLER)?;
+        // If a later step fails, dropping the devices removes what was made so far.
+        let mut devices = create_bridge()?;
 
-        let mut spaces = BTreeMap::new();
+        let mut namespaces = BTreeMap::new();
         for (name, number) in names.iter().zip(1_u8..) {
             let namespace = Space::create(Ipv4Addr::new(10, 99, 0, number))?;
-            cables.connect(&namespace, number, switch_seed.is_some())?;
-            spaces.insert(name.clone(), namespace);
+            devices.connect(&namespace, number, switch_seed.is_some())?;
+            namespaces.insert(name.clone(), namespace);
         }
         let switch = switch_seed
-            .map(|seed| cables.switch(names.len(), seed))
+            .map(|seed| devices.switch(names.len(), seed))
             .transpose()?;
 
-        let addresses = spaces
+        let addresses = namespaces
             .iter()
             .map(|(name, namespace)| (name.clone(), namespace.address))
             .collect();
         let filter = Filter::set_up(&addresses).await?;
-        let prober = Prober::new(probes(&spaces)?);
+        let prober = Prober::new(probes(&namespaces)?);
         Ok(BridgeNetwork {
-            _cables: cables,
-            spaces,
+            _cables: devices,
+            spaces: namespaces,
             filter,
             prober,
             switch,
@@ -238,6 +230,20 @@ impl BridgeNetwork {
         let to = self.spaces.get(&link.to).ok_or_else(unknown)?;
         connections::reset(&from.sockets, to.address)
     }
+}
+
+/// Creates the bridge in the current namespace, with the harness's own address and no nodes yet.
+fn create_bridge() -> io::Result<Cables> {
+    let mut cables = Cables {
+        links: Netlink::route()?,
+        indices: Vec::new(),
+    };
+    space::apply_settings()?;
+    cables.links.bring_up(LOOPBACK)?;
+    cables.links.add_bridge("br0", BRIDGE)?;
+    cables.indices.push(BRIDGE);
+    cables.links.add_address(BRIDGE, CONTROLLER)?;
+    Ok(cables)
 }
 
 type Probes = BTreeMap<NodeName, (tokio::net::UdpSocket, SocketAddr)>;

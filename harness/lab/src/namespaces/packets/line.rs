@@ -103,16 +103,8 @@ impl Line {
     /// Decides at random whether a frame of `length` bytes that enters the link `now` is lost,
     /// delayed, doubled or damaged, and counts that.
     pub(super) fn admit(&mut self, now: Instant, length: usize, chance: &mut Chance) -> Fate {
-        let Treatment {
-            delay,
-            jitter,
-            flaws,
-            damaged,
-            ..
-        } = self.treatment;
-
         self.counts.came += 1;
-        if chance.percent(flaws.lost) {
+        if chance.percent(self.treatment.flaws.lost) {
             self.counts.lost += 1;
             return Fate::DROPPED;
         }
@@ -121,31 +113,42 @@ impl Line {
             return Fate::DROPPED;
         };
 
-        // Only a frame that is drawn to be late may be overtaken. Jitter alone keeps the order.
-        let mut arrival = transmitted_at + delay + random_duration_up_to(jitter, chance);
+        let arrival = self.draw_arrival_time(transmitted_at, chance);
+        let doubled = chance.percent(self.treatment.flaws.doubled);
+        let damaged = chance.percent(self.treatment.damaged);
+
+        self.counts.delayed += u64::from(arrival > now);
+        self.counts.doubled += u64::from(doubled);
+        self.counts.damaged += u64::from(damaged);
+        Fate {
+            arrival: Some(arrival),
+            doubled,
+            damaged,
+        }
+    }
+
+    /// Chooses when a frame arrives, by the link's delay, jitter and chance of reordering.
+    fn draw_arrival_time(&mut self, transmitted_at: Instant, chance: &mut Chance) -> Instant {
+        let Treatment {
+            delay,
+            jitter,
+            flaws,
+            ..
+        } = self.treatment;
+        let earliest = transmitted_at + delay + random_duration_up_to(jitter, chance);
+
+        // Hold some frames back, so that later ones may overtake them.
         if chance.percent(flaws.late) {
             self.counts.late += 1;
-            arrival += random_duration_up_to(flaws.lateness, chance);
-        } else {
-            arrival = self.last_arrival.map_or(arrival, |last| last.max(arrival));
-            self.last_arrival = Some(arrival);
-        }
-        if arrival > now {
-            self.counts.delayed += 1;
+            return earliest + random_duration_up_to(flaws.lateness, chance);
         }
 
-        let fate = Fate {
-            arrival: Some(arrival),
-            doubled: chance.percent(flaws.doubled),
-            damaged: chance.percent(damaged),
-        };
-        if fate.doubled {
-            self.counts.doubled += 1;
-        }
-        if fate.damaged {
-            self.counts.damaged += 1;
-        }
-        fate
+        // Jitter alone must keep the order, so never arrive before the previous frame.
+        let arrival = self
+            .last_arrival
+            .map_or(earliest, |last| last.max(earliest));
+        self.last_arrival = Some(arrival);
+        arrival
     }
 
     /// When the last byte has passed at the rate of the link; `None` if too much waits already.

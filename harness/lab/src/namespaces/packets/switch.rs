@@ -274,33 +274,28 @@ impl SwitchThread {
         Ok(())
     }
 
-    /// Applies the link's faults to the frame of `length` bytes in the buffer, which a node has
-    /// sent on its `cable`. Drops the frame, or queues it for the bridge until its arrival time.
+    /// Applies network faults (loss, delay, corruption, duplication) to the Ethernet frame in the
+    /// first `length` bytes of the buffer. `cable` is the index of the node that sent it.
     fn treat(&mut self, cable: usize, length: usize) {
         let frame = &self.buffer[..length];
         let addresses = frame::ends(frame);
-        if let (Some(PayloadWatcher(watcher)), Some(addresses)) =
-            (self.shared.watcher.get(), addresses)
-            && let Some(payload) = frame::payload(frame)
-            && !payload.is_empty()
-        {
-            watcher(addresses, payload);
-        }
+        self.notify_watcher(addresses, frame);
 
-        let mut lines = self.shared.lines();
-        let line = addresses.and_then(|pair| Some((pair, lines.by_addresses.get_mut(&pair)?)));
-        // Frames that belong to no link between two nodes pass unchanged, such as ARP and clients'
-        // traffic.
-        let Some((pair, line)) = line else {
-            drop(lines);
+        // Only links between nodes have faults, so pass ARP and clients' traffic on unchanged.
+        let mut links = self.shared.lines();
+        let Some((address_pair, link)) = find_link(&mut links, addresses) else {
+            drop(links);
             self.cables[cable].bridge.send(frame);
             return;
         };
 
-        let fate = line.admit(now(), length, &mut self.chance);
-        let generation = line.generation;
-        drop(lines);
+        // Decide at random what happens to the frame. Note the version of the link's settings,
+        // because they may change while the frame waits.
+        let fate = link.admit(now(), length, &mut self.chance);
+        let settings_version = link.generation;
+        drop(links);
         let Some(arrival) = fate.arrival else {
+            // The frame is lost.
             return;
         };
 
@@ -308,6 +303,8 @@ impl SwitchThread {
         if fate.damaged {
             frame::damage(&mut frame, &mut self.chance);
         }
+
+        // Queue the frame until its arrival time. Numbering keeps equal times in order.
         let copies = if fate.doubled { 2 } else { 1 };
         for _ in 0..copies {
             self.sent += 1;
@@ -315,10 +312,21 @@ impl SwitchThread {
                 arrival,
                 number: self.sent,
                 cable,
-                pair,
-                generation,
+                pair: address_pair,
+                generation: settings_version,
                 frame: frame.clone(),
             }));
+        }
+    }
+
+    /// Shows a frame's payload to the watcher, if there are both.
+    fn notify_watcher(&self, addresses: Option<Pair>, frame: &[u8]) {
+        if let Some(PayloadWatcher(watcher)) = self.shared.watcher.get()
+            && let Some(addresses) = addresses
+            && let Some(payload) = frame::payload(frame)
+            && !payload.is_empty()
+        {
+            watcher(addresses, payload);
         }
     }
 
@@ -356,6 +364,12 @@ impl SwitchThread {
             }
         }
     }
+}
+
+/// Looks up the link from a frame's source to its destination, and returns it with its key.
+fn find_link(links: &mut Lines, addresses: Option<Pair>) -> Option<(Pair, &mut Line)> {
+    let pair = addresses?;
+    Some((pair, links.by_addresses.get_mut(&pair)?))
 }
 
 #[expect(clippy::disallowed_methods, reason = "frames are delayed in real time")]

@@ -76,13 +76,23 @@ impl Sidecar {
             probes: UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
         };
 
-        // Each peer is routed through the switch, which counts a link's packets only from its first
-        // `set_cut` on.
+        sidecar.route_peers_through_switch(&netlink, &networks)?;
+        sidecar.spawn_probe_receiver(reports.clone())?;
+        Ok(sidecar)
+    }
+
+    /// Adds a route for each peer that leads into the veth pair of its network.
+    fn route_peers_through_switch(
+        &self,
+        netlink: &Netlink,
+        networks: &[Attachment],
+    ) -> io::Result<()> {
         for (number, network) in networks.iter().enumerate() {
             let (routed_device, _) = veth_names(number);
             let device_index = read_device_property(&routed_device, "ifindex")?;
             for peer in &network.peers {
-                sidecar.set_cut(&[peer.address], false);
+                // The switch counts a link's packets only from its first `set_cut` on.
+                self.set_cut(&[peer.address], false);
                 netlink.add_route(
                     device_index,
                     network.own.address,
@@ -91,59 +101,72 @@ impl Sidecar {
                 )?;
             }
         }
+        Ok(())
+    }
 
-        let socket = sidecar.probes.try_clone()?;
-        let reports = reports.clone();
+    /// Starts a thread that reports each probe from another sidecar.
+    fn spawn_probe_receiver(&self, reports: Sender<SidecarReport>) -> io::Result<()> {
+        let socket = self.probes.try_clone()?;
         thread::Builder::new().spawn(move || receive_probes(&socket, &reports))?;
-        Ok(sidecar)
+        Ok(())
     }
 
     /// Carries out one order of the lab on this sidecar's links, and returns the answer. A `peer`
     /// is the list of another container's addresses.
     fn execute(&self, order: Order, reports: &Sender<SidecarReport>) -> io::Result<Outcome> {
-        let switch = &self.switch;
-        if let Some(why) = switch.failure() {
+        if let Some(why) = self.switch.failure() {
             return Err(io::Error::other(format!("the switch has stopped: {why}")));
         }
 
         match order {
             Order::Connect { .. } => return Err(io::ErrorKind::AlreadyExists.into()),
             Order::SetCut(peer, is_cut) => self.set_cut(&peer, is_cut),
-            Order::Treat(peer, treatment) => {
+            Order::Treat(peer, packet_faults) => {
                 for (from, to) in self.address_pairs(&peer) {
-                    switch.treat(from, to, treatment);
+                    self.switch.treat(from, to, packet_faults);
                 }
             }
             Order::Probe(to, number) => {
                 self.probes.send_to(&number.to_be_bytes(), to)?;
             }
-            Order::Count(peer) => {
-                let counts = self
-                    .address_pairs(&peer)
-                    .into_iter()
-                    .map(|(from, to)| (switch.counts(from, to), switch.arrivals((from, to))))
-                    .collect();
-                return Ok(Outcome::Counted(counts));
-            }
-            Order::Reset(peer) => {
-                let mut reset_count = 0;
-                for address in peer {
-                    reset_count += connections::reset(&self.sockets, address)?;
-                }
-                return Ok(Outcome::Reset(reset_count));
-            }
+            Order::WatchSends => self.report_future_sends(reports.clone()),
+
+            // These orders are answered with data.
+            Order::Count(peer) => return Ok(self.count_packets_to(&peer)),
+            Order::Reset(peer) => return self.reset_connections_to(&peer).map(Outcome::Reset),
             Order::ListListeners => {
                 return connections::listeners(&self.sockets).map(Outcome::Listeners);
             }
-            Order::WatchSends => {
-                let reports = reports.clone();
-                switch.watch(move |(_, to), bytes| {
-                    let head = bytes[..bytes.len().min(Form::HEAD_BYTES)].to_vec();
-                    let _ = reports.send(SidecarReport::Sent(to, bytes.len(), head));
-                });
-            }
         }
         Ok(Outcome::Done)
+    }
+
+    /// From now on reports the destination, the length and the first bytes of each payload.
+    fn report_future_sends(&self, reports: Sender<SidecarReport>) {
+        self.switch.watch(move |(_, to), bytes| {
+            let head = bytes[..bytes.len().min(Form::HEAD_BYTES)].to_vec();
+            let _ = reports.send(SidecarReport::Sent(to, bytes.len(), head));
+        });
+    }
+
+    /// Reads the packet counters of each link to a peer.
+    fn count_packets_to(&self, peer: &[Ipv4Addr]) -> Outcome {
+        let switch = &self.switch;
+        let counts = self
+            .address_pairs(peer)
+            .into_iter()
+            .map(|(from, to)| (switch.counts(from, to), switch.arrivals((from, to))))
+            .collect();
+        Outcome::Counted(counts)
+    }
+
+    /// Resets all connections to a peer, and returns how many there were.
+    fn reset_connections_to(&self, peer: &[Ipv4Addr]) -> io::Result<usize> {
+        let mut count = 0;
+        for &address in peer {
+            count += connections::reset(&self.sockets, address)?;
+        }
+        Ok(count)
     }
 
     fn set_cut(&self, peer: &[Ipv4Addr], is_cut: bool) {

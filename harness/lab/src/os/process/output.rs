@@ -62,61 +62,64 @@ fn copies() -> MutexGuard<'static, Vec<Weak<OutputCopy>>> {
 }
 
 impl OutputCopy {
-    /// Starts a thread that copies a child's output to the log `file` at `path`, with `secrets`
-    /// redacted. The output comes through the terminal, or else through a new pipe. Returns the
-    /// copy's handle, and the descriptor that the child is to write to.
+    /// Starts a thread that copies a child process's output to a log file, with `secrets` redacted.
+    /// Returns a handle to the copier, and the descriptor that the child is to write to.
     pub(super) fn start(
         terminal: Option<Terminal>,
         file: File,
         path: &Path,
         secrets: &Arc<Secrets>,
     ) -> io::Result<(Arc<Self>, OwnedFd)> {
-        // Programs add colour codes only at a terminal.
-        let (colours, reads_max) = match terminal {
-            Some(_) => (Some(ColourFilter::default()), TERMINAL_READS_MAX),
-            None => (None, PIPE_READS_MAX),
+        // Programs add colour codes only at a terminal, so only then do they need stripping.
+        let colour_filter = terminal.as_ref().map(|_| ColourFilter::default());
+        let reads_to_empty_buffer = match terminal {
+            Some(_) => TERMINAL_READS_MAX,
+            None => PIPE_READS_MAX,
         };
-        let (reader, writer) = match terminal {
-            Some(Terminal { reader, writer }) => (reader, writer),
-            None => {
-                let (reader, writer) = io::pipe()?;
-                (reader.into(), writer.into())
-            }
-        };
+
+        let (reader, writer) = terminal_or_new_pipe(terminal)?;
         rustix::fs::fcntl_setfl(&reader, rustix::fs::OFlags::NONBLOCK)?;
 
-        let output = Arc::new(OutputCopy {
+        let copier = Arc::new(OutputCopy {
             source: reader.into(),
-            reads_max,
+            reads_max: reads_to_empty_buffer,
             path: path.to_owned(),
             secrets: Arc::clone(secrets),
             out: Mutex::new(Destination {
                 file,
-                colours,
+                colours: colour_filter,
                 waiting: Vec::new(),
             }),
         });
+        copier.spawn_thread()?;
 
-        let thread_output = Arc::clone(&output);
+        // The thread may lag, so let readers of the log bring it up to date themselves.
+        copier.register_for_catch_up();
+        Ok((copier, writer))
+    }
+
+    /// Starts the thread that copies the output until its last writer closes it.
+    fn spawn_thread(self: &Arc<Self>) -> io::Result<()> {
+        let copier = Arc::clone(self);
         let builder = thread::Builder::new().name("output".to_owned());
         builder.spawn(move || {
-            while thread_output.drain() {
+            while copier.drain() {
                 // An interrupted wait only costs one more read.
-                let _ = poll(
-                    &mut [PollFd::new(&thread_output.source, PollFlags::IN)],
-                    None,
-                );
+                let _ = poll(&mut [PollFd::new(&copier.source, PollFlags::IN)], None);
             }
         })?;
+        Ok(())
+    }
 
-        // The virtual lab does not register the copy for `catch_up`, whose extra reads would change
-        // the replays of stored plans.
-        if !testimony_box::inside::is_inside() {
-            let mut copies = copies();
-            copies.retain(|copy| copy.strong_count() > 0);
-            copies.push(Arc::downgrade(&output));
+    /// Lets [`catch_up`] find this copy, except in the virtual lab, where its extra reads would
+    /// change the replays of stored plans.
+    fn register_for_catch_up(self: &Arc<Self>) {
+        if testimony_box::inside::is_inside() {
+            return;
         }
-        Ok((output, writer))
+        let mut copies = copies();
+        copies.retain(|copy| copy.strong_count() > 0);
+        copies.push(Arc::downgrade(self));
     }
 
     /// Copies what the source holds now, and returns whether more may come.
@@ -137,6 +140,15 @@ impl OutputCopy {
         }
         true
     }
+}
+
+/// The reading and the writing end of the terminal, or of a new pipe if there is none.
+fn terminal_or_new_pipe(terminal: Option<Terminal>) -> io::Result<(OwnedFd, OwnedFd)> {
+    if let Some(Terminal { reader, writer }) = terminal {
+        return Ok((reader, writer));
+    }
+    let (reader, writer) = io::pipe()?;
+    Ok((reader.into(), writer.into()))
 }
 
 impl Destination {

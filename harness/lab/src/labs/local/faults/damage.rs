@@ -59,30 +59,12 @@ impl Injection for DamagedData {
             let cluster = &*self.local;
             let node = &self.node;
 
-            // An injection that has timed out may still be damaging the folder, and holds this
-            // lock.
+            // Wait for the lock, since an injection that timed out may still be doing its damage.
             drop(cluster.lock_node(node).await);
 
-            let mut note = format!("{node} started on the damaged data");
+            let mut exit_note = None;
             if let Some(damage) = &self.change {
-                // A node may refuse damaged data, so an exit at this start belongs to the fault.
-                cluster
-                    .nodes
-                    .set_handling(node, Handling::Fault(Occasion::DamagedData));
-                cluster.restart(node).await?;
-                if let Some(exit) = cluster.nodes.exit(node) {
-                    cluster.nodes.kill_now(node);
-                    note = if damage.undo().map_err(prefix_error(node))? {
-                        format!("{node} refused the damaged data ({exit}); it was repaired")
-                    } else {
-                        format!("{node} changed the damaged data and ended ({exit})")
-                    };
-                    cluster
-                        .equipment
-                        .mark_all_synced(node)
-                        .map_err(prefix_error(node))?;
-                }
-                cluster.nodes.set_handling(node, Handling::None);
+                exit_note = start_or_undo_damage(cluster, node, damage).await?;
                 self.change = None;
             }
 
@@ -90,10 +72,37 @@ impl Injection for DamagedData {
             cluster.restart(node).await?;
             Ok(Some(match cluster.nodes.exit(node) {
                 Some(exit) => format!("{node} refuses to run ({exit}) and stays down"),
-                None => note,
+                None => exit_note.unwrap_or_else(|| format!("{node} started on the damaged data")),
             }))
         })
     }
+}
+
+/// Starts a node on damaged data. If it exits, tries to undo the damage and returns a note on that.
+async fn start_or_undo_damage(cluster: &LocalCluster, node: &NodeName, damage: &Change) -> Seen {
+    let LocalCluster {
+        nodes, equipment, ..
+    } = cluster;
+
+    // A node may refuse damaged data, so an exit at this start belongs to the fault.
+    nodes.set_handling(node, Handling::Fault(Occasion::DamagedData));
+    cluster.restart(node).await?;
+
+    let mut exit_note = None;
+    if let Some(exit) = nodes.exit(node) {
+        nodes.kill_now(node);
+        let is_repaired = damage.undo().map_err(prefix_error(node))?;
+        exit_note = Some(if is_repaired {
+            format!("{node} refused the damaged data ({exit}); it was repaired")
+        } else {
+            format!("{node} changed the damaged data and ended ({exit})")
+        });
+        equipment
+            .mark_all_synced(node)
+            .map_err(prefix_error(node))?;
+    }
+    nodes.set_handling(node, Handling::None);
+    Ok(exit_note)
 }
 
 impl DamagedData {

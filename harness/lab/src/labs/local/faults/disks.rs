@@ -152,38 +152,33 @@ impl BrokenDisk {
         Ok(())
     }
 
-    /// Records whether the node has exited, gone on or stopped answering. Returns true if it does
-    /// not answer and was left running.
+    /// Records how a node reacted to the disk fault, such as "n1 logged the disk error, and ended".
+    /// Returns true if the node hangs and was left running.
     async fn record_reaction(&self, node: &NodeName) -> Result<bool, String> {
-        let Some(AffectedNode {
-            errors_before_fault,
-            reaction,
-        }) = self.nodes.get(node)
-        else {
-            return Ok(false);
+        // Check each node only once: a repeated heal must not kill a node that is slow to start.
+        let affected = match self.nodes.get(node) {
+            Some(affected) if affected.reaction.get().is_none() => affected,
+            _ => return Ok(false),
         };
-        // Check on the node only in the first heal: a repeated heal must not kill a node that is
-        // slow to start.
-        if reaction.get().is_some() {
-            return Ok(false);
-        }
 
-        let local = &*self.group.local;
-        let mut is_left_hanging = false;
-        let logged = if self.logged_errors(node) > *errors_before_fault {
+        let logged = if self.logged_errors(node) > affected.errors_before_fault {
             "logged the disk error, and "
         } else {
             ""
         };
-        let outcome = if !local.nodes.is_running(node) {
+
+        let cluster = &*self.group.local;
+        let mut is_left_hanging = false;
+        let outcome = if !cluster.nodes.is_running(node) {
             "ended"
-        } else if let Ok(Ok(())) = timeout(ANSWER_TIMEOUT, local.answers(node)).await {
+        } else if answers_in_time(cluster, node).await {
             "went on"
         } else {
-            is_left_hanging = leave_or_kill(local, node).await?;
+            is_left_hanging = leave_or_kill(cluster, node).await?;
             "stopped answering"
         };
-        reaction.get_or_init(|| format!("{node} {logged}{outcome}"));
+        let sentence = format!("{node} {logged}{outcome}");
+        affected.reaction.get_or_init(|| sentence);
         Ok(is_left_hanging)
     }
 
@@ -197,6 +192,12 @@ impl BrokenDisk {
         };
         self.group.local.nodes.lines_with(node, message)
     }
+}
+
+/// Whether the node answers within [`ANSWER_TIMEOUT`].
+async fn answers_in_time(cluster: &LocalCluster, node: &NodeName) -> bool {
+    let answer = timeout(ANSWER_TIMEOUT, cluster.answers(node)).await;
+    matches!(answer, Ok(Ok(())))
 }
 
 /// Verified when a sync of every node has failed.

@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use testimony_engine::power::Outage;
 use testimony_engine::{BoxFuture, Chance, Nanos, NodeName, Plan};
+use tokio::sync::OwnedMutexGuard;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
@@ -76,49 +77,61 @@ impl Injection for PowerLoss {
 }
 
 impl Power {
-    /// Simulates a power loss: blocks the nodes' syncs, kills their processes, and rolls back
-    /// unsynced changes in their folders. `written_back` is the percentage of unsynced pages that
-    /// survive.
+    /// Simulates a power loss: kills the nodes, and discards what they have not yet synced to disk.
+    /// A random `surviving_percent` of the unsynced pages is kept, as if the kernel had flushed it.
     async fn cut(
         self: &Arc<Self>,
-        injection: u64,
+        fault_id: u64,
         nodes: &BTreeSet<NodeName>,
-        written_back: u32,
+        surviving_percent: u32,
     ) -> Seen {
-        if let Some(node) = nodes.iter().find(|node| !self.local.nodes.is_running(node)) {
+        let cluster = &self.local;
+        if let Some(node) = nodes.iter().find(|node| !cluster.nodes.is_running(node)) {
             return Err(format!("{node} is not running"));
         }
 
-        // Lock the nodes against clock faults, which stop all threads: a thread in a blocked sync
-        // would never stop.
-        let node_locks = join_all(nodes.iter().map(|node| self.local.lock_node(node))).await;
+        // Keep clock faults away. They wait for all threads to stop, which one in a blocked `fsync`
+        // never does.
+        let locks = join_all(nodes.iter().map(|node| cluster.lock_node(node))).await;
 
-        // A sync takes microseconds. Without a stall, a node that acknowledges just before it syncs
-        // would hardly ever be caught.
+        // Block `fsync` for a while, to catch a node that acknowledges a write before syncing it.
+        // Otherwise that window would last only microseconds.
         for node in nodes {
-            supervisor(&self.local, node)?.stall(true);
+            supervisor(cluster, node)?.stall(true);
         }
         sleep(STALL).await;
 
-        let rollbacks = nodes
-            .iter()
-            .zip(node_locks)
-            .map(|(node, node_lock)| async move {
-                self.kill(node).await?;
-                let power = Arc::clone(self);
-                let node = node.clone();
-                let lost_at = self.clock.now();
-                // The rollback goes on if the injection times out, so it holds the node's lock,
-                // which the heal waits for.
-                let task = spawn_blocking(move || {
-                    let _node_lock = node_lock;
-                    let outage = power.roll_back(injection, &node, lost_at, written_back);
-                    outage.map_err(|error| format!("cannot put back the folder of {node}: {error}"))
-                });
-                task.await.map_err(|error| error.to_string())?
-            });
-        let outages: Result<Vec<Outage>, String> = join_all(rollbacks).await.into_iter().collect();
-        self.verify(&outages?)
+        // Take all nodes down concurrently, as a real power loss would.
+        let mut shutdowns = Vec::new();
+        for (node, lock) in nodes.iter().zip(locks) {
+            shutdowns.push(self.kill_and_roll_back(fault_id, node, lock, surviving_percent));
+        }
+        let results = join_all(shutdowns).await;
+        let outages = results.into_iter().collect::<Result<Vec<_>, _>>()?;
+        self.verify(&outages)
+    }
+
+    /// Kills one node, and then rolls back its unsynced changes on a blocking thread.
+    async fn kill_and_roll_back(
+        self: &Arc<Self>,
+        fault_id: u64,
+        node: &NodeName,
+        node_lock: Option<OwnedMutexGuard<()>>,
+        surviving_percent: u32,
+    ) -> Result<Outage, String> {
+        self.kill(node).await?;
+        let power = Arc::clone(self);
+        let node = node.clone();
+        let lost_at = self.clock.now();
+
+        // The rollback goes on if the injection times out, so it holds the node's lock, which the
+        // heal waits for.
+        let task = spawn_blocking(move || {
+            let _node_lock = node_lock;
+            let outage = power.roll_back(fault_id, &node, lost_at, surviving_percent);
+            outage.map_err(|error| format!("cannot put back the folder of {node}: {error}"))
+        });
+        task.await.map_err(|error| error.to_string())?
     }
 
     /// Restarts a node after a power loss, and waits until it answers. A node that has exited by
@@ -191,49 +204,61 @@ impl Power {
         }
     }
 
-    /// Rolls back unsynced changes in a killed node's folder, and records what was lost. A random
-    /// `written_back` percent of the unsynced pages survive. This does blocking I/O.
+    /// Rewrites a killed node's data folder as a power loss would have left it: only a random
+    /// `surviving_percent` of the unsynced pages is kept. This does blocking I/O.
     fn roll_back(
         &self,
-        injection: u64,
+        fault_id: u64,
         node: &NodeName,
-        at: Nanos,
-        written_back: u32,
+        lost_at: Nanos,
+        surviving_percent: u32,
     ) -> io::Result<Outage> {
         let supervisor = supervisor(&self.local, node).map_err(io::Error::other)?;
-        let disk = supervisor
-            .disk()
-            .ok_or_else(|| io::Error::other(UNSUPPORTED))?;
+        let Some(disk) = supervisor.disk() else {
+            return Err(io::Error::other(UNSUPPORTED));
+        };
 
+        // Forget the node's previous power loss, because this one replaces it.
         self.latest_losses().remove(node);
-        let mut rng = Chance::new(self.seed, &format!("power loss {injection} of {node}"));
-        let loss = disk.lose(written_back, &mut rng)?;
-        let outage = Outage {
-            injection,
+
+        // Choose what is lost. The choice is seeded, so that it can be reproduced.
+        let mut rng = Chance::new(self.seed, &format!("power loss {fault_id} of {node}"));
+        let loss = disk.lose(surviving_percent, &mut rng)?;
+        let report = Outage {
+            injection: fault_id,
             node: node.clone(),
-            at,
+            at: lost_at,
             last_sync: disk.last_sync().map(|sync| self.clock.point(sync)),
             forgot: loss.forgotten.clone(),
         };
 
-        // The loss is remembered even if the folder cannot be written, so that the node is not
-        // started from a folder that the lab has damaged.
+        // Rewrite the folder. Remember a failure too, so that no node starts on half-written data.
         let write_result = disk.put_back(&loss);
-        let stage = if write_result.is_ok() {
-            PowerStage::Off
-        } else {
-            PowerStage::Damaged
+        self.remember_loss(fault_id, node, loss, &write_result);
+        write_result?;
+
+        self.record(Outage::FILE, &report)?;
+        Ok(report)
+    }
+
+    /// Stores a node's latest power loss, and whether its folder could be rewritten to match.
+    fn remember_loss(
+        &self,
+        fault_id: u64,
+        node: &NodeName,
+        loss: Loss,
+        write_result: &io::Result<()>,
+    ) {
+        let stage = match write_result {
+            Ok(()) => PowerStage::Off,
+            Err(_) => PowerStage::Damaged,
         };
         let latest = LatestLoss {
-            injection,
+            injection: fault_id,
             loss,
             stage,
         };
         self.latest_losses().insert(node.clone(), latest);
-        write_result?;
-
-        self.record(Outage::FILE, &outage)?;
-        Ok(outage)
     }
 
     /// Describes the outages. Fails if all folders were empty, since the loss was then only a kill.

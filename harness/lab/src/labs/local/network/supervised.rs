@@ -197,36 +197,42 @@ fn conditions(effect: Effect) -> Conditions {
     conditions
 }
 
-/// Reads the supervisor's reports of traffic. Tells the triggers of each send, and records each
-/// delivery in `messages`.
+/// Follows the traffic between the nodes, which the simulated network reports on `socket` as lines
+/// of JSON. Returns when the socket closes.
 async fn listen(
     socket: UnixStream,
     nodes: Vec<NodeName>,
-    mut messages: Messages,
-    sink: Arc<OnceLock<EventSink>>,
+    mut message_log: Messages,
+    subscriber: Arc<OnceLock<EventSink>>,
 ) {
-    let mut lines = BufReader::with_capacity(1 << 16, socket).lines();
+    const BUFFER_BYTES: usize = 64 * 1024;
+
+    let mut lines = BufReader::with_capacity(BUFFER_BYTES, socket).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         match serde_json::from_str(&line) {
+            // A node has sent a message. Announce it, because it may trigger a fault.
             Ok(Traffic::Sent { route, bytes, form }) => {
-                let Some(sink) = sink.get() else { continue };
-                let (sender, receiver) = route;
-                let event = NodeEvent::Send {
-                    to: node_index(receiver),
-                    bytes,
-                    form: Some(form),
-                };
-                sink.report(node_name(&nodes, sender), event);
+                if let Some(subscriber) = subscriber.get() {
+                    let (sender, receiver) = route;
+                    let event = NodeEvent::Send {
+                        to: node_index(receiver),
+                        bytes,
+                        form: Some(form),
+                    };
+                    subscriber.report(node_name(&nodes, sender), event);
+                }
             }
 
+            // A message has arrived. Log it, now that both of its times are known.
             Ok(Traffic::Crossed {
-                route: (sender, receiver),
+                route,
                 sent,
                 arrived,
             }) => {
+                let (sender, receiver) = route;
                 let from = node_name(&nodes, sender);
                 let to = node_name(&nodes, receiver);
-                messages.note(from, to, sent, arrived);
+                message_log.note(from, to, sent, arrived);
             }
             _ => {}
         }

@@ -63,33 +63,49 @@ impl Power {
                 "{node} is down since a power loss: trying to start it from its data before and \
                  after the loss"
             );
-            let folder = self.folder.node(node);
-            let Loss { before, after, .. } = &latest.loss;
-            before.write_to(&folder.join(FailedRestart::BEFORE))?;
-            after.write_to(&folder.join(FailedRestart::AFTER))?;
+            self.save_data_for_inspection(node, &latest.loss)?;
         }
 
-        let after = self
+        let trials_after = self
             .try_starting_from(&down_nodes, |loss| &loss.after)
             .await?;
-        let before = self
+        let trials_before = self
             .try_starting_from(&down_nodes, |loss| &loss.before)
             .await?;
 
-        let trials = after.into_iter().zip(before);
-        for ((node, latest), (after, before)) in down_nodes.into_iter().zip(trials) {
-            match prove_failure(after.result, before.result) {
-                Ok(failure) => {
-                    let failed = FailedRestart {
-                        injection: latest.injection,
-                        node,
-                        failure,
-                        last_lines: after.last_lines,
-                    };
-                    self.record(FailedRestart::FILE, &failed)?;
-                }
-                Err(why_unproven) => tracing::warn!("no finding: {node} {why_unproven}"),
+        for (index, (node, latest)) in down_nodes.into_iter().enumerate() {
+            self.record_if_proven(node, &latest, &trials_after[index], &trials_before[index])?;
+        }
+        Ok(())
+    }
+
+    /// Saves copies of a node's data from before and after a power loss, for the user to compare.
+    fn save_data_for_inspection(&self, node: &NodeName, loss: &Loss) -> io::Result<()> {
+        let folder = self.folder.node(node);
+        loss.before.write_to(&folder.join(FailedRestart::BEFORE))?;
+        loss.after.write_to(&folder.join(FailedRestart::AFTER))?;
+        Ok(())
+    }
+
+    /// Records a failed restart if the two trials blame the power loss, or else logs why not.
+    fn record_if_proven(
+        &self,
+        node: NodeName,
+        loss: &LatestLoss,
+        after_loss: &RestartTrial,
+        before_loss: &RestartTrial,
+    ) -> io::Result<()> {
+        match prove_failure(after_loss.result, before_loss.result) {
+            Ok(failure) => {
+                let failed = FailedRestart {
+                    injection: loss.injection,
+                    node,
+                    failure,
+                    last_lines: after_loss.last_lines.clone(),
+                };
+                self.record(FailedRestart::FILE, &failed)?;
             }
+            Err(why_unproven) => tracing::warn!("no finding: {node} {why_unproven}"),
         }
         Ok(())
     }
