@@ -219,87 +219,80 @@ impl Client {
 
     /// Handles the result of the client's pending request, and returns what the client does next:
     /// send a request, wait, or end the call.
-    pub(super) fn heard(&mut self, rules: &Rules, now: Nanos, heard: Heard) -> Move {
-        let Some(pending) = &mut self.pending else {
+    pub(super) fn heard(&mut self, rules: &Rules, now: Nanos, result: Heard) -> Move {
+        let Some(pending) = &self.pending else {
             return Move::Wait(rules.timeout);
         };
-
-        let call_error = match heard {
-            Heard::Reply(Reply::Session(id)) if pending.awaits_session => {
-                pending.awaits_session = false;
-                self.session = Some(Session { id, sequence: 1 });
-                return self.send_request(rules, now);
-            }
-            Heard::Reply(Reply::Applied(response) | Reply::Answer(response)) => {
-                match answer(&pending.step, rules.model, &response) {
-                    Ok(answer) => return self.step_answered(rules, now, answer),
-                    Err(ResponseError::Refused(why)) => CallError::Fatal(why),
-                    Err(ResponseError::Mismatched) => {
-                        CallError::Unknown("an answer to another question")
-                    }
-                }
-            }
+        let error = match result {
+            Heard::Reply(reply) => return self.handle_reply(rules, now, reply),
             Heard::Elsewhere(leader) if pending.redirects < REDIRECTS_MAX => {
                 CallError::Redirect(leader)
             }
             Heard::Elsewhere(_) => CallError::Retryable("not-leader".to_owned()),
-            Heard::Reply(Reply::NotLeader { .. }) => CallError::Retryable("no-leader".to_owned()),
-            Heard::Reply(Reply::SessionExpired) => {
-                self.session = None;
-                CallError::Fatal("session-expired".to_owned())
-            }
-            Heard::Reply(Reply::Refused(why)) => CallError::Fatal(why),
-            Heard::Reply(Reply::Uncertain) => CallError::Unknown("uncertain"),
-            Heard::Reply(Reply::Done | Reply::Session(_)) => {
-                CallError::Unknown("no answer to that")
-            }
             Heard::Refused => CallError::Retryable("refused".to_owned()),
             Heard::Lost => CallError::Unknown("connection-lost"),
             Heard::Silence => CallError::Unknown("timeout"),
         };
-
-        self.handle_error(rules, now, call_error)
+        self.handle_error(rules, now, error)
     }
 
-    /// Follows a redirect, ends the call, or has it try the next node after a pause.
-    fn handle_error(&mut self, rules: &Rules, now: Nanos, call_error: CallError) -> Move {
+    /// Handles a server's reply to the pending request, and returns what the client does next.
+    fn handle_reply(&mut self, rules: &Rules, now: Nanos, reply: Reply) -> Move {
         let Some(pending) = &mut self.pending else {
             return Move::Wait(rules.timeout);
         };
-
-        match call_error {
-            CallError::Redirect(node) => {
-                "not-leader".clone_into(&mut pending.last_error);
-                pending.node_index = node;
-                pending.redirects += 1;
-                // Following a redirect is no new attempt, but `send_request` counts one.
-                pending.attempts -= 1;
+        let error = match reply {
+            // The session is open, so the request that was waiting for it can be sent.
+            Reply::Session(id) if pending.awaits_session => {
+                pending.awaits_session = false;
+                self.session = Some(Session { id, sequence: 1 });
                 return self.send_request(rules, now);
+            }
+            Reply::Applied(response) | Reply::Answer(response) => {
+                match answer(&pending.step, rules.model, &response) {
+                    Ok(answer) => return self.step_answered(rules, now, answer),
+                    Err(error) => CallError::from(error),
+                }
+            }
+            Reply::SessionExpired => {
+                self.session = None;
+                CallError::Fatal("session-expired".to_owned())
+            }
+            Reply::NotLeader { .. } => CallError::Retryable("no-leader".to_owned()),
+            Reply::Refused(why) => CallError::Fatal(why),
+            Reply::Uncertain => CallError::Unknown("uncertain"),
+            Reply::Done | Reply::Session(_) => CallError::Unknown("no answer to that"),
+        };
+        self.handle_error(rules, now, error)
+    }
+
+    /// Handles a failed request: follows a redirect, tries the next node, or gives up.
+    fn handle_error(&mut self, rules: &Rules, now: Nanos, error: CallError) -> Move {
+        let Some(pending) = &mut self.pending else {
+            return Move::Wait(rules.timeout);
+        };
+        match error {
+            CallError::Redirect(node) => {
+                pending.redirect_to(node);
+                self.send_request(rules, now)
             }
             CallError::Fatal(why) => {
                 pending.last_error = why;
-                return self.give_up(rules);
+                self.give_up(rules)
             }
-            CallError::Retryable(why) => pending.last_error = why,
+            CallError::Retryable(why) => {
+                pending.last_error = why;
+                pending.retry_at_next_node(rules)
+            }
             CallError::Unknown(why) => {
-                why.clone_into(&mut pending.last_error);
-                // If only the request to open a session was uncertain, the call itself has had no
-                // effect.
-                if !pending.awaits_session {
-                    pending.uncertain_error = Some(why.to_owned());
-                }
-
-                // Without a session, a repeated update could take effect twice.
-                let is_update = !pending.asked.is_pure();
-                if is_update && !rules.sessions {
-                    return self.give_up(rules);
+                pending.record_unknown_outcome(why);
+                if pending.is_safe_to_repeat(rules) {
+                    pending.retry_at_next_node(rules)
+                } else {
+                    self.give_up(rules)
                 }
             }
         }
-
-        pending.node_index = (pending.node_index + 1) % rules.nodes.len();
-        pending.redirects = 0;
-        Move::Wait(PAUSE)
     }
 
     /// Sends the request, if enough time is left for an answer. Otherwise it ends the call, since a
@@ -356,6 +349,47 @@ impl Client {
         Move::End {
             call: pending.call,
             reply,
+        }
+    }
+}
+
+impl PendingCall {
+    /// Aims the next request at the node that a redirect has named.
+    fn redirect_to(&mut self, node: usize) {
+        "not-leader".clone_into(&mut self.last_error);
+        self.node_index = node;
+        self.redirects += 1;
+        // Following a redirect is no new attempt, but `send_request` counts one.
+        self.attempts -= 1;
+    }
+
+    /// Moves on to the next node in turn, and returns the pause before the retry.
+    fn retry_at_next_node(&mut self, rules: &Rules) -> Move {
+        self.node_index = (self.node_index + 1) % rules.nodes.len();
+        self.redirects = 0;
+        Move::Wait(PAUSE)
+    }
+
+    /// Records an error after which the request may or may not have taken effect.
+    fn record_unknown_outcome(&mut self, why: &str) {
+        why.clone_into(&mut self.last_error);
+        // If only the request to open a session was uncertain, the call itself has had no effect.
+        if !self.awaits_session {
+            self.uncertain_error = Some(why.to_owned());
+        }
+    }
+
+    /// Whether a repetition is harmless. Without a session, an update could take effect twice.
+    fn is_safe_to_repeat(&self, rules: &Rules) -> bool {
+        self.asked.is_pure() || rules.sessions
+    }
+}
+
+impl From<ResponseError> for CallError {
+    fn from(error: ResponseError) -> Self {
+        match error {
+            ResponseError::Refused(why) => CallError::Fatal(why),
+            ResponseError::Mismatched => CallError::Unknown("an answer to another question"),
         }
     }
 }

@@ -119,35 +119,48 @@ impl SimNetwork {
         to: usize,
         bytes: usize,
     ) -> ([Option<Nanos>; 2], Passage) {
+        let passage = self.number_next_message(from, to);
+        let arrivals = self.draw_arrivals(now, from, to, bytes);
+        (arrivals, passage)
+    }
+
+    /// Gives a message the next sequence number of its link.
+    fn number_next_message(&mut self, from: usize, to: usize) -> Passage {
         let index = from * self.nodes + to;
         let link = &mut self.links[index];
         link.sent = link.sent.wrapping_add(1);
-        let passage = Passage {
+        Passage {
             link: u32::try_from(index).expect("few links"),
             resets: link.resets,
             number: link.sent,
-        };
+        }
+    }
 
+    /// Decides at random whether and when a message arrives, and the same for a duplicate of it.
+    fn draw_arrivals(
+        &mut self,
+        now: Nanos,
+        from: usize,
+        to: usize,
+        bytes: usize,
+    ) -> [Option<Nanos>; 2] {
+        let link = &mut self.links[from * self.nodes + to];
         let stream = link.next_random_stream(now, from, to);
-        let chance = &mut self.messages.at(stream, now);
-
-        if link.shape.cut || chance.percent(link.flaws.lost) {
-            return ([None, None], passage);
+        let rng = &mut self.messages.at(stream, now);
+        if link.shape.cut || rng.percent(link.flaws.lost) {
+            return [None, None];
         }
 
-        // On an ordered link, a message overtakes no other and is never doubled.
-        let first = link.draw_arrival(now, bytes, chance);
+        let arrival = link.draw_arrival(now, bytes, rng);
         if self.is_ordered {
-            link.last_arrival = link.last_arrival.max(first);
-            return ([Some(link.last_arrival), None], passage);
-        }
-
-        let second = if chance.percent(link.flaws.doubled) {
-            Some(link.draw_arrival(now, bytes, chance))
+            // As with TCP, a message overtakes no other and is never duplicated.
+            link.last_arrival = link.last_arrival.max(arrival);
+            [Some(link.last_arrival), None]
+        } else if rng.percent(link.flaws.doubled) {
+            [Some(arrival), Some(link.draw_arrival(now, bytes, rng))]
         } else {
-            None
-        };
-        ([Some(first), second], passage)
+            [Some(arrival), None]
+        }
     }
 
     /// Whether a message that was under way arrives.

@@ -40,51 +40,64 @@ pub(super) fn to_map_request(call: &Call, model: Model) -> Result<Asked, String>
     }
 
     if let Some(steps) = steps::of(call) {
-        let transaction = Box::new(Transaction::from_json(steps::to_json(&steps))?);
-        return Ok(if transaction.is_read_only() {
-            Asked::Query(Query::Transact(transaction))
-        } else {
-            Asked::Command(Command::Transact(transaction))
-        });
+        let transaction = Transaction::from_json(steps::to_json(&steps))?;
+        return Ok(transaction_request(transaction));
     }
+    single_key_request(call)
+}
 
-    // Every other call concerns a single key.
+/// Wraps a transaction in a query if it only reads, and in a command otherwise.
+fn transaction_request(transaction: Transaction) -> Asked {
+    if transaction.is_read_only() {
+        Asked::Query(Query::Transact(Box::new(transaction)))
+    } else {
+        Asked::Command(Command::Transact(Box::new(transaction)))
+    }
+}
+
+/// Translates a call on one key into a query or a command.
+fn single_key_request(call: &Call) -> Result<Asked, String> {
     let key = match &call.key {
         None => ONLY_KEY.to_owned(),
         Some(Value::Str(key)) => key.to_string(),
         Some(other) => other.to_string(),
     };
-    let value = call.value.clone().unwrap_or_default();
+    let argument = call.value.clone().unwrap_or_default();
 
-    let command = match (&call.f, &value) {
-        (Function::Read, _) => return Ok(Asked::Query(Query::Read { key })),
-        (Function::Contains, _) => return Ok(Asked::Query(Query::Contains { key })),
-        (Function::Watch, from) if let Some(from) = from.to_u64() => {
-            return Ok(Asked::Query(Query::Watch(Watch::new(key, from))));
+    match &call.f {
+        Function::Read => Ok(Asked::Query(Query::Read { key })),
+        Function::Contains => Ok(Asked::Query(Query::Contains { key })),
+        Function::Watch if let Some(revision) = argument.to_u64() => {
+            Ok(Asked::Query(Query::Watch(Watch::new(key, revision))))
         }
-        (Function::Write, value) => Command::Write {
+        function => update_command(function, key, &argument).map(Asked::Command),
+    }
+}
+
+/// The command that applies `function` to `key`, or an error if a map has no such update.
+fn update_command(function: &Function, key: String, argument: &Value) -> Result<Command, String> {
+    match (function, argument) {
+        (Function::Write, value) => Ok(Command::Write {
             key,
             value: from_value(value),
-        },
-        (Function::Cas, Value::List(pair)) if pair.len() == 2 => Command::Cas {
+        }),
+        (Function::Cas, Value::List(pair)) if pair.len() == 2 => Ok(Command::Cas {
             key,
             old: from_value(&pair[0]),
             new: from_value(&pair[1]),
-        },
-        (Function::Remove, _) => Command::Remove { key },
-        (Function::Append, Value::Str(text)) => Command::Append {
+        }),
+        (Function::Remove, _) => Ok(Command::Remove { key }),
+        (Function::Append, Value::Str(text)) => Ok(Command::Append {
             key,
             value: text.to_string(),
-        },
-        (Function::Add, Value::Int(amount)) => Command::Add {
-            key,
-            amount: *amount,
-        },
-        (Function::Increment, _) => Command::Add { key, amount: 1 },
-        (Function::Decrement, _) => Command::Add { key, amount: -1 },
-        (f, value) => return Err(format!("a map has no operation `{f}` with value {value}")),
-    };
-    Ok(Asked::Command(command))
+        }),
+        (Function::Add, &Value::Int(amount)) => Ok(Command::Add { key, amount }),
+        (Function::Increment, _) => Ok(Command::Add { key, amount: 1 }),
+        (Function::Decrement, _) => Ok(Command::Add { key, amount: -1 }),
+        _ => Err(format!(
+            "a map has no operation `{function}` with value {argument}"
+        )),
+    }
 }
 
 impl Asked {
@@ -102,7 +115,7 @@ pub(super) enum ResponseError {
     Mismatched,
 }
 
-/// Translates a map's response into the answer to a call. An absent key reads as 0 in a counter.
+/// Translates the replicated state machine's response into the answer that the history records.
 ///
 /// # Errors
 /// If the response refuses the call, or does not fit its function.
@@ -111,26 +124,27 @@ pub(super) fn answer(
     model: Model,
     response: &Response,
 ) -> Result<Answer, ResponseError> {
-    // These models encode their whole answer in one value.
-    if let Response::Value(json) = response {
-        match model {
-            Model::Own => return Ok(own::answer(json)),
-            Model::Watch => {
-                return watches::answer(call, json).map_err(|_| ResponseError::Mismatched);
-            }
-            Model::Txn => {
-                let array = json.as_array().ok_or(ResponseError::Mismatched)?;
-                let reads: Vec<Value> = array.iter().map(to_value).collect();
-                return steps::answer(call, &reads).map_err(|_| ResponseError::Mismatched);
-            }
-            _ => {}
+    match response {
+        // These models encode their whole answer in one JSON value, so each has its own decoder.
+        Response::Value(json) if model == Model::Own => Ok(own::answer(json)),
+        Response::Value(json) if model == Model::Txn => transaction_answer(call, json),
+        Response::Value(json) if model == Model::Watch => {
+            watches::answer(call, json).map_err(|_| ResponseError::Mismatched)
         }
+        _ if can_answer(response, &call.f) => plain_answer(call, model, response),
+        _ => Err(ResponseError::Mismatched),
     }
+}
 
-    if !can_answer(response, &call.f) {
-        return Err(ResponseError::Mismatched);
-    }
+/// Decodes a transaction's answer from the JSON array of the values that it has read.
+fn transaction_answer(call: &Call, json: &serde_json::Value) -> Result<Answer, ResponseError> {
+    let array = json.as_array().ok_or(ResponseError::Mismatched)?;
+    let reads: Vec<Value> = array.iter().map(to_value).collect();
+    steps::answer(call, &reads).map_err(|_| ResponseError::Mismatched)
+}
 
+/// Copies a response into the matching fields of an answer. An absent counter reads as 0.
+fn plain_answer(call: &Call, model: Model, response: &Response) -> Result<Answer, ResponseError> {
     let mut answer = Answer::default();
     match response {
         Response::Value(json) if json.is_null() && model == Model::Counter => {

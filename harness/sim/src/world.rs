@@ -162,80 +162,109 @@ pub(super) enum Asker {
 }
 
 impl<'a> World<'a> {
-    /// Builds the simulated cluster for `plan` at time zero, and starts its nodes. `cores` holds
-    /// their protocol instances, and `bug` is a bug to plant in them.
+    /// Builds the simulated cluster for `plan`, and starts its nodes. `cores` holds their protocol
+    /// instances, and `bug` is a bug to plant in them.
     pub(super) fn new(
         plan: &RunSpec,
         cores: &'a dyn Cores,
         bug: Option<Bug>,
         options: SimOptions,
     ) -> Result<Self, SimError> {
-        let names = plan.node_names();
-        let recording = SimRecording::begin(plan, options.story)
-            .map_err(|error| SimError::Recording(error.to_string()))?;
-        let nodes = build_nodes(plan, bug);
+        let mut world = Self::at_time_zero(plan, cores, bug, options)?;
 
-        // All nodes have the same mode and settings, and so the same guarantees.
-        let guarantees = cores.guarantees(&nodes[0].setup);
-        let keys = plan.keys().sim;
-        let liveness = keys
-            .patience
-            .map(|patience| Liveness::new(patience, &guarantees, &names));
-
-        let mut world = World {
-            now: Nanos::ZERO,
-            agenda: Agenda::new(),
-            conductor: Conductor::of(plan),
-            signals: VecDeque::new(),
-            nodes,
-            network: build_network(plan),
-            traffic: TrafficCounts::default(),
-            faults: Faults::new(plan),
-            clients: BTreeMap::new(),
-            rules: client_rules(plan, cores),
-            names,
-            askers: Vec::new(),
-            recording,
-            cores,
-            breach: None,
-            untested_reasons: Vec::new(),
-            costs: Costs::default(),
-            chance: Moments::new(plan.seed, "nodes"),
-            lies: Chance::new(plan.seed, "lies"),
-            called_at: BTreeMap::new(),
-            latencies: BTreeMap::new(),
-            homes: home_nodes(plan),
-            client_clocks: Moments::new(plan.seed, "client clocks"),
-            acks_before_sync: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
-            seed: plan.seed,
-            keys,
-            guarantees,
-            liveness,
-            last_arrival: Nanos::ZERO,
-            has_compared: false,
-            faults_began: None,
-            is_user_protocol: plan.target == OWN_TARGET,
-            recent_messages: RecentMessages::default(),
-            served: Served::default(),
-            log: BTreeSet::new(),
-            polls: 0,
-            started: false,
-            finished: false,
-            until_breach: options.until_breach,
-            broke_off: None,
-            breakpoint: None,
-            standstill: None,
-        };
+        // A user's own state machine brings its own generator of client calls.
         if let Some(own_calls) = cores.own_calls() {
             world.conductor.draw_calls_from(own_calls.source);
         }
 
-        // These are the first events. Each tick and each poll schedules the next one.
+        // Schedule only the first events, because each tick and each poll schedules the next one.
         for node in 0..world.nodes.len() {
             world.start(node)?;
         }
         world.agenda.put(Nanos::ZERO + POLL_EVERY, Event::Poll);
         Ok(world)
+    }
+
+    /// Creates the initial state of a cluster simulation: no node runs, and nothing is scheduled.
+    fn at_time_zero(
+        plan: &RunSpec,
+        cores: &'a dyn Cores,
+        planted_bug: Option<Bug>,
+        options: SimOptions,
+    ) -> Result<Self, SimError> {
+        let names = plan.node_names();
+        let recording = SimRecording::begin(plan, options.story)
+            .map_err(|error| SimError::Recording(error.to_string()))?;
+        let nodes = build_nodes(plan, planted_bug);
+
+        // All nodes are configured alike, so the first one's guarantees hold for the cluster.
+        let guarantees = cores.guarantees(&nodes[0].setup);
+        let settings = plan.keys().sim;
+        let stall_timeout = settings.patience;
+        let liveness = stall_timeout.map(|timeout| Liveness::new(timeout, &guarantees, &names));
+
+        Ok(World {
+            // Virtual time and scheduling.
+            now: Nanos::ZERO,
+            agenda: Agenda::new(),
+            conductor: Conductor::of(plan),
+            signals: VecDeque::new(),
+
+            // The servers and their network.
+            nodes,
+            names,
+            cores,
+            network: build_network(plan),
+            faults: Faults::new(plan),
+
+            // The clients and their open requests.
+            clients: BTreeMap::new(),
+            rules: client_rules(plan, cores),
+            homes: home_nodes(plan),
+            askers: Vec::new(),
+            called_at: BTreeMap::new(),
+
+            // Random number generators. They are separate, so that one does not disturb another.
+            seed: plan.seed,
+            chance: Moments::new(plan.seed, "nodes"),
+            lies: Chance::new(plan.seed, "lies"),
+            client_clocks: Moments::new(plan.seed, "client clocks"),
+
+            // Configuration.
+            keys: settings,
+            acks_before_sync: matches!(
+                planted_bug,
+                Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)
+            ),
+            is_user_protocol: plan.target == OWN_TARGET,
+            until_breach: options.until_breach,
+
+            // Correctness checks, which have found nothing yet.
+            guarantees,
+            liveness,
+            breach: None,
+            has_compared: false,
+            untested_reasons: Vec::new(),
+
+            // Logs and statistics.
+            recording,
+            log: BTreeSet::new(),
+            traffic: TrafficCounts::default(),
+            recent_messages: RecentMessages::default(),
+            costs: Costs::default(),
+            latencies: BTreeMap::new(),
+            served: Served::default(),
+
+            // How far the run has got.
+            polls: 0,
+            last_arrival: Nanos::ZERO,
+            faults_began: None,
+            started: false,
+            finished: false,
+            broke_off: None,
+            breakpoint: None,
+            standstill: None,
+        })
     }
 
     /// Runs from the first tick to the conductor's `Finish`, and then compares the replicas.
@@ -247,22 +276,13 @@ impl<'a> World<'a> {
         self.close()
     }
 
-    /// Handles the events in the order of their times, until the run is over or has to stop.
+    /// The simulation's main loop: handles events in time order until the run is over.
     fn run(&mut self) -> Result<(), SimError> {
-        while !self.is_over() {
-            let Some((at, event)) = self.agenda.take() else {
-                break;
-            };
-            if self.stops_before(at) {
-                break;
-            }
-            self.now = at;
-            self.cores.set_time(at);
-
-            // In a loop of messages, virtual time might never reach the end of the run.
+        while let Some(event) = self.advance_to_next_event() {
+            // Limit the events, because nodes that flood each other might never let the run end.
             self.costs.events += 1;
-            if let Some(why) = self.why_too_busy() {
-                self.untested_reasons.push(why);
+            if let Some(reason) = self.why_too_busy() {
+                self.untested_reasons.push(reason);
                 self.broke_off = Some(BreakOff::EventLimit);
                 break;
             }
@@ -274,15 +294,33 @@ impl<'a> World<'a> {
             self.run_conductor();
 
             if !self.started && self.now > START_WITHIN {
-                // If a node panicked or broke an invariant, report that instead of the missing
-                // leader.
-                if self.breach.is_some() {
-                    break;
-                }
-                return Err(SimError::NotServing(START_WITHIN));
+                return self.result_of_startup_timeout();
             }
         }
         Ok(())
+    }
+
+    /// Takes the earliest event, and moves the clock to its time. `None` if the run has to stop.
+    fn advance_to_next_event(&mut self) -> Option<Event<'a>> {
+        if self.is_over() {
+            return None;
+        }
+        let (time, event) = self.agenda.take()?;
+        if self.stops_before(time) {
+            return None;
+        }
+        self.now = time;
+        self.cores.set_time(time);
+        Some(event)
+    }
+
+    /// Fails a run whose cluster never began to serve. If a node panicked or broke an invariant,
+    /// the run ends normally, so that this is reported instead of the missing leader.
+    fn result_of_startup_timeout(&self) -> Result<(), SimError> {
+        match self.breach {
+            Some(_) => Ok(()),
+            None => Err(SimError::NotServing(START_WITHIN)),
+        }
     }
 
     fn is_over(&self) -> bool {
@@ -521,47 +559,55 @@ impl<'a> World<'a> {
         self.breach = Some(finding);
     }
 
-    /// Completes the recording, and collects the results of the run.
+    /// Consumes a finished simulation, and packs its logs, statistics and failures into the result.
     fn close(mut self) -> Result<SimRun, SimError> {
+        // Make the last entries while the recording is still open.
         let summary = self.conductor.summary();
-        if let Recovery::NotRecovered { silent } = &summary.recovery {
-            self.recording
-                .add_to_story(self.now, || Happening::Unserved {
-                    nodes: silent.clone(),
-                });
-        }
-
-        self.costs.length = self.now;
-        self.costs.time_calls(std::mem::take(&mut self.latencies));
-        self.costs.messages = self.traffic.kinds();
-
-        let files = self
+        self.record_unrecovered_nodes(&summary.recovery);
+        self.complete_statistics();
+        let logs = self
             .recording
             .finish()
             .map_err(|error| SimError::Recording(error.to_string()))?;
-        let simulated = Simulated {
-            summary,
-            history: files.history,
-            injections: files.injections,
-            status: files.status,
-            story: files.story,
-            breach: self.breach,
-            deaths: self.untested_reasons,
-            costs: self.costs,
-        };
 
-        let strikes = self.conductor.strike_log();
-        let findings = self.conductor.monitor().findings();
+        let fault_log = self.conductor.strike_log();
+        let failures = self.conductor.monitor().findings();
         Ok(SimRun {
-            simulated,
-            findings,
-            strikes,
+            simulated: Simulated {
+                summary,
+                history: logs.history,
+                injections: logs.injections,
+                status: logs.status,
+                story: logs.story,
+                breach: self.breach,
+                deaths: self.untested_reasons,
+                costs: self.costs,
+            },
+            findings: failures,
+            strikes: fault_log,
             served: self.served,
             log: self.log,
             ending: self.conductor.monitor().end_record(self.now),
             broke_off: self.broke_off,
             faults_began: self.faults_began,
         })
+    }
+
+    /// Records which nodes, if any, did not serve again after the faults were healed.
+    fn record_unrecovered_nodes(&mut self, recovery: &Recovery) {
+        if let Recovery::NotRecovered { silent } = recovery {
+            self.recording
+                .add_to_story(self.now, || Happening::Unserved {
+                    nodes: silent.clone(),
+                });
+        }
+    }
+
+    /// Adds the run's length, its latencies and its message counts to the statistics.
+    fn complete_statistics(&mut self) {
+        self.costs.length = self.now;
+        self.costs.time_calls(std::mem::take(&mut self.latencies));
+        self.costs.messages = self.traffic.kinds();
     }
 
     /// Tells the triggers what a supervisor of a real server would see of a node.

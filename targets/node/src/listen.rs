@@ -29,3 +29,10 @@ fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
+
+/// The address that a listener has got, including a port that the system has chosen.
+pub(crate) fn local_address(listener: &TcpListener) -> Result<SocketAddr, NodeError> {
+    listener
+        .local_addr()
+        .map_err(NodeError::system("cannot learn the address of a socket"))
+}

@@ -15,10 +15,10 @@ use std::sync::Arc;
 use openraft::error::{Fatal, InitializeError, RaftError};
 use openraft::{AnyError, Config, EmptyNode, StorageIOError};
 use testimony_consensus::NodeId;
-use tokio::sync::mpsc::channel;
+use tokio::sync::mpsc::{Sender, channel};
 
 use crate::error::NodeError;
-use crate::listen::listen;
+use crate::listen::{listen, local_address};
 use crate::options::NodeOptions;
 use crate::peers::{Deliver, Transport, decode};
 use crate::server::process::serve_service;
@@ -49,47 +49,53 @@ pub async fn serve_openraft(
     let config = config(&options)?;
     let Opened { log, identity } = run_blocking(&options, open_log).await?;
 
+    // Connect to the other nodes first, because Raft may send messages as soon as it starts.
     let listener = listen(options.peer_listen, "peers")?;
-    let peer_address = listener
-        .local_addr()
-        .map_err(NodeError::system("cannot learn the address of a socket"))?;
-
-    // A full inbox loses messages, as a network would.
-    let (inbox, messages) = channel(INBOX_MAX);
-    let deliver: Deliver<Message> =
-        Arc::new(move |from, message| drop(inbox.try_send((from, message))));
+    let peer_address = local_address(&listener)?;
+    let (inbox_sender, inbox) = channel(INBOX_MAX);
+    let deliver = deliver_or_drop(inbox_sender);
     let transport = Transport::start(options.id, listener, &options.routes(), decode, deliver);
-    let peer_rpcs = Arc::new(Calls::new(transport.sender.clone(), log.life()));
+    let boot_id = log.life();
+    let rpc_client = Arc::new(Calls::new(transport.sender.clone(), boot_id));
 
-    let (raft, machine) = start(
-        &options,
-        config,
-        Storage::new(log),
-        &peer_rpcs,
-        identity.nodes,
-    )
-    .await
-    .map_err(|fatal| stopped(options.id, &fatal))?;
-    tokio::spawn(network::listen(raft.clone(), peer_rpcs, messages));
+    // Start Raft from the saved log, and feed it the incoming messages.
+    let storage = Storage::new(log);
+    let (raft, state_machine) = start(&options, config, storage, &rpc_client, identity.nodes)
+        .await
+        .map_err(|fatal| stopped(options.id, &fatal))?;
+    tokio::spawn(network::listen(raft.clone(), rpc_client, inbox));
 
-    // Serve clients until the shutdown, or until openraft ends by itself.
-    let member = Member {
+    // Serve clients until it is time to stop.
+    let service = Member {
         raft: raft.clone(),
-        machine,
+        machine: state_machine,
         counters: transport.counters.clone(),
     };
-    let mut metrics = raft.metrics();
-    let shutdown_or_failure = async {
-        tokio::select! {
-            () = shutdown => {}
-            _ = metrics.wait_for(|metrics| metrics.running_state.is_err()) => {}
-        }
-    };
-    serve_service(&options, peer_address, member, shutdown_or_failure).await?;
+    let stop_signal = wait_for_shutdown_or_failure(shutdown, &raft);
+    serve_service(&options, peer_address, service, stop_signal).await?;
 
+    fail_if_raft_failed(&raft, options.id)
+}
+
+/// A callback that puts messages into `inbox`. A full inbox loses them, as a network would.
+fn deliver_or_drop(inbox: Sender<(NodeId, Message)>) -> Deliver<Message> {
+    Arc::new(move |from, message| drop(inbox.try_send((from, message))))
+}
+
+/// Waits until `shutdown` resolves, or until openraft ends by itself.
+async fn wait_for_shutdown_or_failure(shutdown: impl Future<Output = ()>, raft: &Raft) {
+    let mut metrics = raft.metrics();
+    tokio::select! {
+        () = shutdown => {}
+        _ = metrics.wait_for(|metrics| metrics.running_state.is_err()) => {}
+    }
+}
+
+/// Returns the fatal error that has ended openraft, if there was one.
+fn fail_if_raft_failed(raft: &Raft, id: NodeId) -> Result<(), NodeError> {
     match &raft.metrics().borrow().running_state {
         Ok(()) => Ok(()),
-        Err(fatal) => Err(stopped(options.id, fatal)),
+        Err(fatal) => Err(stopped(id, fatal)),
     }
 }
 

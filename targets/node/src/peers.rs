@@ -79,7 +79,8 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    /// Starts to accept connections, and to connect to every peer.
+    /// Spawns the background tasks that exchange messages with the other nodes over TCP. Incoming
+    /// messages are parsed with `decode`, and passed to `deliver`.
     pub(crate) fn start<M: Send + 'static>(
         me: NodeId,
         listener: TcpListener,
@@ -92,33 +93,36 @@ impl Transport {
 
         let receiver = Receiver::new(me, counters.received.clone(), decode, deliver);
         tasks.spawn(Arc::new(receiver).run(listener));
+        let sender = spawn_sending_tasks(me, peers, &counters, &mut tasks);
 
-        // Each peer has an outbox and a task of its own, so that sending never blocks the core.
-        let mut outboxes = BTreeMap::new();
-        let began = Instant::now();
-        for (&to, &address) in peers {
-            let outbox = Arc::new(Outbox::new(counters.sent[&to].clone()));
-            outboxes.insert(to, Arc::clone(&outbox));
-            let route = Route {
-                from: me,
-                to,
-                address,
-            };
-            let link = Link {
-                route,
-                outbox,
-                began,
-            };
-            tasks.spawn(link.run());
-        }
-
-        let sender = Sender {
-            outboxes: Arc::new(outboxes),
-        };
         Transport {
             sender,
             counters,
             _tasks: tasks,
         }
+    }
+}
+
+/// Gives each peer an outbox and a task that empties it, so that sending never blocks the caller.
+fn spawn_sending_tasks(
+    from: NodeId,
+    peers: &BTreeMap<NodeId, SocketAddr>,
+    counters: &Counters,
+    tasks: &mut JoinSet<()>,
+) -> Sender {
+    let mut outboxes = BTreeMap::new();
+    let began = Instant::now();
+    for (&to, &address) in peers {
+        let outbox = Arc::new(Outbox::new(counters.sent[&to].clone()));
+        outboxes.insert(to, Arc::clone(&outbox));
+        let link = Link {
+            route: Route { from, to, address },
+            outbox,
+            began,
+        };
+        tasks.spawn(link.run());
+    }
+    Sender {
+        outboxes: Arc::new(outboxes),
     }
 }

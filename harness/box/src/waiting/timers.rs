@@ -211,61 +211,79 @@ pub(crate) fn timerfd(machine: &mut Machine, call: &Call) -> Answer {
     )
 }
 
-/// Writes a timer's setting to the address `old_at`, and reads its new one from `new_at`. Null
-/// addresses are skipped. A setting is an interval and then a first expiry.
+/// Emulates `timer_settime` and similar system calls: reads a timer's new setting from the calling
+/// process's memory, and writes the old setting back. A null address skips that part.
 fn set(
     machine: &mut Machine,
     call: &Call,
     timer_id: TimerId,
-    new_at: u64,
-    old_at: u64,
+    new_address: u64,
+    old_address: u64,
     is_absolute: bool,
 ) -> Answer {
-    // `setitimer` counts in microseconds, and the other timers in nanoseconds.
-    let unit = if timer_id == TimerId::Alarm {
-        MICROSECOND
-    } else {
-        NANOSECOND
-    };
+    let unit = time_unit(timer_id);
     let now = machine.clock.now();
-    let has_itimer_rules = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
+    let has_itimer_quirks = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
     let process = machine.process(call.process)?;
-    let cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
-    let mut timer = cell.get();
+    let stored_timer = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
+    let mut timer = stored_timer.get();
 
-    let mut remaining = time_left(timer, now);
-    // Linux starts the next period of `setitimer` only when its signal is delivered.
-    if has_itimer_rules
-        && timer.has_expired
-        && Signals::read(call.thread).pending() & set_of(libc::SIGALRM) != 0
-    {
-        remaining = 0;
-    }
+    // Remember the old setting before it is overwritten.
+    let remaining = if has_itimer_quirks {
+        itimer_time_left(timer, call, now)
+    } else {
+        time_left(timer, now)
+    };
     let old_setting = [timer.interval, remaining].map(|span| encode_duration(span, unit));
 
-    if new_at != 0 {
+    // Apply the new setting, if there is one. An expiry time of zero disarms the timer.
+    if new_address != NULL {
+        let expiry = read_duration(call.thread, expiry_field_address(new_address), unit)?;
+        timer.interval = read_duration(call.thread, new_address, unit)?;
         timer.has_expired = false;
-        let first_expiry_at = new_at.wrapping_add(size_of::<libc::timespec>() as u64);
-        let first_expiry = read_duration(call.thread, first_expiry_at, unit)?;
-        timer.interval = read_duration(call.thread, new_at, unit)?;
-        if has_itimer_rules && first_expiry == 0 {
-            // `do_setitimer` drops the interval of a timer that it switches off.
-            timer.interval = 0;
-        }
-        timer.due = if is_absolute && first_expiry > 0 {
-            process
-                .wall_clock
-                .instant(timer.clock, first_expiry, now)
-                .max(now)
+        if expiry == 0 {
+            timer.due = NEVER;
+            if has_itimer_quirks {
+                // Linux's `setitimer` also clears the interval of a timer that it disarms.
+                timer.interval = 0;
+            }
+        } else if is_absolute {
+            let deadline = process.wall_clock.instant(timer.clock, expiry, now);
+            timer.due = deadline.max(now);
         } else {
-            due(now, first_expiry)
-        };
-        cell.set(timer);
+            timer.due = now.saturating_add(expiry);
+        }
+        stored_timer.set(timer);
     }
 
     call.thread
-        .write_words(old_at, old_setting.as_flattened())?;
+        .write_words(old_address, old_setting.as_flattened())?;
     Reply::DONE
+}
+
+/// A null pointer among the arguments of a system call.
+const NULL: u64 = 0;
+
+/// The unit in which a timer's system calls give fractions of a second.
+fn time_unit(timer_id: TimerId) -> u64 {
+    match timer_id {
+        TimerId::Alarm => MICROSECOND,
+        TimerId::Posix(_) | TimerId::Descriptor(_) => NANOSECOND,
+    }
+}
+
+/// The address of `it_value`, which follows the interval in an `itimerspec` or an `itimerval`.
+fn expiry_field_address(setting_address: u64) -> u64 {
+    setting_address.wrapping_add(size_of::<libc::timespec>() as u64)
+}
+
+/// The time left on a timer of `setitimer`. It stays zero while the signal is pending, because
+/// Linux starts the next period only when the signal is delivered.
+fn itimer_time_left(timer: Timer, call: &Call, now: u64) -> u64 {
+    if timer.has_expired && Signals::read(call.thread).pending() & set_of(libc::SIGALRM) != 0 {
+        return 0;
+    }
+    time_left(timer, now)
 }
 
 /// When a timer expires that is set to `span`. Zero switches it off.

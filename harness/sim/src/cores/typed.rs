@@ -136,12 +136,11 @@ impl<R: Replica> TypedCores<R> {
         self.finish_step(inside, stepped, steps);
     }
 
-    /// Shows the outputs of a node's step to the audit, and collects them: records are queued for
-    /// the disk, and all other outputs are added to `steps`. If the step panicked, `steps` gets the
-    /// panic's message instead.
+    /// Collects in `steps` what a node produced while it handled one input: its outputs, or the
+    /// message of its panic.
     fn finish_step<'a>(
         &'a self,
-        inside: &mut Inside<R>,
+        cluster: &mut Inside<R>,
         step_result: Result<(), String>,
         steps: &mut Steps<'a>,
     ) {
@@ -150,40 +149,50 @@ impl<R: Replica> TypedCores<R> {
             unsaved,
             auditor,
             outputs,
-        } = inside;
+        } = cluster;
+
+        // A panic kills the node, so discard what it has produced.
         if let Err(cause) = step_result {
             self.notify_observer(steps.id, Activity::Panic, format_args!("panics: {cause}"));
             steps.panic = Some(cause);
             return outputs.clear();
         }
 
-        let place = steps.place;
-        auditor.stepped(outputs, place, members);
-
+        // Check the protocol's invariants first, because that needs the outputs' concrete types.
+        let node_index = steps.place;
+        auditor.stepped(outputs, node_index, members);
         for output in outputs.drain(..) {
             self.notify_observer(steps.id, Activity::Output, format_args!("-> {output:?}"));
-            let untyped_output = match output {
-                replica::Output::Save(record) => {
-                    // A simulated disk holds no bytes, so a record's text stands for its size.
-                    if let Some(bytes) = &mut steps.bytes {
-                        *bytes += Description::size_of(&record);
-                    }
-                    steps.needs_sync |= R::needs_sync(&record);
-                    unsaved[place].push(record);
-                    steps.records += 1;
-                    continue;
+            self.queue_output(output, &mut unsaved[node_index], steps);
+        }
+    }
+
+    /// Queues a record for the disk in `unsaved`, and any other output, type-erased, in `steps`.
+    fn queue_output<'a>(
+        &'a self,
+        output: replica::Output<R>,
+        unsaved: &mut Vec<R::Record>,
+        steps: &mut Steps<'a>,
+    ) {
+        match output {
+            replica::Output::Save(record) => {
+                // A simulated disk holds no bytes, so a record's text stands for its size.
+                if let Some(bytes) = &mut steps.bytes {
+                    *bytes += Description::size_of(&record);
                 }
-                replica::Output::Send { to, message } => Output::Send {
-                    to,
-                    message: self.erase_type(message),
-                },
-                replica::Output::Reply { ticket, reply } => Output::Reply {
-                    ticket,
-                    reply: self.vocabulary.reply(reply),
-                },
-                replica::Output::Note(note) => Output::Note(note),
-            };
-            steps.outputs.push(untyped_output);
+                steps.needs_sync |= R::needs_sync(&record);
+                unsaved.push(record);
+                steps.records += 1;
+            }
+            replica::Output::Send { to, message } => {
+                let message = self.erase_type(message);
+                steps.outputs.push(Output::Send { to, message });
+            }
+            replica::Output::Reply { ticket, reply } => {
+                let reply = self.vocabulary.reply(reply);
+                steps.outputs.push(Output::Reply { ticket, reply });
+            }
+            replica::Output::Note(note) => steps.outputs.push(Output::Note(note)),
         }
     }
 

@@ -50,38 +50,40 @@ impl Situation {
         self.voters[self.leader().or(foremost)?].as_ref()
     }
 
-    /// The majority that needs least of the protocol. The search is greedy, so it may miss one,
-    /// which hides a stall but never invents one.
+    /// Finds a quorum of running voters that all reach each other, preferring the one that needs
+    /// the least fault tolerance. The search is greedy, so it may miss one, which hides a stall but
+    /// never invents one.
     pub(crate) fn majority(&self) -> Option<Majority> {
         let sets = self.present_voters()?;
         let is_voter = |place: &usize| sets.iter().any(|set| set.contains(&Some(*place)));
         let voters: Vec<usize> = self.running().filter(is_voter).collect();
 
-        let mut best: Option<Majority> = None;
-        for &first in &voters {
-            let mut nodes = vec![first];
-            for &other in &voters {
-                if other != first && nodes.iter().all(|node| self.are_connected(*node, other)) {
-                    nodes.push(other);
-                }
-            }
-            if !is_quorum(&nodes, sets) {
-                continue;
-            }
+        voters
+            .iter()
+            .map(|&voter| self.connected_group_around(voter, &voters))
+            .filter(|group| is_quorum(group, sets))
+            .map(|quorum| self.majority_of(quorum))
+            .min_by_key(|majority| majority.required_tolerance)
+    }
 
-            nodes.sort_unstable();
-            let required_tolerance = self.required_tolerance(&nodes);
-            if best
-                .as_ref()
-                .is_none_or(|best| required_tolerance < best.required_tolerance)
-            {
-                best = Some(Majority {
-                    nodes,
-                    required_tolerance,
-                });
+    /// Grows a group from `first`, adding each voter that is connected to all members so far.
+    fn connected_group_around(&self, first: usize, voters: &[usize]) -> Vec<usize> {
+        let mut group = vec![first];
+        for &other in voters {
+            if other != first && group.iter().all(|node| self.are_connected(*node, other)) {
+                group.push(other);
             }
         }
-        best
+        group
+    }
+
+    /// Sorts the nodes of a connected quorum, and adds the fault tolerance that they need.
+    fn majority_of(&self, mut nodes: Vec<usize>) -> Majority {
+        nodes.sort_unstable();
+        Majority {
+            required_tolerance: self.required_tolerance(&nodes),
+            nodes,
+        }
     }
 
     /// Whether the majority has to serve now. A change of the members that is still spreading

@@ -151,56 +151,57 @@ impl Liveness {
         self.has_removed_member = true;
     }
 
-    /// Checks that the cluster makes progress under the present faults, and returns the first stall
-    /// that it finds. A connected majority must serve requests, its followers must catch up, and a
-    /// cluster without faults must complete changes of its members.
+    /// Checks that the cluster makes progress despite the injected faults, and returns the first
+    /// stall that it finds. Called periodically during a simulation.
     pub(crate) fn judge(
         &mut self,
         now: Nanos,
-        situation: &Situation,
+        cluster: &Situation,
         demands: &Demands,
     ) -> Option<Finding> {
         let elapsed = now.since(self.last_checked_at);
         self.last_checked_at = now;
 
-        // A majority counts only if the protocol promises to tolerate the faults around it.
-        let majority = situation
-            .majority()
-            .filter(|majority| majority.required_tolerance <= self.promised_tolerance);
-
-        let serving_majority = majority
-            .as_ref()
-            .filter(|majority| situation.must_serve(majority));
-        let followers = match &majority {
-            Some(_) if demands.compares_replicas => self.followers_that_must_catch_up(situation),
+        // Work out which nodes can be expected to make progress.
+        let majority = self.majority_within_tolerance(cluster);
+        let must_serve = majority.as_ref().filter(|nodes| cluster.must_serve(nodes));
+        let must_catch_up = match &majority {
+            Some(_) if demands.compares_replicas => self.followers_that_must_catch_up(cluster),
             _ => Vec::new(),
         };
 
-        // The faults stay until the majority has shown that it works under them.
+        // Keep the faults until those nodes have made progress, since healing could hide a stall.
         self.should_prolong_faults =
-            serving_majority.is_some() && !self.has_shown_progress(now, situation, &followers);
+            must_serve.is_some() && !self.has_shown_progress(now, cluster, &must_catch_up);
 
-        let majority_to_check = if demands.can_judge_stalls && demands.is_fault_phase {
-            serving_majority
-        } else {
-            None
-        };
-        if let Some(majority) = majority_to_check
-            && majority.required_tolerance > Cuts::None
-        {
-            self.has_demanded_under_fault = true;
-        }
-        if let Some(stall) = self.check_requests_served(now, majority_to_check) {
-            return Some(stall);
-        }
+        self.check_requests_served(now, must_serve, demands)
+            .or_else(|| self.check_background_work(now, elapsed, cluster, &must_catch_up, demands))
+    }
 
-        // The other two checks apply only while updates complete.
+    /// The connected majority, if the protocol promises to tolerate the faults around it.
+    fn majority_within_tolerance(&self, situation: &Situation) -> Option<Majority> {
+        situation
+            .majority()
+            .filter(|majority| majority.required_tolerance <= self.promised_tolerance)
+    }
+
+    /// Reports a stall if updates complete, but a follower or a membership change is stuck.
+    fn check_background_work(
+        &mut self,
+        now: Nanos,
+        elapsed: Duration,
+        situation: &Situation,
+        followers: &[usize],
+        demands: &Demands,
+    ) -> Option<Finding> {
         if !demands.can_judge_stalls || !self.updates.was_served_recently(now) {
             return None;
         }
-        if let Some(stall) = self.check_followers_catch_up(now, elapsed, situation, &followers) {
+        if let Some(stall) = self.check_followers_catch_up(now, elapsed, situation, followers) {
             return Some(stall);
         }
+
+        // Only a cluster without faults has to complete membership changes.
         if !situation.is_fault_free() {
             return None;
         }
@@ -252,50 +253,69 @@ impl Liveness {
         positions.all(|applied| applied >= goal)
     }
 
-    /// Reports a stall if the same `majority` has served no update, or no read, for the time limit
-    /// `self.patience`. `majority` is `None` while no nodes have to serve.
+    /// Reports a stall if the same `majority` has served no update, or no read, for too long.
+    /// `majority` is `None` while no nodes have to serve.
     fn check_requests_served(
         &mut self,
         now: Nanos,
         majority: Option<&Majority>,
+        demands: &Demands,
     ) -> Option<Finding> {
-        let Some(majority) = majority else {
+        let is_check_enabled = demands.can_judge_stalls && demands.is_fault_phase;
+        let Some(majority) = majority.filter(|_| is_check_enabled) else {
             self.start_waiting_for(&[], now);
             return None;
         };
+        self.has_demanded_under_fault |= majority.required_tolerance > Cuts::None;
+
+        // A new majority may need an election, so give it the full time.
         if majority.nodes != self.nodes_that_must_serve {
             self.start_waiting_for(&majority.nodes, now);
             return None;
         }
 
-        let (service, what) = if self.updates.is_overdue(self.patience) {
-            (self.updates, "completed no update")
+        if self.updates.is_overdue(self.patience) {
+            Some(self.report_no_progress(now, majority, self.updates, "completed no update"))
         } else if self.reads.is_overdue(self.patience) {
-            (self.reads, "answered no read")
+            Some(self.report_no_progress(now, majority, self.reads, "answered no read"))
         } else {
-            return None;
-        };
-        let promise = match majority.required_tolerance {
-            Cuts::None => "No fault was in effect.".to_owned(),
-            _ => format!(
-                "The protocol promises to survive `Cuts::{:?}`.",
-                self.promised_tolerance
-            ),
-        };
+            None
+        }
+    }
+
+    /// Builds the report on a stalled majority. `failure` is a phrase such as "answered no read".
+    fn report_no_progress(
+        &self,
+        now: Nanos,
+        majority: &Majority,
+        service: Service,
+        failure: &str,
+    ) -> Finding {
         let nodes: Vec<NodeName> = majority
             .nodes
             .iter()
             .map(|index| self.names[*index].clone())
             .collect();
         let text = format!(
-            "{} ran and reached each other from {} on, but {what} within {}, in {} attempts. \
-             {promise}",
+            "{} ran and reached each other from {} on, but {failure} within {}, in {} attempts. {}",
             listed(&nodes),
             service.waiting_since,
             span::format(self.patience),
-            service.attempts
+            service.attempts,
+            self.why_progress_was_expected(majority)
         );
-        Some(Finding::new(FindingKind::Stall, now, nodes, text).showing(Symptom::NoProgress))
+        Finding::new(FindingKind::Stall, now, nodes, text).showing(Symptom::NoProgress)
+    }
+
+    /// The sentence that tells the user why no fault excuses the majority's stall.
+    fn why_progress_was_expected(&self, majority: &Majority) -> String {
+        match majority.required_tolerance {
+            Cuts::None => "No fault was in effect.".to_owned(),
+            _ => format!(
+                "The protocol promises to survive `Cuts::{:?}`.",
+                self.promised_tolerance
+            ),
+        }
     }
 
     /// Expects `nodes` to serve from `now` on, and forgets the requests that were not served so
@@ -306,8 +326,8 @@ impl Liveness {
         self.reads.restart_wait(now);
     }
 
-    /// Reports a stall if one of the `followers` is behind the leader, and has applied nothing for
-    /// the time limit `self.patience`. `elapsed` is the time since the last check.
+    /// Reports a stall if one of the `followers` is behind the leader, and has applied no log entry
+    /// for too long. `elapsed` is the time since the last check.
     fn check_followers_catch_up(
         &mut self,
         now: Nanos,
@@ -321,27 +341,38 @@ impl Liveness {
         for &follower in followers {
             let applied = situation.view(follower).applied;
             let lag = &mut self.lags[follower];
-            if applied != lag.applied || applied >= leader_applied {
+            let is_stuck = applied == lag.applied && applied < leader_applied;
+            if is_stuck {
+                lag.stuck_for += elapsed;
+                if lag.stuck_for >= self.patience {
+                    return Some(self.report_stuck_follower(now, situation, follower, leader));
+                }
+            } else {
                 lag.applied = applied;
                 lag.stuck_for = Duration::ZERO;
-                continue;
             }
-            lag.stuck_for += elapsed;
-            if lag.stuck_for < self.patience {
-                continue;
-            }
-
-            let node = self.names[follower].clone();
-            let text = format!(
-                "{node} stayed at entry {applied} for {}, although it reached the leader {}, which \
-                 went on to entry {leader_applied}.",
-                span::format(self.patience),
-                self.names[leader]
-            );
-            let finding = Finding::new(FindingKind::Stall, now, vec![node], text);
-            return Some(finding.showing(Symptom::Behind));
         }
         None
+    }
+
+    /// Builds the report on a follower that does not catch up with its leader.
+    fn report_stuck_follower(
+        &self,
+        now: Nanos,
+        situation: &Situation,
+        follower: usize,
+        leader: usize,
+    ) -> Finding {
+        let node = self.names[follower].clone();
+        let applied = situation.view(follower).applied;
+        let leader_applied = situation.view(leader).applied;
+        let text = format!(
+            "{node} stayed at entry {applied} for {}, although it reached the leader {}, which \
+             went on to entry {leader_applied}.",
+            span::format(self.patience),
+            self.names[leader]
+        );
+        Finding::new(FindingKind::Stall, now, vec![node], text).showing(Symptom::Behind)
     }
 
     /// Reports a stall if the leader takes too long over a request to add or to remove a node.
@@ -357,29 +388,37 @@ impl Liveness {
             return None;
         }
 
-        let (index, waited, verb) = if let Some(index) = demands.adding {
-            self.addition_wait += elapsed;
-            (index, self.addition_wait, "add")
-        } else {
-            let index = demands.removing?;
-            self.removal_wait += elapsed;
-            (index, self.removal_wait, "remove")
-        };
-
         // A change needs no election, so it gets only half of the usual time.
         let limit = self.patience / 2;
-        if waited < limit {
-            return None;
+        if let Some(node) = demands.adding {
+            self.addition_wait += elapsed;
+            if self.addition_wait >= limit {
+                return Some(self.report_stuck_change(now, "add", node, limit));
+            }
+        } else if let Some(node) = demands.removing {
+            self.removal_wait += elapsed;
+            if self.removal_wait >= limit {
+                return Some(self.report_stuck_change(now, "remove", node, limit));
+            }
         }
+        None
+    }
 
-        let node = self.names[index].clone();
+    /// Builds the report on a membership change that took too long. `verb` is "add" or "remove".
+    fn report_stuck_change(
+        &self,
+        now: Nanos,
+        verb: &str,
+        node_index: usize,
+        limit: Duration,
+    ) -> Finding {
+        let node = self.names[node_index].clone();
         let text = format!(
             "All nodes ran and reached each other, and updates completed, but the leader did not \
              {verb} {node} within {}.",
             span::format(limit)
         );
-        let finding = Finding::new(FindingKind::Stall, now, vec![node], text);
-        Some(finding.showing(Symptom::MembersStuck))
+        Finding::new(FindingKind::Stall, now, vec![node], text).showing(Symptom::MembersStuck)
     }
 }
 

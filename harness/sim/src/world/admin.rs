@@ -110,36 +110,42 @@ impl World<'_> {
         request: AdminRequest,
         purpose: AdminPurpose,
     ) {
-        let node_to_ask = match request {
+        let task = AdminTask {
+            action: action.clone(),
+            request,
+            purpose,
+            began: self.now,
+            node_to_ask: self.first_node_to_ask(request),
+            make_learner_first: self.draw_learner_step(request, purpose),
+            swap_partner: None,
+            last_asked: None,
+            last_error: "nobody was asked".to_owned(),
+        };
+        if request.member().is_some() {
+            self.faults.has_changed_members = true;
+        }
+        self.faults.admin_tasks.insert(injection, task);
+        self.agenda.put(self.now, Event::Admin { injection });
+    }
+
+    /// Where a request goes first: a snapshot to its node, and all others to the leader, if any.
+    fn first_node_to_ask(&self, request: AdminRequest) -> usize {
+        match request {
             AdminRequest::Snapshot { at } => at,
             _ => self.leader_index().unwrap_or(0),
-        };
+        }
+    }
 
-        // At random, a node becomes a learner (a member without a vote) before it joins or leaves.
-        let make_learner_first = match request {
+    /// Decides at random whether a node becomes a learner (a member without a vote) before it joins
+    /// or leaves.
+    fn draw_learner_step(&self, request: AdminRequest, purpose: AdminPurpose) -> bool {
+        match request {
             AdminRequest::Add(id) if purpose != AdminPurpose::ConfirmMember => {
                 self.draw_use_of_learner(id, LEARNS_FIRST_PERCENT)
             }
             AdminRequest::Remove(id) => self.draw_use_of_learner(id, DEMOTED_FIRST_PERCENT),
             _ => false,
-        };
-        if request.member().is_some() {
-            self.faults.has_changed_members = true;
         }
-
-        let task = AdminTask {
-            action: action.clone(),
-            request,
-            make_learner_first,
-            swap_partner: None,
-            purpose,
-            began: self.now,
-            node_to_ask,
-            last_asked: None,
-            last_error: "nobody was asked".to_owned(),
-        };
-        self.faults.admin_tasks.insert(injection, task);
-        self.agenda.put(self.now, Event::Admin { injection });
     }
 
     fn draw_use_of_learner(&self, id: NodeId, percent: u32) -> bool {
@@ -251,23 +257,20 @@ impl World<'_> {
             })
     }
 
-    /// Reports that a leader is asked to change the members, so that faults can be triggered by it.
-    /// A `change` other than a plain addition or removal is also added to the run's story. A retry
-    /// of the same change at the same leader is not reported.
-    fn report_member_change(&mut self, injection: u64, change: Option<MemberChange>) {
-        let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
+    /// Announces that a leader is asked for a membership change, so that faults can be timed to it.
+    fn report_member_change(&mut self, task_id: u64, change: Option<MemberChange>) {
+        let Some(task) = self.faults.admin_tasks.get_mut(&task_id) else {
             return;
         };
-        let asked_node = task.node_to_ask;
         let Some(member) = task.request.member() else {
             return;
         };
-        let is_leader = self
-            .cores
-            .view(asked_node)
-            .is_some_and(|view| view.role == Role::Leader);
+
+        // Requests are retried often, so announce only those that are new to a leader.
+        let asked_node = task.node_to_ask;
+        let role = self.cores.view(asked_node).map(|view| view.role);
         let is_retry = task.last_asked == Some((asked_node, change));
-        if !is_leader || is_retry {
+        if role != Some(Role::Leader) || is_retry {
             return;
         }
         task.last_asked = Some((asked_node, change));
@@ -275,6 +278,11 @@ impl World<'_> {
         if let Some(member_index) = self.place_of(member) {
             self.notify_triggers(asked_node, || NodeEvent::MemberChange { of: member_index });
         }
+        self.record_learner_or_swap_request(asked_node, change);
+    }
+
+    /// Adds a request for a learner or for a swap to the run's story, and ignores any other.
+    fn record_learner_or_swap_request(&mut self, leader: usize, change: Option<MemberChange>) {
         let says = match change {
             Some(MemberChange::MakeLearner(id)) => format!("is asked to make {id} a learner"),
             Some(MemberChange::Swap { add, remove }) => {
@@ -282,33 +290,24 @@ impl World<'_> {
             }
             _ => return,
         };
-        let node = self.names[asked_node].to_string();
+        let node = self.names[leader].to_string();
         self.recording
             .add_to_story(self.now, || Happening::Says { node, says });
     }
 
-    /// Handles the result of an admin request: ends its task, or schedules a retry.
-    pub(crate) fn admin_heard(&mut self, injection: u64, heard: Heard) {
-        let node_count = self.nodes.len();
+    /// Handles the result of an admin request: ends its task, or schedules the next attempt.
+    pub(crate) fn admin_heard(&mut self, task_id: u64, result: Heard) {
         let leader = self.leader_index();
-        let redirect_time_limit = self.redirect_time_limit();
-        let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
+        if matches!(result, Heard::Reply(Reply::Done)) {
+            self.mark_change_as_tested(task_id);
+        }
+        let Some(task) = self.faults.admin_tasks.get_mut(&task_id) else {
             return;
         };
 
-        // The run keeps track of which kinds of change it has tested.
-        if matches!(heard, Heard::Reply(Reply::Done)) {
-            if task.swap_partner.is_some() {
-                self.faults.has_swapped = true;
-            } else if task.learner_change().is_some() {
-                self.faults.has_made_learner = true;
-            }
-        }
-
         let was_learner_step = task.make_learner_first && task.swap_partner.is_none();
-        match heard {
-            // Making the node a learner first is optional, so the task goes on to its real request
-            // even after a refusal.
+        match result {
+            // Making the node a learner first is optional, so go on even after a refusal.
             Heard::Reply(Reply::Done | Reply::Refused(_)) if was_learner_step => {
                 task.make_learner_first = false;
             }
@@ -316,30 +315,38 @@ impl World<'_> {
                 if let Some(adding_task) = task.swap_partner {
                     self.finish_admin_task(adding_task, Ok(None));
                 }
-                return self.finish_admin_task(injection, Ok(None));
+                return self.finish_admin_task(task_id, Ok(None));
             }
-            Heard::Elsewhere(named_leader) => {
-                task.node_to_ask = named_leader;
-                "it does not lead".clone_into(&mut task.last_error);
-            }
-            Heard::Reply(Reply::Refused(why)) => task.last_error = why,
-            other => {
-                task.last_error = format!("{other:?}");
-                if task.request.needs_the_leader() {
-                    task.node_to_ask = (task.node_to_ask + 1) % node_count;
-                }
-            }
+            failure => prepare_retry(task, failure, self.nodes.len()),
         }
 
-        // After a while, ask the real leader directly. Removed nodes keep naming a former leader,
-        // and can redirect in a circle.
+        self.ask_leader_if_overdue(task_id, leader);
+        self.schedule_admin_retry(task_id);
+    }
+
+    /// Notes that the run has tested swaps or learners, if the task's confirmed request was one.
+    fn mark_change_as_tested(&mut self, task_id: u64) {
+        let Some(task) = self.faults.admin_tasks.get(&task_id) else {
+            return;
+        };
+        if task.swap_partner.is_some() {
+            self.faults.has_swapped = true;
+        } else if task.learner_change().is_some() {
+            self.faults.has_made_learner = true;
+        }
+    }
+
+    /// Points a task at the real leader once it has followed redirects for too long. Removed nodes
+    /// keep naming a former leader, and can redirect in a circle.
+    fn ask_leader_if_overdue(&mut self, task_id: u64, leader: Option<usize>) {
+        let time_limit = self.redirect_time_limit();
         if let Some(leader) = leader
-            && self.now > task.began + redirect_time_limit
+            && let Some(task) = self.faults.admin_tasks.get_mut(&task_id)
+            && self.now > task.began + time_limit
             && task.request.needs_the_leader()
         {
             task.node_to_ask = leader;
         }
-        self.schedule_admin_retry(injection);
     }
 
     /// For how long an admin task follows redirects before it asks the real leader.
@@ -351,44 +358,43 @@ impl World<'_> {
     }
 
     /// Removes an admin task that has succeeded or timed out, and reports its result.
-    fn finish_admin_task(&mut self, injection: u64, result: Seen) {
-        let Some(task) = self.faults.admin_tasks.remove(&injection) else {
+    fn finish_admin_task(&mut self, task_id: u64, result: Seen) {
+        let Some(task) = self.faults.admin_tasks.remove(&task_id) else {
             return;
         };
-        // Nothing waits for a removed node to become a learner.
+        // Nothing waits for a removed node to become a learner, so there is nothing to report.
         if matches!(task.request, AdminRequest::MakeLearner(_)) {
             return;
         }
 
-        if result.is_ok()
-            && let Some(liveness) = &mut self.liveness
-        {
-            match task.request {
-                AdminRequest::Add(_) => liveness.member_added(),
-                AdminRequest::Remove(_) => liveness.member_removed(),
-                _ => {}
+        if result.is_ok() {
+            self.tell_liveness_of_success(task.request);
+            if task.purpose == AdminPurpose::Inject {
+                self.replace_or_keep_removed_node(task_id, &task);
             }
         }
 
         match task.purpose {
-            AdminPurpose::Inject => {
-                if result.is_ok() {
-                    self.replace_or_keep_removed_node(injection, &task);
-                }
-                self.report_injection_result(injection, &task.action, result);
-            }
-            AdminPurpose::Heal => {
-                if result.is_ok() {
-                    self.faults.active.remove(&injection);
-                }
-                self.report_heal_result(injection, Some(&task.action), result);
-            }
+            AdminPurpose::Inject => self.report_injection_result(task_id, &task.action, result),
+            AdminPurpose::Heal => self.finish_heal(task_id, &task.action, result),
             AdminPurpose::ConfirmMember => {
                 if let Action::Remove { node } = &task.action {
                     let monitor = self.conductor.monitor();
                     monitor.member_answered(self.now, node, result.is_ok());
                 }
             }
+        }
+    }
+
+    /// Tells the liveness checker, if there is one, that a member was added or removed.
+    fn tell_liveness_of_success(&mut self, request: AdminRequest) {
+        let Some(liveness) = &mut self.liveness else {
+            return;
+        };
+        match request {
+            AdminRequest::Add(_) => liveness.member_added(),
+            AdminRequest::Remove(_) => liveness.member_removed(),
+            _ => {}
         }
     }
 
@@ -414,6 +420,23 @@ impl World<'_> {
             Some((view.term, place))
         });
         leaders.max().map(|(_, place)| place)
+    }
+}
+
+/// Records why a task's request failed, and chooses the node to ask next.
+fn prepare_retry(task: &mut AdminTask, failure: Heard, node_count: usize) {
+    match failure {
+        Heard::Elsewhere(named_leader) => {
+            task.node_to_ask = named_leader;
+            "it does not lead".clone_into(&mut task.last_error);
+        }
+        Heard::Reply(Reply::Refused(why)) => task.last_error = why,
+        other => {
+            task.last_error = format!("{other:?}");
+            if task.request.needs_the_leader() {
+                task.node_to_ask = (task.node_to_ask + 1) % node_count;
+            }
+        }
     }
 }
 

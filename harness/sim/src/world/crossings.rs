@@ -34,29 +34,51 @@ impl World<'_> {
         if !self.is_user_protocol || !self.recording.has_story() {
             return;
         }
-
-        let endpoints = [&self.nodes[from], &self.nodes[to]];
-        let restarted = endpoints.iter().find(|node| node.started_at > sent);
-        let in_later_term = endpoints.iter().find(|node| node.term_since > sent);
-        let (changed_node, term) = match (restarted, in_later_term) {
-            (Some(node), _) => (node, None),
-            (None, Some(node)) => (node, Some(node.term)),
-            (None, None) => return,
+        let Some(change) = self.endpoint_change_since(sent, from, to) else {
+            return;
         };
 
-        let mut contents = format!("{:?}", message.contents());
-        if let Some((end, _)) = contents.char_indices().nth(SHOWN_MAX) {
-            contents.replace_range(end.., "…");
-        }
-
+        let contents = abbreviated_contents(message);
         self.recording.add_to_story(self.now, || Happening::Late {
             from: self.names[from].to_string(),
             to: self.names[to].to_string(),
             sent,
-            node: changed_node.name.to_string(),
-            term,
+            node: change.node,
+            term: change.new_term,
             kind: message.describe().kind.to_owned(),
             contents,
         });
     }
+
+    /// Finds a restart of either node after the time `sent`, or else a change of its term.
+    fn endpoint_change_since(&self, sent: Nanos, from: usize, to: usize) -> Option<EndpointChange> {
+        let endpoints = [&self.nodes[from], &self.nodes[to]];
+        if let Some(restarted) = endpoints.iter().find(|node| node.started_at > sent) {
+            return Some(EndpointChange {
+                node: restarted.name.to_string(),
+                new_term: None,
+            });
+        }
+        let in_new_term = endpoints.iter().find(|node| node.term_since > sent)?;
+        Some(EndpointChange {
+            node: in_new_term.name.to_string(),
+            new_term: Some(in_new_term.term),
+        })
+    }
+}
+
+/// What happened to a message's sender or receiver while the message was in flight.
+struct EndpointChange {
+    node: String,
+    /// The node's new term, or `None` if it has restarted.
+    new_term: Option<u64>,
+}
+
+/// A message's debug text, cut off after [`SHOWN_MAX`] characters.
+fn abbreviated_contents(message: &Letter<'_>) -> String {
+    let mut contents = format!("{:?}", message.contents());
+    if let Some((end, _)) = contents.char_indices().nth(SHOWN_MAX) {
+        contents.replace_range(end.., "…");
+    }
+    contents
 }

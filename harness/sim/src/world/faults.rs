@@ -96,59 +96,65 @@ impl World<'_> {
         }
     }
 
-    /// Starts injecting a fault, and returns how to heal it. Faults that take effect at once go to
-    /// `apply`.
-    fn begin(&mut self, injection: u64, action: &Action) -> Heal {
+    /// Starts injecting a fault into the simulated cluster, and returns how to undo it later.
+    fn begin(&mut self, fault_id: u64, action: &Action) -> Heal {
         match action {
-            Action::Kill { nodes } => self.kill(injection, nodes),
-            Action::Wipe { nodes } => self.wipe(injection, nodes),
-            Action::FailDisk { nodes } => self.fail_disks(injection, nodes, Interrupted::ByLoss),
-            Action::FillDisk { nodes } => self.fail_disks(injection, nodes, Interrupted::ForRoom),
+            // These faults crash nodes, now or a little later.
+            Action::Kill { nodes } => self.kill(fault_id, nodes),
+            Action::Wipe { nodes } => self.wipe(fault_id, nodes),
+            Action::FailDisk { nodes } => self.fail_disks(fault_id, nodes, Interrupted::ByLoss),
+            Action::FillDisk { nodes } => self.fail_disks(fault_id, nodes, Interrupted::ForRoom),
             Action::Ambush { nodes, turn } => {
-                self.start_ambush(injection, self.places(nodes), *turn);
+                // Hold the kill back until a node votes or becomes the leader.
+                self.start_ambush(fault_id, self.places(nodes), *turn);
                 Heal::Restart(nodes.clone())
             }
 
-            // These are in effect only when the cluster has confirmed an operator's request.
+            // These need the cluster's cooperation, so request them as an administrator would.
             Action::Remove { node } | Action::Replace { node } => {
-                let request = AdminRequest::Remove(self.id(node));
-                self.start_admin_task(injection, action, request, AdminPurpose::Inject);
+                let remove_member = AdminRequest::Remove(self.id(node));
+                self.start_admin_task(fault_id, action, remove_member, AdminPurpose::Inject);
                 Heal::Readmit(node.clone())
             }
             Action::Transfer { to } => {
-                let request = AdminRequest::Transfer(self.id(to));
-                self.start_admin_task(injection, action, request, AdminPurpose::Inject);
+                let change_leader = AdminRequest::Transfer(self.id(to));
+                self.start_admin_task(fault_id, action, change_leader, AdminPurpose::Inject);
                 Heal::Nothing
             }
             Action::Snapshot { node } => {
-                let at = self.place(node);
-                let request = AdminRequest::Snapshot { at };
-                self.start_admin_task(injection, action, request, AdminPurpose::Inject);
+                let node_index = self.place(node);
+                let take_snapshot = AdminRequest::Snapshot { at: node_index };
+                self.start_admin_task(fault_id, action, take_snapshot, AdminPurpose::Inject);
                 Heal::Nothing
             }
 
-            _ => {
-                let Some(heal) = self.apply(action) else {
-                    self.report_injection_result(injection, action, Err(UNSUPPORTED.to_owned()));
-                    return Heal::Nothing;
-                };
-                self.report_injection_result(injection, action, Ok(None));
-                heal
-            }
+            _ => self.inject_immediately(fault_id, action),
         }
     }
 
-    /// Applies a fault that is in effect at once, and returns how to heal it. `None` if the
-    /// simulation cannot do it.
-    fn apply(&mut self, action: &Action) -> Option<Heal> {
-        let heal = match action {
+    /// Applies a fault that takes effect at once, reports the result, and returns how to undo it.
+    fn inject_immediately(&mut self, fault_id: u64, action: &Action) -> Heal {
+        let applied = self
+            .apply_network_fault(action)
+            .or_else(|| self.apply_node_fault(action));
+        let Some(heal) = applied else {
+            self.report_injection_result(fault_id, action, Err(UNSUPPORTED.to_owned()));
+            return Heal::Nothing;
+        };
+        self.report_injection_result(fault_id, action, Ok(None));
+        heal
+    }
+
+    /// Applies a fault of network links, and returns how to undo it. `None` for any other fault.
+    fn apply_network_fault(&mut self, action: &Action) -> Option<Heal> {
+        match action {
             Action::Cut { .. }
             | Action::Slow { .. }
             | Action::Throttle { .. }
             | Action::Lossy { .. } => {
                 let fault = LinkFault::of(action);
                 self.update_links(self.faults.links.add(&fault));
-                Heal::Links(fault)
+                Some(Heal::Links(fault))
             }
             Action::Reset { links } => {
                 for link in links {
@@ -156,39 +162,47 @@ impl World<'_> {
                     let to = self.place(&link.to);
                     self.network.reset(from, to);
                 }
-                Heal::Nothing
+                Some(Heal::Nothing)
             }
+            _ => None,
+        }
+    }
 
-            // For a fault of nodes, the first function injects it, and the second heals it.
+    /// Applies a fault that nodes survive, and returns how to undo it. `None` for any other fault.
+    fn apply_node_fault(&mut self, action: &Action) -> Option<Heal> {
+        // In each case, the first function injects the fault, and the second undoes it.
+        let heal = match action {
             Action::Pause { nodes } => {
-                self.apply_to_nodes(nodes, Self::pause, |world, at| world.resume(at))
+                self.apply_to_nodes(nodes, Self::pause, |world, node| world.resume(node))
             }
             Action::Skew {
                 nodes,
                 jump_ms,
                 drift_ppm,
-            } => {
-                let jump_nanos = jump_ms.saturating_mul(1_000_000);
-                self.apply_to_nodes(
-                    nodes,
-                    |world, at| world.nodes[at].skew_clock(world.now, jump_nanos, *drift_ppm),
-                    |world, at| world.nodes[at].heal_clock(world.now),
-                )
-            }
+            } => self.skew_clocks(nodes, *jump_ms, *drift_ppm),
             Action::SlowDisk { nodes, delay } => self.apply_to_nodes(
                 nodes,
-                |world, at| world.nodes[at].disk_delay = *delay,
-                |world, at| world.nodes[at].disk_delay = Duration::ZERO,
+                |world, node| world.nodes[node].disk_delay = *delay,
+                |world, node| world.nodes[node].disk_delay = Duration::ZERO,
             ),
             Action::Lie { nodes } => self.apply_to_nodes(
                 nodes,
-                |world, at| world.nodes[at].lies = true,
-                |world, at| world.nodes[at].lies = false,
+                |world, node| world.nodes[node].lies = true,
+                |world, node| world.nodes[node].lies = false,
             ),
-
             _ => return None,
         };
         Some(heal)
+    }
+
+    /// Makes the nodes' clocks jump and drift, and returns how to undo that.
+    fn skew_clocks(&mut self, nodes: &BTreeSet<NodeName>, jump_ms: i64, drift_ppm: i64) -> Heal {
+        let jump_nanos = jump_ms.saturating_mul(1_000_000);
+        self.apply_to_nodes(
+            nodes,
+            |world, node| world.nodes[node].skew_clock(world.now, jump_nanos, drift_ppm),
+            |world, node| world.nodes[node].heal_clock(world.now),
+        )
     }
 
     /// Does `inject` to every node now, and `heal` when the injection is healed.
@@ -203,43 +217,56 @@ impl World<'_> {
         Heal::Each(places, heal)
     }
 
-    /// Undoes exactly what an injection did.
-    pub(crate) fn heal(&mut self, injection: u64) {
-        // What has not taken effect yet must not do so after the heal.
-        self.faults.dying.remove(&injection);
-        self.faults.ambushes.remove(&injection);
-        self.cancel_admin_tasks(injection);
+    /// Undoes an injected fault, and reports the result.
+    pub(crate) fn heal(&mut self, fault_id: u64) {
+        self.cancel_pending_effects(fault_id);
 
-        let action = self.faults.active.get(&injection).cloned();
-        let heal = self.faults.heals.get(&injection).cloned();
+        let action = self.faults.active.get(&fault_id).cloned();
+        let heal = self.faults.heals.get(&fault_id).cloned();
         let (Some(action), Some(heal)) = (action, heal) else {
-            return self.report_heal_result(injection, None, Ok(None));
+            // The fault is not in effect, so there is nothing to undo.
+            return self.report_heal_result(fault_id, None, Ok(None));
         };
 
         let mut result = Ok(None);
         match heal {
             Heal::Nothing => {}
             Heal::Links(fault) => self.update_links(self.faults.links.remove(&fault)),
-            Heal::Each(places, heal_node) => {
-                for place in places {
-                    heal_node(self, place);
+            Heal::Each(nodes, heal_node) => {
+                for node in nodes {
+                    heal_node(self, node);
                 }
             }
             Heal::Restart(nodes) => result = self.restart(&nodes),
-            Heal::Readmit(node) => {
-                result = self.restart(&[node.clone()].into());
-                if result.is_ok() {
-                    // The task reports the heal when the cluster has added the node.
-                    let request = AdminRequest::Add(self.id(&node));
-                    return self.start_admin_task(injection, &action, request, AdminPurpose::Heal);
-                }
-            }
+            Heal::Readmit(node) => return self.start_readmission(fault_id, &action, &node),
         }
+        self.finish_heal(fault_id, &action, result);
+    }
 
-        if result.is_ok() {
-            self.faults.active.remove(&injection);
+    /// Cancels a fault's pending kills and requests, so that none takes effect after the heal.
+    fn cancel_pending_effects(&mut self, fault_id: u64) {
+        self.faults.dying.remove(&fault_id);
+        self.faults.ambushes.remove(&fault_id);
+        self.cancel_admin_tasks(fault_id);
+    }
+
+    /// Restarts a removed node if it is down, and asks the cluster to add it again.
+    fn start_readmission(&mut self, fault_id: u64, action: &Action, node: &NodeName) {
+        let restarted = self.restart(&[node.clone()].into());
+        if restarted.is_err() {
+            return self.finish_heal(fault_id, action, restarted);
         }
-        self.report_heal_result(injection, Some(&action), result);
+        // The task reports the heal when the cluster has added the node.
+        let request = AdminRequest::Add(self.id(node));
+        self.start_admin_task(fault_id, action, request, AdminPurpose::Heal);
+    }
+
+    /// Reports the result of a heal. The fault stays active if the heal has failed.
+    pub(super) fn finish_heal(&mut self, fault_id: u64, action: &Action, result: Seen) {
+        if result.is_ok() {
+            self.faults.active.remove(&fault_id);
+        }
+        self.report_heal_result(fault_id, Some(action), result);
     }
 
     fn update_links(&mut self, effects: Vec<(Link, Effect)>) {

@@ -175,9 +175,8 @@ impl<'a> World<'a> {
         }
     }
 
-    /// Has the node at index `place` handle its queued inputs, unless it is paused or waits for its
-    /// disk. Then it saves its records, and releases its messages and answers as soon as it may. If
-    /// the protocol panics, the node dies before it saves or sends anything of these steps.
+    /// Lets the node at index `place` handle its queued inputs, unless it is paused or waits for
+    /// its disk. It then saves its records, and sends its messages and answers as soon as it may.
     pub(crate) fn work(&mut self, place: usize) {
         let node = &self.nodes[place];
         let saves_in_background = self.cores.saves_in_background();
@@ -186,26 +185,43 @@ impl<'a> World<'a> {
             return;
         }
 
-        let steps = self.step_through_inbox(place);
-        let node = &mut self.nodes[place];
-        if let Some(why) = &steps.panic {
-            let breach = node.panicked(why);
-            self.ended_by_itself(place, &format!("panic: {why}"));
-            self.note_breach(breach);
-            return self.crash(place);
+        let mut steps = self.step_through_inbox(place);
+        if let Some(message) = &steps.panic {
+            // The node dies before it saves or sends anything of these steps.
+            return self.crash_after_panic(place, message);
         }
-        node.held_outputs = steps.outputs;
+        self.nodes[place].held_outputs = std::mem::take(&mut steps.outputs);
         self.report_audit_breach();
         self.record_term_change(place);
 
-        let node = &mut self.nodes[place];
         if saves_in_background {
-            node.unsynced += steps.records;
-            node.needs_sync |= steps.needs_sync;
-            node.unsynced_bytes += steps.bytes.unwrap_or(0);
-            self.save_in_background(place);
-            return self.release_outputs(place);
+            self.send_while_saving(place, &steps);
+        } else {
+            self.save_before_sending(place, &steps);
         }
+    }
+
+    /// Reports a panic of a node's protocol as a failure, and takes the node down.
+    fn crash_after_panic(&mut self, place: usize, message: &str) {
+        let breach = self.nodes[place].panicked(message);
+        self.ended_by_itself(place, &format!("panic: {message}"));
+        self.note_breach(breach);
+        self.crash(place);
+    }
+
+    /// Queues the records of `steps` for the disk, and sends the node's outputs without waiting.
+    fn send_while_saving(&mut self, place: usize, steps: &Steps<'_>) {
+        let node = &mut self.nodes[place];
+        node.unsynced += steps.records;
+        node.needs_sync |= steps.needs_sync;
+        node.unsynced_bytes += steps.bytes.unwrap_or(0);
+        self.save_in_background(place);
+        self.release_outputs(place);
+    }
+
+    /// Writes the records of `steps`. If they need a sync, the node's outputs wait for it.
+    fn save_before_sending(&mut self, place: usize, steps: &Steps<'_>) {
+        let node = &mut self.nodes[place];
         node.writing_bytes = steps.bytes.unwrap_or(0);
         if !steps.needs_sync {
             node.records_in_cache += steps.records;
@@ -214,7 +230,6 @@ impl<'a> World<'a> {
             // A planted bug releases the outputs before the records are durable.
             self.postpone_save(place, steps.records);
         } else {
-            // The outputs stay held until the disk has synced.
             self.save(place, steps.records);
         }
     }
@@ -358,9 +373,9 @@ impl<'a> World<'a> {
         }
     }
 
-    /// Hands a message of the node at `from` to the network, and schedules its arrival.
+    /// Hands a message of the node at index `from` to the network, and schedules its arrival.
     fn send(&mut self, from: usize, receiver: NodeId, message: Letter<'a>) {
-        // The audit holds a node to its promises, even if their messages never arrive.
+        // Check invariants first, because a node must keep a promise even if its message is lost.
         message.show_to_audit(from, receiver);
         self.report_audit_breach();
 
@@ -371,16 +386,9 @@ impl<'a> World<'a> {
 
         let message = self.replay_if_lying(from, message);
         let Description { kind, bytes } = message.describe();
-        self.traffic.count(kind, bytes);
-        if self.is_user_protocol {
-            self.count_message(Flow { from, to, kind });
-        }
-        self.notify_triggers(from, || NodeEvent::Send {
-            to,
-            bytes,
-            form: None,
-        });
+        self.record_sent_message(from, to, kind, bytes);
 
+        // The network may lose the message, or deliver it twice.
         let ([arrival, duplicate_arrival], passage) = self.network.send(self.now, from, to, bytes);
         let Some(arrival) = arrival else {
             let arrived = false;
@@ -390,6 +398,19 @@ impl<'a> World<'a> {
             self.schedule_arrival(at, from, to, passage, message.copy());
         }
         self.schedule_arrival(arrival, from, to, passage, message);
+    }
+
+    /// Counts a message in the traffic statistics, and tells the fault triggers of it.
+    fn record_sent_message(&mut self, from: usize, to: usize, kind: &'static str, bytes: usize) {
+        self.traffic.count(kind, bytes);
+        if self.is_user_protocol {
+            self.count_message(Flow { from, to, kind });
+        }
+        self.notify_triggers(from, || NodeEvent::Send {
+            to,
+            bytes,
+            form: None,
+        });
     }
 
     /// Returns the message to send. A lying node now and then sends its previous message instead.

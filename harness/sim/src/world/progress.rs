@@ -94,33 +94,10 @@ impl World<'_> {
     /// Works out what the liveness checks may demand now: whether a stall would count, and which
     /// change of the members the leader has to complete.
     fn demands(&mut self, situation: &Situation) -> Demands {
-        // Delayed messages excuse a stall, and so does every fault that `situation` does not show.
-        let mut is_stall_excused = self.last_arrival > self.now + USUAL_DELAY_MAX;
-        let mut active_removals = 0;
-        for action in self.faults.active.values() {
-            match action {
-                Action::Cut { .. } | Action::Kill { .. } | Action::Pause { .. } => {}
-                Action::Remove { .. } | Action::Replace { .. } => active_removals += 1,
-                _ => is_stall_excused = true,
-            }
-        }
-
+        let is_stall_excused = self.is_stall_excused();
         let leader = situation.leader();
-        let mut adding = None;
-        let mut removing = None;
-        for task in self.faults.admin_tasks.values() {
-            let asks_leader = Some(task.node_to_ask) == leader;
-            match task.request {
-                // A leader may refuse all updates while it hands the leadership over.
-                AdminRequest::Transfer(_) => is_stall_excused = true,
-                AdminRequest::Add(id) if asks_leader => adding = self.place_of(id),
-                // A protocol may refuse to remove its leader, or to get very small.
-                AdminRequest::Remove(id) if asks_leader && active_removals == 1 => {
-                    removing = self.place_of(id).filter(|index| Some(*index) != leader);
-                }
-                _ => {}
-            }
-        }
+        let adding = leader.and_then(|leader| self.node_that_leader_must_add(leader));
+        let removing = leader.and_then(|leader| self.node_that_leader_must_remove(leader));
 
         let monitor = self.conductor.monitor();
         Demands {
@@ -131,4 +108,62 @@ impl World<'_> {
             removing,
         }
     }
+
+    /// Whether something that the liveness checks cannot see might stall even a correct protocol.
+    fn is_stall_excused(&self) -> bool {
+        let has_delayed_messages = self.last_arrival > self.now + USUAL_DELAY_MAX;
+        let has_hidden_fault = !self.faults.active.values().all(shows_in_situation);
+
+        // A leader may refuse all updates while it hands the leadership over.
+        let mut tasks = self.faults.admin_tasks.values();
+        let is_changing_leader =
+            tasks.any(|task| matches!(task.request, AdminRequest::Transfer(_)));
+        has_delayed_messages || has_hidden_fault || is_changing_leader
+    }
+
+    /// The node that `leader` is being asked to add. Of several tasks, the last one counts.
+    fn node_that_leader_must_add(&self, leader: usize) -> Option<usize> {
+        for task in self.faults.admin_tasks.values().rev() {
+            if task.node_to_ask == leader
+                && let AdminRequest::Add(id) = task.request
+            {
+                return self.place_of(id);
+            }
+        }
+        None
+    }
+
+    /// The follower that `leader` is being asked to remove, if no other removal is in effect. A
+    /// protocol may refuse to remove its leader, or to get very small.
+    fn node_that_leader_must_remove(&self, leader: usize) -> Option<usize> {
+        for task in self.faults.admin_tasks.values().rev() {
+            if task.node_to_ask == leader
+                && let AdminRequest::Remove(id) = task.request
+                && self.count_active_removals() == 1
+            {
+                return self.place_of(id).filter(|node| *node != leader);
+            }
+        }
+        None
+    }
+
+    /// How many of the active faults take a node out of the cluster.
+    fn count_active_removals(&self) -> usize {
+        let faults = self.faults.active.values();
+        faults
+            .filter(|fault| matches!(fault, Action::Remove { .. } | Action::Replace { .. }))
+            .count()
+    }
+}
+
+/// Whether a [`Situation`] reflects this fault, so that the liveness checks can allow for it.
+fn shows_in_situation(fault: &Action) -> bool {
+    matches!(
+        fault,
+        Action::Cut { .. }
+            | Action::Kill { .. }
+            | Action::Pause { .. }
+            | Action::Remove { .. }
+            | Action::Replace { .. }
+    )
 }

@@ -39,45 +39,19 @@ struct Transfer {
     to: NodeId,
 }
 
-/// Parses the JSON body of a client's request, whose field `f` names the operation, into a query or
+/// Parses the JSON body of a client's request, such as `{"f": "read", "key": "x"}`, into a query or
 /// an update of the store.
 pub(crate) fn operation(body: &[u8], has_sessions: bool) -> Result<Request<Store>, Malformed> {
-    let Operation {
-        f,
-        key,
-        value,
-        session,
-        sequence,
-    } = parse(body)?;
-
-    // A transaction or a batch names its keys in `value`.
-    if key.is_none() && f != "txn" && f != "batch" {
-        return malformed("missing field `key`");
-    }
-    let key = key.unwrap_or_default();
+    let fields: Operation = parse(body)?;
+    let name = fields.f.as_str();
+    let key = required_key(name, fields.key)?;
+    let value = fields.value;
 
     // A query needs no session, so it is returned at once.
-    let command = match f.as_str() {
+    let command = match name {
         "read" => return Ok(Request::Query(Query::Read { key })),
         "contains" => return Ok(Request::Query(Query::Contains { key })),
-        "watch" => {
-            let Some(from) = required(value)?.as_u64() else {
-                return malformed("the value of a watch must be its first revision");
-            };
-            return Ok(Request::Query(Query::Watch(Watch::new(key, from))));
-        }
-        "batch" => match required(value)? {
-            Value::Object(changes) => Command::Batch(changes.into_iter().collect()),
-            _ => return malformed("the value of a batch must be a map from keys to values"),
-        },
-        "write" => Command::Write {
-            key,
-            value: required(value)?,
-        },
-        "cas" => cas(key, required(value)?)?,
-        "remove" => Command::Remove { key },
-        "append" => append(key, &required(value)?)?,
-        "add" => add(key, &required(value)?)?,
+        "watch" => return watch(key, &required(value)?).map(Request::Query),
         "txn" => {
             let transaction = Transaction::from_json(required(value)?).map_err(Malformed)?;
             if transaction.is_read_only() {
@@ -85,11 +59,60 @@ pub(crate) fn operation(body: &[u8], has_sessions: bool) -> Result<Request<Store
             }
             Command::Transact(Box::new(transaction))
         }
-        other => return malformed(format!("no operation is called `{other}`")),
+        _ => update_command(name, key, value)?,
     };
 
     // A protocol without sessions gets session 0, and `sequence` is then the client's clock.
-    let session = if has_sessions { session } else { Some(0) };
+    let session = if has_sessions {
+        fields.session
+    } else {
+        Some(0)
+    };
+    update_request(command, session, fields.sequence)
+}
+
+/// Rejects a missing key, except in a transaction or a batch, which names its keys in `value`.
+fn required_key(operation_name: &str, key: Option<String>) -> Result<String, Malformed> {
+    match key {
+        Some(key) => Ok(key),
+        None if matches!(operation_name, "txn" | "batch") => Ok(String::new()),
+        None => malformed("missing field `key`"),
+    }
+}
+
+/// Builds the query for the changes of `key` from the revision in `value` on.
+fn watch(key: String, value: &Value) -> Result<Query, Malformed> {
+    match value.as_u64() {
+        Some(revision) => Ok(Query::Watch(Watch::new(key, revision))),
+        None => malformed("the value of a watch must be its first revision"),
+    }
+}
+
+/// Builds the command for the update called `name`, which is not a transaction.
+fn update_command(name: &str, key: String, value: Option<Value>) -> Result<Command, Malformed> {
+    match name {
+        "batch" => match required(value)? {
+            Value::Object(changes) => Ok(Command::Batch(changes.into_iter().collect())),
+            _ => malformed("the value of a batch must be a map from keys to values"),
+        },
+        "write" => Ok(Command::Write {
+            key,
+            value: required(value)?,
+        }),
+        "cas" => cas(key, required(value)?),
+        "remove" => Ok(Command::Remove { key }),
+        "append" => append(key, &required(value)?),
+        "add" => add(key, &required(value)?),
+        _ => malformed(format!("no operation is called `{name}`")),
+    }
+}
+
+/// Wraps a command in a request, which needs both a session and a sequence number.
+fn update_request(
+    command: Command,
+    session: Option<u64>,
+    sequence: Option<u64>,
+) -> Result<Request<Store>, Malformed> {
     let (Some(session), Some(sequence)) = (session, sequence) else {
         return malformed(
             "an update needs `session` and `sequence`; without sessions only the latter",

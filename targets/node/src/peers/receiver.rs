@@ -88,44 +88,57 @@ impl<M: Send + 'static> Receiver<M> {
         }
     }
 
-    /// Reads an incoming connection until it ends: learns the peer's id from its hello, delivers
-    /// its messages, and answers its pings. A newer connection has a higher `serial`.
+    /// Serves a peer's connection until it ends or a newer one replaces it: delivers its messages,
+    /// and answers its pings. A newer connection has a higher `serial`.
     async fn read_frames(&self, stream: TcpStream, serial: u64) -> io::Result<()> {
         stream.set_nodelay(true)?;
         let (reader, mut writer) = stream.into_split();
         let mut reader = FrameReader::new(reader);
-        let from = timeout(HELLO_DEADLINE, self.hello(&mut reader)).await??;
+        let peer = timeout(HELLO_DEADLINE, self.hello(&mut reader)).await??;
 
-        // With its first message, this connection hands `close_on_drop` over to become the peer's
-        // active one. When a newer connection replaces it, `close_on_drop` is dropped, which ends
-        // the loop.
-        let (close_on_drop, mut replaced) = oneshot::channel();
-        let mut close_on_drop = Some(close_on_drop);
-        loop {
-            let is_active = close_on_drop.is_none();
-            let frame = tokio::select! {
-                frame = timeout(IDLE_MAX, next_frame(&mut reader, self.decode)) => frame??,
-                _ = &mut replaced, if is_active => return Ok(()),
-            };
-
+        let mut replaced = ReplacementSignal::new();
+        while let Some(frame) = self.read_unless(&mut replaced, &mut reader).await? {
             match frame {
-                None => return Ok(()),
-                Some(Frame::Message(message)) => {
-                    if let Some(close_on_drop) = close_on_drop.take() {
-                        let connection = ActiveConnection {
-                            serial,
-                            _close: close_on_drop,
-                        };
-                        self.make_active_connection(from, connection);
-                    }
-                    self.receive(from, message);
+                Frame::Message(message) => {
+                    self.activate_on_first_message(peer, serial, &mut replaced);
+                    self.receive(peer, message);
                 }
-                Some(Frame::Ping) => {
+                Frame::Ping => {
                     let pong = encode_small(&Frame::Pong);
                     timeout(PONG_DEADLINE, writer.write_all(&pong)).await??;
                 }
-                Some(Frame::Hello { .. } | Frame::Pong) => return Err(invalid("out of place")),
+                Frame::Hello { .. } | Frame::Pong => return Err(invalid("out of place")),
             }
+        }
+        Ok(())
+    }
+
+    /// Reads the next frame. `None` if the connection has ended, or a newer one has replaced it.
+    async fn read_unless(
+        &self,
+        replaced: &mut ReplacementSignal,
+        reader: &mut FrameReader<OwnedReadHalf>,
+    ) -> io::Result<Option<Frame<M>>> {
+        let is_active = replaced.fire_on_drop.is_none();
+        tokio::select! {
+            frame = timeout(IDLE_MAX, next_frame(reader, self.decode)) => frame?,
+            _ = &mut replaced.fired, if is_active => Ok(None),
+        }
+    }
+
+    /// Offers a connection as its peer's active one. Only the first call has an effect.
+    fn activate_on_first_message(
+        &self,
+        peer: NodeId,
+        serial: u64,
+        replaced: &mut ReplacementSignal,
+    ) {
+        if let Some(fire_on_drop) = replaced.fire_on_drop.take() {
+            let connection = ActiveConnection {
+                serial,
+                _close: fire_on_drop,
+            };
+            self.make_active_connection(peer, connection);
         }
     }
 
@@ -158,6 +171,23 @@ impl<M: Send + 'static> Receiver<M> {
             .is_none_or(|current| current.serial < connection.serial)
         {
             active.insert(from, connection);
+        }
+    }
+}
+
+/// Tells a connection that a newer one of the same peer has replaced it.
+struct ReplacementSignal {
+    /// The first message moves this into an [`ActiveConnection`], which is dropped when replaced.
+    fire_on_drop: Option<oneshot::Sender<()>>,
+    fired: oneshot::Receiver<()>,
+}
+
+impl ReplacementSignal {
+    fn new() -> Self {
+        let (sender, receiver) = oneshot::channel();
+        ReplacementSignal {
+            fire_on_drop: Some(sender),
+            fired: receiver,
         }
     }
 }

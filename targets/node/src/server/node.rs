@@ -16,7 +16,7 @@ use tokio::sync::{oneshot, watch};
 use super::front::Front;
 use super::protocol::{Protocol, StartedCore, Wiring, run_blocking};
 use crate::error::NodeError;
-use crate::listen::listen;
+use crate::listen::{listen, local_address};
 use crate::options::NodeOptions;
 use crate::peers::{Deliver, Transport};
 use crate::runner::{AnyMessage, Handle, Work};
@@ -79,43 +79,46 @@ impl<R: Servable> Node<R> {
 }
 
 impl Running {
-    /// Starts a node: recovers the protocol's core from the disk, opens the sockets for peers and
-    /// for clients, and runs the core on a thread of its own.
+    /// Starts a server node: restores its replica from the disk, listens for other nodes and for
+    /// clients, and runs the replica on a thread of its own.
     pub(crate) async fn start(protocol: Protocol, options: NodeOptions) -> Result<Self, NodeError> {
         options.check()?;
         let StartedCore { status, run } = run_blocking(&options, protocol.recover).await?;
 
-        let listener = listen(options.peer_listen, "peers")?;
-        let peer = listener
-            .local_addr()
-            .map_err(NodeError::system("cannot learn the address of a socket"))?;
-
-        // The messages of peers and the requests of clients reach the core through one queue.
+        // The replica is single-threaded, so all its input goes through one queue.
         let (work_sender, work_receiver) = sync_channel(WORK_MAX);
-        let transport = transport(protocol, &options, listener, work_sender.clone());
         let (status_sender, status_receiver) = watch::channel(status);
-        let handle = Handle {
+
+        // Feed the queue with the messages of other nodes.
+        let listener = listen(options.peer_listen, "peers")?;
+        let peer_address = local_address(&listener)?;
+        let transport = transport(protocol, &options, listener, work_sender.clone());
+
+        // Feed it with the HTTP requests of clients too.
+        let replica_handle = Handle {
             work: work_sender,
             status: status_receiver,
             counters: transport.counters.clone(),
             has_sessions: protocol.has_sessions,
         };
-        let front = Front::open(&options, Box::new(handle))?;
+        let http_server = Front::open(&options, Box::new(replica_handle))?;
 
-        // The core runs until `Stop` is dropped.
-        let stop = Arc::new(AtomicBool::new(false));
-        let wiring = Wiring {
+        // Run the replica. Dropping `Stop` sets the flag, so that the thread ends with the node.
+        let stop_flag = Arc::new(AtomicBool::new(false));
+        let channels = Wiring {
             work: work_receiver,
             sender: transport.sender.clone(),
             status: status_sender,
-            stop: Arc::clone(&stop),
+            stop: Arc::clone(&stop_flag),
         };
+        let thread_result = spawn(move || run(channels))?;
+
         Ok(Running {
             id: options.id,
-            peer,
-            front,
-            stop: Stop(stop),
-            ended: spawn(move || run(wiring))?,
+            peer: peer_address,
+            front: http_server,
+            stop: Stop(stop_flag),
+            ended: thread_result,
             _transport: transport,
         })
     }

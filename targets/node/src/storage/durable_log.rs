@@ -55,49 +55,51 @@ impl<D> DurableLog<D>
 where
     D: Disk<Record: Serialize + DeserializeOwned> + Serialize + DeserializeOwned,
 {
-    /// Opens the data directory of a node, or makes it. A torn tail is dropped, with a warning. The
-    /// log is written anew when it has grown by `rewrite_threshold` bytes and has doubled.
+    /// Opens a node's write-ahead log in the directory `path`, and recovers the saved state. The
+    /// directory is created if needed. The log is later compacted whenever it has doubled in size
+    /// and grown by `rewrite_threshold` bytes.
     ///
     /// # Errors
-    /// If another process uses the directory, if it is another node's, and if anything but the tail
-    /// of the log is damaged.
+    /// If the directory is in use or belongs to another node, or if the log is corrupt. A partly
+    /// written last record is only dropped, with a warning.
     pub(crate) fn open(
         path: &Path,
         identity: Identity,
         rewrite_threshold: usize,
     ) -> Result<Opened<D>, StorageError> {
         let directory = DataDirectory::lock(path)?;
-        let id = identity.id;
-        let stored_identity = directory.identity()?;
-        let (last_generation, disk) = match &stored_identity {
-            Some(stored_identity) => {
-                identity.check(stored_identity, path)?;
-                read_newest(&directory, id)?
+        let node_id = identity.id;
+
+        // A directory that was used before names its owner. Load it only if that is this node.
+        let owner = directory.identity()?;
+        let (last_file_number, state) = match &owner {
+            Some(owner) => {
+                identity.check(owner, path)?;
+                read_newest(&directory, node_id)?
             }
-            None => initial_state(&directory, id)?,
+            None => initial_state(&directory, node_id)?,
         };
 
-        // Each start writes a new log file, with the next generation number, so that nothing is
-        // appended to a torn tail.
-        let generation = last_generation + 1;
-        let (file, checkpoint_bytes) = begin_generation(&directory, id, generation, &disk)?;
+        // Continue in a new file, because the old one may end in a partly written record.
+        let file_number = last_file_number + 1;
+        let (file, checkpoint_bytes) = begin_generation(&directory, node_id, file_number, &state)?;
 
-        // A new directory gets its identity last, so one that has an identity also has a log.
-        let identity = match stored_identity {
-            Some(stored_identity) => stored_identity,
+        // Write a new directory's owner last, so that a crash cannot leave an owner without a log.
+        let identity = match owner {
+            Some(owner) => owner,
             None => finish_creation(&directory, identity)?,
         };
 
         let log = DurableLog {
             directory,
-            id,
-            generation,
-            life: generation,
+            id: node_id,
+            generation: file_number,
+            life: file_number,
             file,
             checkpoint_bytes,
             appended_bytes: 0,
             rewrite_threshold,
-            disk,
+            disk: state,
             staged: Vec::new(),
             syncs: true,
         };
@@ -203,36 +205,46 @@ where
     let path = directory.path().join(log_name(generation));
     let bytes = fs::read(&path).map_err(StorageError::io("read", &path))?;
 
-    let Recovered {
-        base: header,
-        valid: valid_length,
-        torn: torn_tail,
-    } = recover::<D>(&bytes).map_err(|damage| StorageError::Corrupt {
+    let recovered = recover::<D>(&bytes).map_err(|damage| StorageError::Corrupt {
         path: path.clone(),
         offset: damage.offset,
         reason: damage.reason.to_string(),
     })?;
-    if header.id != id || header.generation != generation {
-        let reason = format!(
+    check_header(&recovered.base, id, generation, &path)?;
+    warn_of_interrupted_write(&recovered, bytes.len(), &path);
+    Ok((generation, recovered.base.disk))
+}
+
+/// Rejects a log file whose header names another node or another generation.
+fn check_header<D>(
+    header: &Base<D>,
+    id: NodeId,
+    generation: u64,
+    path: &Path,
+) -> Result<(), StorageError> {
+    if header.id == id && header.generation == generation {
+        return Ok(());
+    }
+    Err(StorageError::Corrupt {
+        path: path.to_owned(),
+        offset: 0,
+        reason: format!(
             "its header names generation {} of {}",
             header.generation, header.id
-        );
-        return Err(StorageError::Corrupt {
-            path,
-            offset: 0,
-            reason,
-        });
-    }
+        ),
+    })
+}
 
-    // A crash can tear the last frame before its commit returns, so this is no error.
-    if let Some(damage) = torn_tail {
-        let cut = bytes.len() - valid_length;
+/// Warns if the log ends in a partly written frame. That is no error, because a crash can tear the
+/// last frame before its commit returns.
+fn warn_of_interrupted_write<D>(recovered: &Recovered<D>, file_length: usize, path: &Path) {
+    if let Some(damage) = &recovered.torn {
+        let cut = file_length - recovered.valid;
         tracing::warn!(
-            path = %path.display(), offset = valid_length, cut, %damage,
+            path = %path.display(), offset = recovered.valid, cut, %damage,
             "the last write to the log was interrupted; its bytes are cut off"
         );
     }
-    Ok((generation, header.disk))
 }
 
 /// The generation and the empty state of a directory without an identity. It is new or its creation
