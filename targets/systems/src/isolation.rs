@@ -18,35 +18,44 @@ type Promises = &'static [(&'static str, Option<Level>)];
 /// consistency level that the system then guarantees, if any. Returns `None` for a target that has
 /// no such list. `docs/reference/systems.md` links the sources that the comments cite.
 fn promises(target: &str, mode: Option<&str>) -> Option<Promises> {
-    Some(match (target, mode) {
+    // Reads see a prefix of the one order of commits, which may be stale.
+    const WITH_STALE_READS: Promises = &[("serializable", Some(Serializable))];
+    // etcd, "API guarantees"; Redis, "Transactions": EXEC runs as one isolated operation.
+    const STRICT: Promises = &[("serializable", Some(StrictSerializable))];
+
+    match target {
+        postgres::NAME => Some(postgres_promises(mode)),
+        etcd::NAME if mode == Some("serializable") => Some(WITH_STALE_READS),
+        redis::NAME if mode == Some("replica-reads") => Some(WITH_STALE_READS),
+        etcd::NAME | redis::NAME | raft::NAME => Some(STRICT),
+        _ => None,
+    }
+}
+
+/// PostgreSQL's isolation settings, each with the level that its manual guarantees in `mode`.
+fn postgres_promises(mode: Option<&str>) -> Promises {
+    match mode {
         // "Caveats" (13.6): a standby offers repeatable read at most. It shows commits in the order
         // of the log, which can differ from the order in which the primary shows them.
-        (postgres::NAME, Some(postgres::REPLICA)) => &[
+        Some(postgres::REPLICA) => &[
             ("serializable", Some(ConsistentView)),
             ("repeatable-read", Some(ConsistentView)),
             ("read-committed", Some(ReadCommitted)),
         ],
         // Read committed lets this client overwrite other appends, which breaks lists at any level.
-        (postgres::NAME, Some(postgres::CLIENT_APPEND)) => &[
+        Some(postgres::CLIENT_APPEND) => &[
             ("serializable", Some(Serializable)),
             ("repeatable-read", Some(StrongSnapshotIsolation)),
             ("read-committed", None),
         ],
         // "Transaction Isolation" (13.2): repeatable read is snapshot isolation, with the snapshot
         // taken at the first statement.
-        (postgres::NAME, _) => &[
+        _ => &[
             ("serializable", Some(Serializable)),
             ("repeatable-read", Some(StrongSnapshotIsolation)),
             ("read-committed", Some(ReadCommitted)),
         ],
-        // Reads see a prefix of the one order of commits, which may be stale.
-        (etcd::NAME, Some("serializable")) | (redis::NAME, Some("replica-reads")) => {
-            &[("serializable", Some(Serializable))]
-        }
-        // etcd, "API guarantees"; Redis, "Transactions": EXEC runs as one isolated operation.
-        (etcd::NAME | redis::NAME | raft::NAME, _) => &[("serializable", Some(StrictSerializable))],
-        _ => return None,
-    })
+    }
 }
 
 /// Writes the isolation and the level into a transactional plan that lacks them. Call it after

@@ -122,7 +122,8 @@ async fn leader(http: &reqwest::Client, cluster: &Cluster) -> Option<(NodeName, 
     leaders.max_by_key(|(_, reported)| reported.view.term)
 }
 
-/// Sends an admin request to a node. The error says whether it may still have taken effect.
+/// Sends an admin request, such as "add a member", to `node` over HTTP. An error says whether the
+/// request may still have taken effect.
 async fn post(
     http: &reqwest::Client,
     cluster: &Cluster,
@@ -130,42 +131,47 @@ async fn post(
     path: &str,
     body: &Json,
 ) -> Result<(), AdminError> {
-    let Some(address) = cluster.node(node).map(|node| node.client_listen) else {
-        return Err(AdminError::Unreachable {
-            reason: format!("no node {node}"),
-        });
+    let Some(server) = cluster.node(node) else {
+        let reason = format!("no node {node}");
+        return Err(AdminError::Unreachable { reason });
     };
+    let url = format!("http://{}{path}", server.client_listen);
+    let request = http.post(url).json(body);
 
-    let request = http.post(format!("http://{address}{path}")).json(body);
-    let exchange = async {
-        let response = request.send().await?;
-        Ok((response.status(), response.bytes().await?))
-    };
+    match timeout(ANSWER_TIMEOUT, send(request, node)).await {
+        Ok(result) => result,
+        // A slow node may still carry the request out.
+        Err(_elapsed) => Err(AdminError::Uncertain {
+            reason: format!("{node}: time-out"),
+        }),
+    }
+}
 
-    // Only a failure to connect proves that the request did not arrive.
-    let (status, answer) = match timeout(ANSWER_TIMEOUT, exchange).await {
-        Ok(Ok(answer)) => answer,
-        Ok(Err(error)) if reqwest::Error::is_connect(&error) => {
-            return Err(AdminError::Unreachable {
-                reason: format!("{node} refused the connection"),
-            });
-        }
-        Ok(Err(error)) => {
-            return Err(AdminError::Uncertain {
-                reason: format!("{node}: {error}"),
-            });
-        }
-        Err(_) => {
-            return Err(AdminError::Uncertain {
-                reason: format!("{node}: time-out"),
-            });
-        }
-    };
+/// Sends `request` to `node`, and checks that the response reports success.
+async fn send(request: reqwest::RequestBuilder, node: &NodeName) -> Result<(), AdminError> {
+    let to_admin_error = |error: reqwest::Error| transport_error(node, &error);
+    let response = request.send().await.map_err(to_admin_error)?;
+    let status = response.status();
+    let body = response.bytes().await.map_err(to_admin_error)?;
 
     if status.is_success() {
-        return Ok(());
+        Ok(())
+    } else {
+        Err(refusal(node, status.as_u16(), &body))
     }
-    Err(refusal(node, status.as_u16(), &answer))
+}
+
+/// Classifies a network error. Only a failure to connect proves that the request did not arrive.
+fn transport_error(node: &NodeName, error: &reqwest::Error) -> AdminError {
+    if error.is_connect() {
+        AdminError::Unreachable {
+            reason: format!("{node} refused the connection"),
+        }
+    } else {
+        AdminError::Uncertain {
+            reason: format!("{node}: {error}"),
+        }
+    }
 }
 
 fn refusal(node: &NodeName, status: u16, answer: &[u8]) -> AdminError {

@@ -115,38 +115,45 @@ impl MapClient {
         self.reply(call, asked)
     }
 
-    /// Opens the session if need be, and returns its id and the next sequence number. If it cannot
-    /// be opened, nothing of the operation was sent, so the error is a failed reply.
+    /// Returns the session id and the sequence number for the next update, by which the servers
+    /// recognise a duplicate. The first call opens the session.
     async fn next_in_session(
         &mut self,
         node: &NodeName,
         limits: TimeLimits,
     ) -> Result<(u64, u64), Reply> {
         if self.session.is_none() {
-            // The request to open a session may be repeated, because an unused session does no
-            // harm.
-            let request = NodeRequest {
-                path: SESSION_PATH,
-                body: &json!({}),
-                is_repeatable: true,
-            };
-            let response = self.exchange.ask(node, request, limits).await;
-
-            let body = response.result.map_err(|unanswered| {
-                failed(&response.node, &format!("no session: {}", unanswered.error))
-            })?;
-            let Some(id) = body.get("session").and_then(Json::as_u64) else {
-                return Err(failed(
-                    &response.node,
-                    "no session: an answer without `session`",
-                ));
-            };
-            self.session = Some(ClientSession { id, sequence: 0 });
+            self.session = Some(self.open_session(node, limits).await?);
         }
 
         let session = self.session.as_mut().expect("it was opened just now");
         session.sequence += 1;
         Ok((session.id, session.sequence))
+    }
+
+    /// Asks the cluster for a new session. An error is a certain failure of the caller's update,
+    /// because that has not been sent yet.
+    async fn open_session(
+        &self,
+        node: &NodeName,
+        limits: TimeLimits,
+    ) -> Result<ClientSession, Reply> {
+        // Allow retries, because an unused session does no harm.
+        let request = NodeRequest {
+            path: SESSION_PATH,
+            body: &json!({}),
+            is_repeatable: true,
+        };
+        let response = self.exchange.ask(node, request, limits).await;
+
+        let no_session = |reason: &str| failed(&response.node, &format!("no session: {reason}"));
+        let body = response
+            .result
+            .map_err(|unanswered| no_session(&unanswered.error))?;
+        match body.get("session").and_then(Json::as_u64) {
+            Some(id) => Ok(ClientSession { id, sequence: 0 }),
+            None => Err(no_session("an answer without `session`")),
+        }
     }
 
     fn reply(&mut self, call: &Call, asked: ExchangeResult) -> Reply {

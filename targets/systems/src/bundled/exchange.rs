@@ -89,55 +89,46 @@ impl Exchange {
         Exchange { connections, nodes }
     }
 
-    /// Posts to `first`, and then follows redirects or tries the next node. It stops when one
-    /// answers 200, when an error makes a retry useless or unsafe, or when the time is up.
+    /// Sends `request` to the cluster, starting at `first_node`, and retries at other nodes until
+    /// one answers, a retry would be useless or unsafe, or the time is up.
     pub(crate) async fn ask(
         &self,
-        first: &NodeName,
+        first_node: &NodeName,
         request: NodeRequest<'_>,
         limits: TimeLimits,
     ) -> ExchangeResult {
-        let mut node_index = self
-            .nodes
-            .iter()
-            .position(|(name, _)| name == first)
-            .unwrap_or(0);
-        let mut attempts = AttemptLog::default();
-        let mut redirects = 0;
         let request_bytes = connections::request(request.path, request.body);
+        let mut node_index = self.index_or_first(first_node);
+        let mut attempts = AttemptLog::default();
+        let mut redirects_in_a_row = 0;
 
         loop {
             let (node, address) = &self.nodes[node_index];
             if !limits.has_time() {
-                return attempts.into_result(node, None);
+                return attempts.into_failure(node);
             }
 
-            let (request_error, redirect) = match self.post(*address, &request_bytes, limits).await
-            {
-                Ok(answer) => return attempts.into_result(node, Some(answer)),
+            let (failure, location) = match self.post(*address, &request_bytes, limits).await {
+                Ok(answer) => return attempts.into_success(node, answer),
                 Err(error) => error,
             };
-            tracing::trace!(%node, path = request.path, error = request_error.error, "no answer");
-            attempts.record(&request_error);
+            tracing::trace!(%node, path = request.path, error = failure.error, "no answer");
+            attempts.record(&failure);
 
-            // Redirects are limited, since two nodes may point at each other during an election.
-            let may_follow = request_error.next == Next::Follow && redirects < REDIRECTS_MAX;
-            if may_follow && let Some(target) = redirect.and_then(|address| self.position(address))
+            // Limit redirects, because two nodes may point at each other during an election.
+            if redirects_in_a_row < REDIRECTS_MAX
+                && let Some(target_index) = self.redirect_target(&failure, location)
             {
-                node_index = target;
-                redirects += 1;
-                continue;
+                node_index = target_index;
+                redirects_in_a_row += 1;
+            } else if request.may_retry_after(&failure) {
+                // Give the cluster time to recover, then try the next node in turn.
+                sleep(PAUSE).await;
+                node_index = (node_index + 1) % self.nodes.len();
+                redirects_in_a_row = 0;
+            } else {
+                return attempts.into_failure(node);
             }
-
-            // A request that is not repeatable could take effect twice if it were sent again.
-            let may_have_applied = request_error.certainty == Certainty::Unknown;
-            if request_error.next == Next::End || (may_have_applied && !request.is_repeatable) {
-                return attempts.into_result(node, None);
-            }
-
-            sleep(PAUSE).await;
-            node_index = (node_index + 1) % self.nodes.len();
-            redirects = 0;
         }
     }
 
@@ -169,8 +160,36 @@ impl Exchange {
         body.ok_or_else(|| (RequestError::not_understood("the answer is not JSON"), None))
     }
 
-    fn position(&self, place: SocketAddr) -> Option<usize> {
-        self.nodes.iter().position(|(_, address)| *address == place)
+    /// The index of `node`, or of the first node if the cluster has none of that name.
+    fn index_or_first(&self, node: &NodeName) -> usize {
+        self.nodes
+            .iter()
+            .position(|(name, _)| name == node)
+            .unwrap_or(0)
+    }
+
+    /// The index of the node at `location`, if `failure` is a redirect to a known node.
+    fn redirect_target(
+        &self,
+        failure: &RequestError,
+        location: Option<SocketAddr>,
+    ) -> Option<usize> {
+        if failure.next != Next::Follow {
+            return None;
+        }
+        let target = location?;
+        self.nodes
+            .iter()
+            .position(|(_, address)| *address == target)
+    }
+}
+
+impl NodeRequest<'_> {
+    /// Whether it is both useful and safe to send this request again after `failure`.
+    fn may_retry_after(&self, failure: &RequestError) -> bool {
+        // A request that is not repeatable could take effect twice if it were sent again.
+        let is_safe = self.is_repeatable || failure.certainty == Certainty::NotApplied;
+        is_safe && failure.next != Next::End
     }
 }
 
@@ -191,9 +210,18 @@ impl AttemptLog {
         self.attempts += u32::from(request_error.next != Next::Follow);
     }
 
-    fn into_result(self, node: &NodeName, answer: Option<Json>) -> ExchangeResult {
-        let attempts = self.attempts + u32::from(answer.is_some());
-        let result = answer.ok_or_else(|| match self.undecided {
+    /// The result when `node` has answered one more request.
+    fn into_success(self, node: &NodeName, answer: Json) -> ExchangeResult {
+        ExchangeResult {
+            attempts: self.attempts + 1,
+            node: node.clone(),
+            result: Ok(answer),
+        }
+    }
+
+    /// The result when the client gives up at `node`.
+    fn into_failure(self, node: &NodeName) -> ExchangeResult {
+        let unanswered = match self.undecided {
             Some(error) => Unanswered {
                 certainty: Certainty::Unknown,
                 error,
@@ -202,11 +230,11 @@ impl AttemptLog {
                 certainty: Certainty::NotApplied,
                 error: self.last.unwrap_or_else(|| "no-time".to_owned()),
             },
-        });
+        };
         ExchangeResult {
-            attempts,
+            attempts: self.attempts,
             node: node.clone(),
-            result,
+            result: Err(unanswered),
         }
     }
 }

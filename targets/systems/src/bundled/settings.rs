@@ -72,39 +72,19 @@ pub fn promises(info: &TargetInfo) -> Promises {
 impl BundledSettings {
     /// Overrides the protocol's default settings with those in `options`, and validates the result.
     pub(super) fn new(info: &TargetInfo, options: &TargetOptions) -> Result<Self, TargetError> {
-        let mut server_settings = info.settings.clone();
-        for (name, value) in &options.settings {
-            let Some(setting) = server_settings.get_mut(name) else {
-                return Err(TargetError::bad_setting(
-                    &info.name,
-                    name,
-                    value,
-                    NO_SUCH_SETTING,
-                ));
-            };
-            setting.clone_from(value);
-        }
+        let mut server_settings = override_defaults(info, options)?;
 
-        // Only the clients know this setting, so the servers must not get it.
-        let attempt_timeout = server_settings.remove(ATTEMPT_TIMEOUT).unwrap_or_default();
-        let attempt_timeout = span::parse(&attempt_timeout).map_err(|_| {
-            let reason = "is not a span of time, such as 2.5s or 150ms";
-            TargetError::bad_setting(&info.name, ATTEMPT_TIMEOUT, &attempt_timeout, reason)
-        })?;
+        // Take the timeout out, because only the clients know this setting.
+        let timeout_text = server_settings.remove(ATTEMPT_TIMEOUT).unwrap_or_default();
+        let attempt_timeout = parse_attempt_timeout(info, &timeout_text)?;
 
-        // A trial start of one node shows whether the protocol accepts the settings, and whether it
-        // has sessions.
-        let setup = Setup {
+        // Only the protocol can validate the other settings, so try them on a cluster of one node.
+        let trial_setup = Setup {
             mode: options.mode.clone(),
             settings: server_settings.clone(),
             ..Setup::new(NodeId(1), BTreeSet::from([NodeId(1)]))
         };
-        let has_sessions = protocols::try_start(&info.name, &setup)
-            .unwrap_or(Ok(true))
-            .map_err(|StartError { reason, .. }| TargetError::Refused {
-                target: info.name.clone(),
-                reason,
-            })?;
+        let has_sessions = try_start_protocol(info, &trial_setup)?;
 
         Ok(BundledSettings {
             server_settings,
@@ -128,6 +108,39 @@ impl BundledSettings {
         let server_settings = self.server_settings.iter();
         server_settings.map(|(name, value)| format!("--set={name}={value}"))
     }
+}
+
+/// The target's default settings, overridden by those in `options`. Fails on an unknown name.
+fn override_defaults(
+    info: &TargetInfo,
+    options: &TargetOptions,
+) -> Result<BTreeMap<String, String>, TargetError> {
+    let mut settings = info.settings.clone();
+    for (name, value) in &options.settings {
+        let setting = settings
+            .get_mut(name)
+            .ok_or_else(|| TargetError::bad_setting(&info.name, name, value, NO_SUCH_SETTING))?;
+        setting.clone_from(value);
+    }
+    Ok(settings)
+}
+
+/// Parses the value of the setting `attempt-timeout`.
+fn parse_attempt_timeout(info: &TargetInfo, text: &str) -> Result<Duration, TargetError> {
+    let reason = "is not a span of time, such as 2.5s or 150ms";
+    span::parse(text)
+        .map_err(|_| TargetError::bad_setting(&info.name, ATTEMPT_TIMEOUT, text, reason))
+}
+
+/// Checks that the target's protocol starts with `setup`, and returns whether it has client
+/// sessions. A protocol that [`protocols`] does not list is assumed to have them.
+fn try_start_protocol(info: &TargetInfo, setup: &Setup) -> Result<bool, TargetError> {
+    protocols::try_start(&info.name, setup)
+        .unwrap_or(Ok(true))
+        .map_err(|StartError { reason, .. }| TargetError::Refused {
+            target: info.name.clone(),
+            reason,
+        })
 }
 
 #[cfg(test)]

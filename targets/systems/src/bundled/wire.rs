@@ -10,73 +10,83 @@ use testimony_engine::workload::{steps, watches};
 /// The key of a call that names none.
 const ONLY_KEY: &str = "object";
 
-/// Builds the JSON body for a call: the operation's name in `f`, its `key` and its `value`. The
-/// caller adds the session and the sequence number.
+/// Builds the JSON body for a call, such as `{"f": "write", "key": "x", "value": 1}`. The caller
+/// adds the session and the sequence number.
 ///
 /// # Errors
 /// If the target has no such operation.
 pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, String> {
     let mut body = Map::new();
 
-    // A batch or a transaction names its keys inside its value.
-    let multi_key_operation = match model {
-        Model::Watch => watches::changes(call).map(|changes| ("batch", changes)),
-        _ => steps::of(call).map(|steps| ("txn", steps::to_json(&steps))),
-    };
-    if let Some((operation, value)) = multi_key_operation {
-        body.insert("f".to_owned(), operation.into());
+    // A batch or a transaction needs no `key`, because it names its keys inside its value.
+    if let Some((name, value)) = multi_key_operation(call, model) {
+        body.insert("f".to_owned(), name.into());
         body.insert("value".to_owned(), value);
         return Ok(body);
     }
 
-    let key = match &call.key {
-        None => ONLY_KEY.to_owned(),
-        Some(Value::Str(key)) => key.to_string(),
-        Some(other) => other.to_string(),
-    };
-    let (operation, value) = match &call.f {
-        Function::Read | Function::Contains | Function::Remove => (call.f.name(), Json::Null),
-        Function::Write | Function::Cas | Function::Append | Function::Add | Function::Watch => {
-            let argument = call.value.as_ref().map_or(Json::Null, to_json);
-            (call.f.name(), argument)
-        }
-        Function::Increment => ("add", json!(1)),
-        Function::Decrement => ("add", json!(-1)),
-        other => return Err(format!("the bundled servers have no operation `{other}`")),
-    };
-
-    body.insert("f".to_owned(), operation.into());
-    body.insert("key".to_owned(), key.into());
+    let (name, value) = single_key_operation(call)?;
+    body.insert("f".to_owned(), name.into());
+    body.insert("key".to_owned(), key_text(call).into());
     if !value.is_null() {
         body.insert("value".to_owned(), value);
     }
     Ok(body)
 }
 
-/// Decodes the body of a 200 response to a call. An absent key reads as 0 in a counter.
+/// The server's name and argument for `call`, if that is a batch or a transaction.
+fn multi_key_operation(call: &Call, model: Model) -> Option<(&'static str, Json)> {
+    match model {
+        Model::Watch => Some(("batch", watches::changes(call)?)),
+        _ => Some(("txn", steps::to_json(&steps::of(call)?))),
+    }
+}
+
+/// The server's name and argument for a call on one key. The argument is null if there is none.
+fn single_key_operation(call: &Call) -> Result<(&str, Json), String> {
+    match &call.f {
+        Function::Read | Function::Contains | Function::Remove => Ok((call.f.name(), Json::Null)),
+        Function::Write | Function::Cas | Function::Append | Function::Add | Function::Watch => {
+            let argument = call.value.as_ref().map_or(Json::Null, to_json);
+            Ok((call.f.name(), argument))
+        }
+        Function::Increment => Ok(("add", json!(1))),
+        Function::Decrement => Ok(("add", json!(-1))),
+        other => Err(format!("the bundled servers have no operation `{other}`")),
+    }
+}
+
+/// The call's key as the server names it.
+fn key_text(call: &Call) -> String {
+    match &call.key {
+        None => ONLY_KEY.to_owned(),
+        Some(Value::Str(key)) => key.to_string(),
+        Some(other) => other.to_string(),
+    }
+}
+
+/// Decodes the JSON body of a successful response to `call`.
 ///
 /// # Errors
 /// If a part of the answer is missing or of the wrong type.
 pub(crate) fn answer(call: &Call, model: Model, body: &Json) -> Result<Answer, String> {
-    if model == Model::Watch {
-        return watches::answer(call, &body["value"])
-            .map_err(|shape| format!("`value` is not {shape}"));
-    }
-    if model == Model::Txn {
-        return match required_field(body, "value")? {
+    match model {
+        Model::Watch => {
+            watches::answer(call, &body["value"]).map_err(|shape| format!("`value` is not {shape}"))
+        }
+        Model::Txn => match required_field(body, "value")? {
             Value::List(reads) => steps::answer(call, &reads),
             other => Err(format!("`value` is {other}, not a list")),
-        };
+        },
+        _ => single_key_answer(call, model, body),
     }
+}
 
+/// Decodes the response to a call on one key, such as `{"value": 1}` for a read.
+fn single_key_answer(call: &Call, model: Model, body: &Json) -> Result<Answer, String> {
     let mut answer = Answer::default();
     match &call.f {
-        Function::Read => {
-            answer.value = match required_field(body, "value")? {
-                Value::Null if model == Model::Counter => Some(Value::Int(0)),
-                value => Some(value),
-            };
-        }
+        Function::Read => answer.value = Some(value_of_read(body, model)?),
         Function::Cas => {
             let swapped = required_bool(body, "swapped")?;
             answer.swapped = Some(swapped);
@@ -88,20 +98,29 @@ pub(crate) fn answer(call: &Call, model: Model, body: &Json) -> Result<Answer, S
             answer.result = Some(required_bool(body, "result")?.into());
         }
         Function::Add | Function::Increment | Function::Decrement => {
-            let sum = required_field(body, "result")?;
-            if !matches!(sum, Value::Int(_)) {
-                return Err(format!("`result` is {sum}, not a number"));
-            }
-            answer.result = Some(sum);
+            answer.result = Some(required_number(body, "result")?);
         }
         // The other calls return nothing, so any object acknowledges them.
-        _ => {
-            if !body.is_object() {
-                return Err(format!("the answer is {body}"));
-            }
-        }
+        _ if body.is_object() => {}
+        _ => return Err(format!("the answer is {body}")),
     }
     Ok(answer)
+}
+
+/// The value that a read returned. An absent counter reads as 0.
+fn value_of_read(body: &Json, model: Model) -> Result<Value, String> {
+    match required_field(body, "value")? {
+        Value::Null if model == Model::Counter => Ok(Value::Int(0)),
+        value => Ok(value),
+    }
+}
+
+/// The field `name`, which must be a whole number.
+fn required_number(body: &Json, name: &str) -> Result<Value, String> {
+    match required_field(body, name)? {
+        number @ Value::Int(_) => Ok(number),
+        other => Err(format!("`{name}` is {other}, not a number")),
+    }
 }
 
 fn required_field(body: &Json, name: &str) -> Result<Value, String> {

@@ -10,7 +10,7 @@ use testimony_engine::Plan;
 use super::address::Address;
 use super::program::protocol::Outcome;
 use super::program::session::Session;
-use candidate::{Candidate, shows};
+use candidate::{Candidate, Item, shows};
 use proxy::ProxyFault;
 
 /// A fault is tried at each of an update's first messages, up to this many. In a transaction only
@@ -62,12 +62,12 @@ pub(super) async fn examine(
     Ok(lies.map(|(claim, lie)| Finding { claim, lie }).into())
 }
 
-/// Tests whether a client program handles an update correctly under `fault`, which hits each of the
-/// update's messages in turn. Returns a sentence on its first mistake, or `None` if it made none.
+/// Tests whether the user's client program reports an update truthfully when the network fails.
+/// Returns a description of its first mistake, or `None` if it made none.
 async fn test_update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult {
+    // An update may take several messages, so inject the fault at each of them in turn.
     for message_number in 1..=MESSAGES_MAX {
-        // Store a value without faults first, which lets the program reconnect after the previous
-        // fault.
+        // Begin with an undisturbed update, so that the program reconnects after the last fault.
         candidate.store_new_item().await?;
 
         let item = candidate.new_item();
@@ -78,36 +78,49 @@ async fn test_update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialR
             // An update has fewer messages than this, so all of them have been tried.
             break;
         }
-        let Some(answer) = answer else { continue };
 
-        // Compare the program's answer with what the node now holds.
-        let mistake = match (&answer.outcome, fault) {
-            (Outcome::Completed(_), ProxyFault::LoseRequest)
-                if !candidate.node_has_item(item).await? =>
-            {
-                "success was reported too early: the node never received the update, but the \
-                 program answered `ok`"
-            }
-            (Outcome::Failed(_) | Outcome::Elsewhere(_), _)
-                if candidate.node_has_item(item).await? =>
-            {
-                "the update took effect and only the node's answer was missing, but the program \
-                 answered that it failed"
-            }
-            (_, ProxyFault::DelayAnswer | ProxyFault::Disconnect)
-                if candidate.proxy.saw_resent(item) =>
-            {
-                "the program sent the update a second time, so it may take effect twice: turn off \
-                 the driver's retries. It answered"
-            }
-            _ => continue,
-        };
-        return Ok(Some(format!(
-            "{mistake} {}",
-            candidate.session.cite(&answer)
-        )));
+        let Some(answer) = answer else { continue };
+        if let Some(mistake) = find_mistake(candidate, fault, item, &answer.outcome).await? {
+            let quoted_answer = candidate.session.cite(&answer);
+            return Ok(Some(format!("{mistake} {quoted_answer}")));
+        }
+    }
+    Ok(None)
+}
+
+/// Compares what a client program `reported` about storing `item` with what really happened under
+/// a network `fault`. Returns a description of the program's mistake, if it made one.
+async fn find_mistake(
+    candidate: &Candidate<'_>,
+    fault: ProxyFault,
+    item: Item,
+    reported: &Outcome,
+) -> Result<Option<&'static str>, String> {
+    let reported_success = matches!(reported, Outcome::Completed(_));
+    let reported_failure = matches!(reported, Outcome::Failed(_) | Outcome::Elsewhere(_));
+    let request_was_lost = fault == ProxyFault::LoseRequest;
+
+    if reported_success && request_was_lost && !candidate.node_has_item(item).await? {
+        return Ok(Some(
+            "success was reported too early: the node never received the update, but the program \
+             answered `ok`",
+        ));
     }
 
+    if reported_failure && candidate.node_has_item(item).await? {
+        return Ok(Some(
+            "the update took effect and only the node's answer was missing, but the program \
+             answered that it failed",
+        ));
+    }
+
+    // A retry is harmless only if the first request never arrived.
+    if !request_was_lost && candidate.proxy.saw_resent(item) {
+        return Ok(Some(
+            "the program sent the update a second time, so it may take effect twice: turn off the \
+             driver's retries. It answered",
+        ));
+    }
     Ok(None)
 }
 

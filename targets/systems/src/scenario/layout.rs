@@ -178,80 +178,71 @@ impl Layout<'_> {
         })
     }
 
-    /// Returns the text that a placeholder of the scenario, such as `{port}`, stands for at the
-    /// node `this`.
-    pub(crate) fn placeholder_value(&self, placeholder: &str, this: &ClusterNode) -> String {
-        // A service is reached at the address that the lab routes for this node.
-        if let Some(ServiceWord {
-            service, is_port, ..
-        }) = ServiceWord::parse(placeholder)
-            && let Some(route) = this.routes.get(&NodeName::new(service))
-        {
-            return if is_port {
-                route.port().to_string()
-            } else {
-                route.ip().to_string()
-            };
+    /// Returns the text that replaces a placeholder in a command or a configuration file of `node`.
+    /// For example, the `port` in `server --port {port}` may become `8080`.
+    pub(crate) fn placeholder_value(&self, placeholder: &str, node: &ClusterNode) -> String {
+        // Look for a service's address first, because the user chooses the names of services.
+        if let Some(value) = service_ip_or_port(placeholder, node) {
+            return value;
         }
 
-        let first = &self.cluster.nodes[0];
-        let ports = self.ports.and_then(|ports| ports.get(&this.name));
-        let extra_port = |number: usize| ports.map_or(0, |ports| ports[number]).to_string();
+        let first_node = &self.cluster.nodes[0];
         match placeholder {
-            "node" => this.name.to_string(),
-            "id" => this.name.as_str().trim_start_matches('n').to_owned(),
-            "role" => self
-                .system
-                .role(&this.name)
-                .map(|(name, _)| name.clone())
-                .unwrap_or_default(),
-            "service" => self
-                .cluster
-                .nodes
-                .iter()
-                .zip(self.services)
-                .find(|(node, _)| node.name == this.name)
-                .map(|(_, service)| service.clone())
-                .unwrap_or_default(),
+            // The node's identity. Node `n3` has the id 3.
+            "node" => node.name.to_string(),
+            "id" => node.name.as_str().trim_start_matches('n').to_owned(),
+            "role" => self.role_name(node).unwrap_or_default(),
+            "service" => self.compose_service_name(node).unwrap_or_default(),
 
-            "url" => self.address(this).url,
-            "ip" | "host" => self.address(this).host,
-            "port" | "client-port" => self.address(this).port.to_string(),
-            "peer-port" => this.peer_listen.port().to_string(),
-            "extra-port" => extra_port(0),
-            "extra-port-2" => extra_port(1),
-            "extra-port-3" => extra_port(2),
+            // Where the node listens.
+            "url" => self.address(node).url,
+            "ip" | "host" => self.address(node).host,
+            "port" | "client-port" => self.address(node).port.to_string(),
+            "peer-port" => node.peer_listen.port().to_string(),
+            "extra-port" => self.extra_ports(node)[0].to_string(),
+            "extra-port-2" => self.extra_ports(node)[1].to_string(),
+            "extra-port-3" => self.extra_ports(node)[2].to_string(),
 
-            "first-ip" => self.placeholder_value("ip", first),
-            "first-port" => self.placeholder_value("port", first),
-            "first-peer-port" => {
-                let route = this.routes.get(&first.name);
-                route.unwrap_or(&first.peer_listen).port().to_string()
-            }
-            "peers" | "members" => {
-                let with_itself = placeholder == "members";
-                self.peer_list(this, with_itself)
-            }
+            // How the node reaches the rest of the cluster.
+            "first-ip" => self.placeholder_value("ip", first_node),
+            "first-port" => self.placeholder_value("port", first_node),
+            "first-peer-port" => port_to_reach_peer(node, first_node).to_string(),
+            "peers" => self.peer_list(node, ListedNodes::Others),
+            "members" => self.peer_list(node, ListedNodes::All),
 
-            // nginx resolves a relative path from its own prefix, so it needs this placeholder.
-            // `{data}` is not made absolute, because scenarios may write `$PWD/{data}`.
-            "absolute-data" if let Ok(path) = std::path::absolute(&this.data) => {
-                path.display().to_string()
-            }
-            // The remaining placeholder is `{data}`.
-            _ => this.data.display().to_string(),
+            // The node's data folder. Only `{data}` is left for the last arm.
+            "absolute-data" => absolute_data_folder(node),
+            _ => node.data.display().to_string(),
         }
     }
 
+    /// The name of the role that the scenario gives `node`, if any.
+    fn role_name(&self, node: &ClusterNode) -> Option<String> {
+        self.system.role(&node.name).map(|(name, _)| name.clone())
+    }
+
+    /// The Compose service that runs `node`, if the nodes are containers.
+    fn compose_service_name(&self, node: &ClusterNode) -> Option<String> {
+        let nodes = &self.cluster.nodes;
+        let index = nodes.iter().position(|other| other.name == node.name)?;
+        self.services.get(index).cloned()
+    }
+
+    /// The extra ports of `node`, or zeros if none are assigned.
+    fn extra_ports(&self, node: &ClusterNode) -> [u16; 3] {
+        let assigned = self.ports.and_then(|ports| ports.get(&node.name));
+        assigned.copied().unwrap_or_default()
+    }
+
     /// The list for `{peers}` or `{members}`: the other nodes at the addresses that the lab routes
-    /// for `this`, and with `with_itself` also its own listening address.
-    fn peer_list(&self, this: &ClusterNode, with_itself: bool) -> String {
+    /// for `this`, and in a list of all nodes also its own listening address.
+    fn peer_list(&self, this: &ClusterNode, listed: ListedNodes) -> String {
         let format = self.system.start.as_ref().map(|start| start.peer.clone());
         let format = format.unwrap_or_default();
         let peer = |node: &ClusterNode| {
             let address = if node.name != this.name {
                 *this.routes.get(&node.name)?
-            } else if with_itself {
+            } else if listed == ListedNodes::All {
                 this.peer_listen
             } else {
                 return None;
@@ -264,5 +255,40 @@ impl Layout<'_> {
         };
         let peers: Vec<String> = self.cluster.nodes.iter().filter_map(peer).collect();
         peers.join(&format.separator)
+    }
+}
+
+/// Whether a node's list of addresses includes that node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ListedNodes {
+    Others,
+    All,
+}
+
+/// If `placeholder` names a service, returns the IP address or port at which `node` reaches it.
+fn service_ip_or_port(placeholder: &str, node: &ClusterNode) -> Option<String> {
+    let ServiceWord {
+        service, is_port, ..
+    } = ServiceWord::parse(placeholder)?;
+    let route = node.routes.get(&NodeName::new(service))?;
+    if is_port {
+        Some(route.port().to_string())
+    } else {
+        Some(route.ip().to_string())
+    }
+}
+
+/// The port at which `node` reaches `peer`: that of the lab's route, or else the peer's own.
+fn port_to_reach_peer(node: &ClusterNode, peer: &ClusterNode) -> u16 {
+    let route = node.routes.get(&peer.name);
+    route.unwrap_or(&peer.peer_listen).port()
+}
+
+/// The value of `{absolute-data}`, which nginx needs because it resolves a relative path from its
+/// own prefix. `{data}` is not made absolute, because scenarios may write `$PWD/{data}`.
+fn absolute_data_folder(node: &ClusterNode) -> String {
+    match std::path::absolute(&node.data) {
+        Ok(path) => path.display().to_string(),
+        Err(_) => node.data.display().to_string(),
     }
 }

@@ -101,39 +101,39 @@ fn faults(
 }
 
 /// Chooses the default workload for a scenario: the first one whose update the scenario describes.
-/// Operations that the scenario does not describe get weight 0.
 fn usual_workload(system: &Description) -> WorkloadDraft {
     // A client program names its operations only when it runs, so it gets the smallest workload.
-    let name = if system.client.is_some() {
+    let workload = if system.client.is_some() {
         WorkloadKind::Register
     } else {
         system.workloads().first().copied().unwrap_or_default()
     };
 
-    let mix = name.default_mix();
-    let if_described = |f: Function, weight: u32| {
-        if is_described(system, name, &f) {
-            weight
-        } else {
-            0
-        }
-    };
-    let mix = Mix {
-        read: if_described(Function::Read, mix.read),
-        write: if_described(Function::Write, mix.write),
-        cas: if_described(Function::Cas, mix.cas),
-        contains: if_described(Function::Contains, mix.contains),
-        remove: if_described(Function::Remove, mix.remove),
-        append: if_described(Function::Append, mix.append),
-        add: if_described(Function::Add, mix.add),
-        ..mix
-    };
-
     WorkloadDraft {
-        name: Some(name),
-        mix: Some(mix),
+        name: Some(workload),
+        mix: Some(supported_mix(system, workload)),
         ..WorkloadDraft::default()
     }
+}
+
+/// The workload's default weights, with 0 for each operation that the scenario does not describe.
+fn supported_mix(system: &Description, workload: WorkloadKind) -> Mix {
+    let mut mix = workload.default_mix();
+    let weights = [
+        (Function::Read, &mut mix.read),
+        (Function::Write, &mut mix.write),
+        (Function::Cas, &mut mix.cas),
+        (Function::Contains, &mut mix.contains),
+        (Function::Remove, &mut mix.remove),
+        (Function::Append, &mut mix.append),
+        (Function::Add, &mut mix.add),
+    ];
+    for (function, weight) in weights {
+        if !is_described(system, workload, &function) {
+            *weight = 0;
+        }
+    }
+    mix
 }
 
 /// Whether the scenario describes the operation that the weight of `f` stands for in a workload.

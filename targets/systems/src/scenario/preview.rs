@@ -8,7 +8,7 @@ use testimony_engine::{Cluster, ClusterNode, Nanos, ProcessId, RunSpec};
 use super::address::Address;
 use super::http::request::request;
 use super::layout::{ExtraPorts, Layout};
-use super::operator::Membership;
+use super::operator::{Membership, Step};
 use super::program::protocol;
 use super::question::Question;
 
@@ -31,57 +31,77 @@ pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
 /// Previews a run without starting it: returns a label and a text for each command and each kind of
 /// request that the run would send. Every key gets the `prefix`.
 pub(crate) fn describe(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(String, String)> {
-    let system = layout.system;
-    let (Some(first), Some(last)) = (layout.serving().next(), layout.cluster.nodes.last()) else {
+    let Some(sample_node) = layout.serving().next() else {
         return Vec::new();
     };
-    let address = layout.address(first);
+    let address = layout.address(sample_node);
 
-    // The operator's commands. The last node serves as the sample of one that leaves.
     let mut lines = Vec::new();
-    if let Some(setup) = &system.setup {
-        lines.extend(layout.bootstrap_and_join_steps(setup));
-        lines.extend(layout.final_setup_steps(setup, first));
+    for (label, command) in admin_commands(layout, sample_node) {
+        lines.push((label.to_owned(), command));
     }
-    if let Some(members) = &system.members {
-        let Membership {
-            leave,
-            join,
-            verify,
-        } = Membership::of(layout, members, last, first);
-        lines.extend([("leave", leave), ("rejoin", join), ("verify", verify)]);
+    lines.extend(status_requests_and_headers(layout, &address.url));
+    lines.extend(workload_requests(layout, plan, prefix, &address));
+    lines
+}
+
+/// The labelled commands that set the cluster up and change its members through the node `via`.
+fn admin_commands(layout: &Layout<'_>, via: &ClusterNode) -> Vec<Step> {
+    let mut commands = Vec::new();
+    if let Some(setup) = &layout.system.setup {
+        commands.extend(layout.bootstrap_and_join_steps(setup));
+        commands.extend(layout.final_setup_steps(setup, via));
     }
 
-    // The requests for a node's status, and the connection's headers.
-    if let Some(ready) = &system.ready {
-        lines.push(("ready", format!("GET {}{}", address.url, ready.path)));
+    // The last node serves as the sample of one that leaves.
+    if let Some(members) = &layout.system.members
+        && let Some(leaving_node) = layout.cluster.nodes.last()
+    {
+        let membership = Membership::of(layout, members, leaving_node, via);
+        commands.push(("leave", membership.leave));
+        commands.push(("rejoin", membership.join));
+        commands.push(("verify", membership.verify));
     }
-    if let Some(lookup) = &system.leader {
-        lines.push(("leader", format!("GET {}{}", address.url, lookup.path)));
+    commands
+}
+
+/// The labelled requests for the status of the node at `url`, and the connection's headers.
+fn status_requests_and_headers(layout: &Layout<'_>, url: &str) -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    if let Some(ready) = &layout.system.ready {
+        lines.push(("ready".to_owned(), format!("GET {url}{}", ready.path)));
     }
-    if let Some(connection) = &system.connection {
+    if let Some(lookup) = &layout.system.leader {
+        lines.push(("leader".to_owned(), format!("GET {url}{}", lookup.path)));
+    }
+    if let Some(connection) = &layout.system.connection {
         for (name, value) in &connection.headers {
-            lines.push(("header", format!("{name}: {value}")));
+            lines.push(("header".to_owned(), format!("{name}: {value}")));
         }
     }
-
-    // One call of each operation. The id 0 belongs to a client program's `init`.
-    if system.client.is_some() {
-        lines.push(("init", protocol::numbered(protocol::init(plan), 0)));
-    }
-    let samples = sample_calls(plan);
-    for (call, id) in samples.values().zip(1..) {
-        let question = Question::in_workload(plan.workload.name, call, PROCESS, prefix);
-        lines.push((
-            question.name,
-            describe_request(layout, &question, &address, id),
-        ));
-    }
-
     lines
-        .into_iter()
-        .map(|(label, text)| (label.to_owned(), text))
-        .collect()
+}
+
+/// One labelled sample request for each operation of the workload.
+fn workload_requests(
+    layout: &Layout<'_>,
+    plan: &RunSpec,
+    prefix: &str,
+    address: &Address,
+) -> Vec<(String, String)> {
+    const INIT_ID: u64 = 0;
+
+    let mut lines = Vec::new();
+    if layout.system.client.is_some() {
+        let init = protocol::numbered(protocol::init(plan), INIT_ID);
+        lines.push(("init".to_owned(), init));
+    }
+    for (call, id) in sample_calls(plan).values().zip(INIT_ID + 1..) {
+        let question = Question::in_workload(plan.workload.name, call, PROCESS, prefix);
+        let text = describe_request(layout, &question, address, id);
+        lines.push((question.name.to_owned(), text));
+    }
+    lines
 }
 
 fn describe_request(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) -> String {

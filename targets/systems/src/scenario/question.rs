@@ -40,14 +40,15 @@ impl<'a> Question<'a> {
         }
     }
 
-    /// Translates a call of a bundled workload. Every key gets the `prefix`.
+    /// Translates a call of a bundled workload into an operation with named arguments, such as
+    /// `cas` with `key`, `old` and `new`. Every key gets the `prefix`.
     pub(crate) fn from_call(call: &'a Call, process: ProcessId, prefix: &str) -> Self {
-        // A transaction names its keys in its steps.
+        // A transaction needs no `key`, because it names its keys in its steps.
         if let Some(steps) = steps::of(call) {
-            let triples = Value::list(steps.iter().map(|step| encode_step(step, prefix)));
+            let encoded_steps = Value::list(steps.iter().map(|step| encode_step(step, prefix)));
             return Question {
                 name: "txn",
-                arguments: vec![("value", triples)],
+                arguments: vec![("value", encoded_steps)],
             };
         }
 
@@ -55,42 +56,61 @@ impl<'a> Question<'a> {
         if let Some(key) = &call.key {
             arguments.push(("key", Value::str(&format!("{prefix}{}", plain(key)))));
         }
-
-        let mut name = call.f.name();
-        match (&call.f, &call.value) {
-            (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
-                // A compare-and-set from null is sent as `create`, because systems disagree about
-                // comparing with null: in SQL it never matches.
-                match &pair[0] {
-                    Value::Null => name = "create",
-                    old => arguments.push(("old", old.clone())),
-                }
-                arguments.push(("new", pair[1].clone()));
+        if let Some([old, new]) = cas_arguments(call) {
+            if *old != Value::Null {
+                arguments.push(("old", old.clone()));
             }
-            (Function::Read, Some(offset @ Value::Int(_))) => {
-                name = "read_at";
-                arguments.push(("value", offset.clone()));
-            }
-            (Function::Acquire | Function::Release | Function::Renew, _) => {
-                // The process is the holder of the lock.
-                arguments.push(("value", Value::str(&format!("p{}", process.0))));
-            }
-            (Function::Batch, Some(Value::Map(changes))) => {
-                let changes = changes
-                    .iter()
-                    .map(|(key, value)| (format!("{prefix}{key}").into(), value.clone()));
-                arguments.push(("value", Value::Map(changes.collect())));
-            }
-            (_, Some(value)) => arguments.push(("value", value.clone())),
-            (_, None) => {}
+            arguments.push(("new", new.clone()));
+        } else if let Some(value) = value_argument(call, process, prefix) {
+            arguments.push(("value", value));
         }
 
+        let name = operation_name(call);
         Question { name, arguments }
     }
 
     pub(crate) fn argument(&self, word: &str) -> Option<&Value> {
         let found = self.arguments.iter().find(|(name, _)| *name == word);
         found.map(|(_, value)| value)
+    }
+}
+
+/// The name under which the user's system knows the operation of `call`.
+fn operation_name(call: &Call) -> &str {
+    // A compare-and-set from null is sent as `create`, because systems disagree about comparing
+    // with null: in SQL it never matches.
+    if let Some([Value::Null, _new]) = cas_arguments(call) {
+        return "create";
+    }
+    let has_offset = matches!(call.value, Some(Value::Int(_)));
+    match &call.f {
+        Function::Read if has_offset => "read_at",
+        function => function.name(),
+    }
+}
+
+/// The list `[old, new]`, if `call` is a compare-and-set.
+fn cas_arguments(call: &Call) -> Option<&[Value]> {
+    match &call.value {
+        Some(Value::List(pair)) if call.f == Function::Cas => Some(&pair[..]),
+        _ => None,
+    }
+}
+
+/// The argument `value` of a call, if it has one. The keys of a batch get the `prefix`.
+fn value_argument(call: &Call, process: ProcessId, prefix: &str) -> Option<Value> {
+    match &call.f {
+        // The process is the holder of the lock.
+        Function::Acquire | Function::Release | Function::Renew => {
+            Some(Value::str(&format!("p{}", process.0)))
+        }
+        Function::Batch if let Some(Value::Map(changes)) = &call.value => {
+            let prefixed = changes
+                .iter()
+                .map(|(key, value)| (format!("{prefix}{key}").into(), value.clone()));
+            Some(Value::Map(prefixed.collect()))
+        }
+        _ => call.value.clone(),
     }
 }
 
@@ -131,51 +151,78 @@ pub(crate) fn answer(
     workload: WorkloadKind,
     json: &Json,
 ) -> Result<Answer, &'static str> {
-    let mut answer = Answer::default();
-    let boolean = json.as_bool().map(Value::Bool);
-    let model = workload.model();
+    match workload.model() {
+        // The user's own model may return anything.
+        Model::Own => Ok(Answer {
+            result: Some(to_value(json)),
+            ..Answer::default()
+        }),
+        Model::Txn => transaction_answer(call, workload, json),
+        Model::Watch => watches::answer(call, json),
+        model => single_key_answer(call, model, json),
+    }
+}
 
-    match (&call.f, model) {
-        (_, Model::Own) => answer.result = Some(to_value(json)),
-        (_, Model::Txn) => return transaction_answer(call, workload, json),
-        (_, Model::Watch) => return watches::answer(call, json),
-        (Function::Read, Model::Log) if call.value.is_some() => {
-            answer.result = Some(decode_key_value(json, model)?);
-        }
-        (Function::Read, Model::Set | Model::Log) => {
+/// Decodes the answer to a call on one object, such as a register, a queue or a lock.
+fn single_key_answer(call: &Call, model: Model, json: &Json) -> Result<Answer, &'static str> {
+    let has_offset = model == Model::Log && call.value.is_some();
+    let is_collection = matches!(model, Model::Set | Model::Log);
+
+    let mut answer = Answer::default();
+    match &call.f {
+        Function::Read if has_offset => answer.result = Some(decode_key_value(json, model)?),
+        Function::Read if is_collection => {
             answer.value = Some(decode_numbers(json).ok_or("a list of whole numbers")?);
         }
-        (Function::Read | Function::Dequeue, _) => {
-            answer.value = Some(decode_key_value(json, model)?);
-        }
-        (Function::Cas, _) => return cas_answer(json, model),
-        (Function::Generate, _) if json.is_null() => return Err("an id"),
-        (Function::Generate, _) => answer.value = Some(to_value(json)),
-        (Function::Echo, _) => answer.result = Some(to_value(json)),
-        (Function::Send, _) => {
-            let offset = number_field(json, "offset").filter(|offset| offset.to_u64().is_some());
-            answer.result = Some(offset.ok_or(r#"{"offset": NUMBER}"#)?);
-        }
-        (Function::Poll, _) => {
-            answer.result = Some(decode_messages(json).ok_or("a list of pairs [offset, message]")?);
-        }
-        (Function::CommittedOffset, _) => answer.result = Some(decode_key_value(json, model)?),
-        (Function::Contains | Function::Renew, _) => {
-            answer.result = Some(boolean.ok_or("true or false")?);
-        }
-        (Function::Acquire, _) => {
-            let granted = boolean.or_else(|| number_field(json, "token"));
-            answer.result = Some(granted.ok_or(r#"true, false or {"token": NUMBER}"#)?);
-        }
-        (Function::Remove, _) | (Function::Add, Model::Set) => answer.result = boolean,
-
-        // The remaining calls are updates, whose result is optional.
-        _ if *json == Json::Bool(false) => return Err("anything but false, which is no success"),
-        (Function::Add, _) => answer.result = number_field(json, "total"),
-        (Function::Append, Model::Log) => answer.result = number_field(json, "offset"),
-        _ => {}
+        Function::Read | Function::Dequeue => answer.value = Some(decode_key_value(json, model)?),
+        Function::Cas => return cas_answer(json, model),
+        Function::Generate if json.is_null() => return Err("an id"),
+        Function::Generate => answer.value = Some(to_value(json)),
+        function => answer.result = decode_result(function, model, json)?,
     }
     Ok(answer)
+}
+
+/// Decodes what `function` returned, such as the offset of a sent message or a lock's token.
+fn decode_result(
+    function: &Function,
+    model: Model,
+    json: &Json,
+) -> Result<Option<Value>, &'static str> {
+    let boolean = json.as_bool().map(Value::Bool);
+    let required_result = match function {
+        Function::Echo => to_value(json),
+        Function::Send => number_field(json, "offset")
+            .filter(|offset| offset.to_u64().is_some())
+            .ok_or(r#"{"offset": NUMBER}"#)?,
+        Function::Poll => decode_messages(json).ok_or("a list of pairs [offset, message]")?,
+        Function::CommittedOffset => decode_key_value(json, model)?,
+        Function::Contains | Function::Renew => boolean.ok_or("true or false")?,
+        Function::Acquire => boolean
+            .or_else(|| number_field(json, "token"))
+            .ok_or(r#"true, false or {"token": NUMBER}"#)?,
+        update => return decode_optional_result(update, model, json),
+    };
+    Ok(Some(required_result))
+}
+
+/// Decodes the result of an update that need not return one, such as a counter's new total.
+fn decode_optional_result(
+    update: &Function,
+    model: Model,
+    json: &Json,
+) -> Result<Option<Value>, &'static str> {
+    let boolean = json.as_bool();
+    match update {
+        // For these two, `false` only means that there was nothing to change.
+        Function::Remove => Ok(boolean.map(Value::Bool)),
+        Function::Add if model == Model::Set => Ok(boolean.map(Value::Bool)),
+
+        _ if boolean == Some(false) => Err("anything but false, which is no success"),
+        Function::Add => Ok(number_field(json, "total")),
+        Function::Append if model == Model::Log => Ok(number_field(json, "offset")),
+        _ => Ok(None),
+    }
 }
 
 /// Decodes the answer to a compare-and-set: whether it swapped, or an object with nothing but the

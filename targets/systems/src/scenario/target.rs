@@ -148,39 +148,40 @@ impl OwnTarget {
         process: ProcessId,
         options: &ClientOptions,
     ) -> OwnClient {
-        let nodes = self.layout(cluster).addresses();
-
-        // A target without a plan takes the first workload of the client's model.
-        let planned_workload = self.plan.as_ref().map(|plan| plan.workload.name);
-        let workload_of_model = WorkloadKind::ALL
-            .into_iter()
-            .find(|kind| kind.model() == options.model);
-
-        // A clone shares the pool of connections, so a client that needs connections of its own
-        // gets a new pool.
-        let http = if options.apart {
-            self.connect().unwrap_or_else(|_| self.http.clone())
-        } else {
-            self.http.clone()
-        };
-
+        let plan = self.plan.as_ref();
+        let addresses = self.layout(cluster).addresses().into_iter();
+        let node_urls = addresses.map(|address| (address.node, address.url));
         OwnClient {
             has_misread: false,
             system: Arc::clone(&self.system),
             variables: Arc::clone(&self.variables),
-            http,
-            nodes: nodes
-                .into_iter()
-                .map(|address| (address.node, address.url))
-                .collect(),
+            http: self.connection_pool_for(options),
+            nodes: node_urls.collect(),
             prefix: Arc::clone(&self.prefix),
             process,
-            workload: planned_workload.or(workload_of_model).unwrap_or_default(),
+            workload: self.workload_for(options),
             options: options.clone(),
-            names_asked_node: self
-                .plan
-                .as_ref()
-                .is_none_or(|plan| plan.behaviours().names_asked_node),
+            names_asked_node: plan.is_none_or(|plan| plan.behaviours().names_asked_node),
+        }
+    }
+
+    /// A new pool for a client that needs connections of its own, or else the shared pool.
+    fn connection_pool_for(&self, options: &ClientOptions) -> reqwest::Client {
+        if options.apart {
+            self.connect().unwrap_or_else(|_| self.http.clone())
+        } else {
+            self.http.clone()
+        }
+    }
+
+    /// The plan's workload or, without a plan, the first workload of the client's model.
+    fn workload_for(&self, options: &ClientOptions) -> WorkloadKind {
+        match &self.plan {
+            Some(plan) => plan.workload.name,
+            None => WorkloadKind::ALL
+                .into_iter()
+                .find(|kind| kind.model() == options.model)
+                .unwrap_or_default(),
         }
     }
 
@@ -202,29 +203,42 @@ impl OwnTarget {
     }
 
     /// Starts the user's client program, once in the harness's network and, if the plan asks for
-    /// that, once beside each node. Fails if the program does not offer an operation that the run
-    /// needs.
+    /// that, once beside each node. Fails if the program lacks an operation that the run needs.
     async fn start_clients(&self, client: &ClientProgram, plan: &RunSpec) -> Result<(), String> {
-        let host = self.host()?;
-
-        // `None` stands for the harness's network.
-        let mut locations = vec![None];
+        let mut sessions = vec![self.start_client(client, plan, None).await?];
         if plan.clients_at == Some(ClientPlace::Beside) {
-            locations.extend(plan.node_names().into_iter().map(Some));
+            for node in plan.node_names() {
+                sessions.push(self.start_client(client, plan, Some(&node)).await?);
+            }
         }
 
-        let mut sessions = Vec::new();
+        // Check only the first session, because all of them run the same command.
+        let sessions = self.sessions.get_or_init(|| sessions);
+        self.check_required_operations(&sessions[0], client, plan)
+    }
+
+    /// Starts one copy of the client program, beside the given node or in the harness's network.
+    async fn start_client(
+        &self,
+        client: &ClientProgram,
+        plan: &RunSpec,
+        beside_node: Option<&NodeName>,
+    ) -> Result<Arc<Session>, String> {
+        let host = self.host()?;
         let command = client.command_with(&self.variables.all);
-        for beside_node in locations {
-            let conversation = host.converse(&command, beside_node.as_ref()).await?;
-            let prefix = Arc::clone(&self.prefix);
-            let secrets = self.variables.secrets.clone();
-            let session = Session::open(conversation, Arc::clone(host), plan, prefix, secrets);
-            sessions.push(session.await?);
-        }
+        let conversation = host.converse(&command, beside_node).await?;
+        let prefix = Arc::clone(&self.prefix);
+        let secrets = self.variables.secrets.clone();
+        Session::open(conversation, Arc::clone(host), plan, prefix, secrets).await
+    }
 
-        // All sessions run the same command, so the first shows what the program offers.
-        let session = &self.sessions.get_or_init(|| sessions)[0];
+    /// Checks that the client program offers every operation that the run will ask of it.
+    fn check_required_operations(
+        &self,
+        session: &Session,
+        client: &ClientProgram,
+        plan: &RunSpec,
+    ) -> Result<(), String> {
         if client.leader && !session.offers("status") {
             return Err("`leader = true` needs a client program that offers `status`".to_owned());
         }
@@ -239,7 +253,6 @@ impl OwnTarget {
                 plan.workload.name
             ));
         }
-
         Ok(())
     }
 

@@ -122,54 +122,57 @@ async fn accept(listener: TcpListener, state: watch::Sender<State>) {
     }
 }
 
-/// Forwards one connection between the client program and the node. It records the program's
-/// messages, and applies the armed fault to the chosen one or to its answer.
+/// Proxies one TCP connection between a client and a server node, and injects the network fault
+/// that a test has armed in `state`: a lost request, a delayed answer or a disconnect.
 async fn relay(
     mut client: TcpStream,
-    connection: u64,
+    connection_id: u64,
     state: watch::Sender<State>,
 ) -> io::Result<()> {
-    let address = state.borrow().node.clone();
-    let mut node = TcpStream::connect(address).await?;
+    let node_address = state.borrow().node.clone();
+    let mut node = TcpStream::connect(node_address).await?;
     client.set_nodelay(true)?;
     node.set_nodelay(true)?;
 
-    let mut request = vec![0; BUFFER_SIZE];
-    let mut answer = vec![0; BUFFER_SIZE];
-    let mut pending_fault = None;
+    let mut request_buffer = vec![0; BUFFER_SIZE];
+    let mut answer_buffer = vec![0; BUFFER_SIZE];
     let mut is_client_open = true;
+    // A request triggers the fault, which is kept here until the node answers.
+    let mut pending_fault = None;
     loop {
         tokio::select! {
-            read = client.read(&mut request), if is_client_open => {
-                let message = &request[..read?];
-                if message.is_empty() {
-                    // The client has closed its half, but the node may still answer.
+            // From the client to the node.
+            length = client.read(&mut request_buffer), if is_client_open => {
+                let request = &request_buffer[..length?];
+                if request.is_empty() {
+                    // Close only this direction, because the node may still answer.
                     is_client_open = false;
                     node.shutdown().await?;
                     continue;
                 }
 
-                let new_fault = record_message(&state, connection, message);
-                pending_fault = pending_fault.or(new_fault);
-
+                let triggered_fault = record_message(&state, connection_id, request);
+                pending_fault = pending_fault.or(triggered_fault);
                 if pending_fault == Some(ProxyFault::LoseRequest) {
+                    // Keep the connection open for now, so that the client sees only silence.
                     until_disarmed(&state).await;
                     return Ok(());
                 }
-                node.write_all(message).await?;
+                node.write_all(request).await?;
             }
-            read = node.read(&mut answer) => {
-                let length = read?;
-                if length == 0 {
+
+            // From the node to the client.
+            length = node.read(&mut answer_buffer) => {
+                let answer = &answer_buffer[..length?];
+                let node_has_closed = answer.is_empty();
+                if node_has_closed || pending_fault == Some(ProxyFault::Disconnect) {
                     return Ok(());
                 }
 
-                match pending_fault.take() {
-                    Some(ProxyFault::Disconnect) => return Ok(()),
-                    Some(_) => until_disarmed(&state).await,
-                    None => {}
+                if pending_fault.take() == Some(ProxyFault::DelayAnswer) {
+                    until_disarmed(&state).await;
                 }
-                client.write_all(&answer[..length]).await?;
+                client.write_all(answer).await?;
             }
         }
     }

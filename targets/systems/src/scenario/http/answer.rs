@@ -8,7 +8,8 @@ use testimony_engine::scenario::{Heard, Meaning, Operation, Place};
 
 use crate::scenario::question::{self, value};
 
-/// Decodes a response that means `Ok`, `NoMatch` or `Absent` into the answer to a call.
+/// Decodes an HTTP response into the answer to `call`. `meaning` says whether the response is a
+/// success, a failed comparison or a "not found".
 ///
 /// # Errors
 /// If a part of it is missing or of the wrong kind. The outcome is then unknown.
@@ -20,36 +21,58 @@ pub(crate) fn answer(
     response: &Heard,
 ) -> Result<Answer, String> {
     let model = workload.model();
-    let is_success = meaning == Meaning::Ok;
-    // The scenario says where a successful response has its value. Any other response is decoded as
-    // if its value were null.
-    let value_location = if is_success {
-        operation.value.as_ref()
-    } else {
-        None
-    };
-
-    match (&call.f, model) {
-        (Function::Remove, _) if !is_success => Ok(with_result(false)),
-        (Function::Watch, _) if !is_success => Ok(with_result(Value::list([]))),
-        (_, Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo | Model::Watch) => {
-            structured_answer(call, workload, value_location, response)
-        }
-
-        // Locks and collections.
-        (Function::Renew, _) => Ok(with_result(is_success)),
-        (Function::Acquire, _) if value_location.is_none() => Ok(with_result(is_success)),
-        (Function::Acquire | Function::Dequeue, _) => {
-            structured_answer(call, workload, value_location, response)
-        }
-        (Function::Read | Function::Add | Function::Append, _)
-            if model.contents().has_elements() =>
-        {
-            structured_answer(call, workload, value_location, response)
-        }
-
-        _ => scalar_answer(call, model, operation, meaning, response),
+    if let Some(answer) = answer_from_status(call, model, operation, meaning) {
+        return Ok(answer);
     }
+    if !has_structured_answer(call, model) {
+        return scalar_answer(call, model, operation, meaning, response);
+    }
+
+    // Only a successful response has a value, so decode any other as if its value were null.
+    let value_location = match meaning {
+        Meaning::Ok => operation.value.as_ref(),
+        _ => None,
+    };
+    structured_answer(call, workload, value_location, response)
+}
+
+/// The answer to `call`, if success or failure alone decides it, as for the renewal of a lock.
+fn answer_from_status(
+    call: &Call,
+    model: Model,
+    operation: &Operation,
+    meaning: Meaning,
+) -> Option<Answer> {
+    let is_success = meaning == Meaning::Ok;
+    let has_value = is_success && operation.value.is_some();
+    match call.f {
+        Function::Remove if !is_success => Some(with_result(false)),
+        Function::Watch if !is_success => Some(with_result(Value::list([]))),
+        _ if has_only_structured_answers(model) => None,
+        Function::Renew => Some(with_result(is_success)),
+        Function::Acquire if !has_value => Some(with_result(is_success)),
+        _ => None,
+    }
+}
+
+/// Whether `call` returns something other than a key's plain value, such as a list or a token.
+fn has_structured_answer(call: &Call, model: Model) -> bool {
+    if has_only_structured_answers(model) {
+        return true;
+    }
+    match call.f {
+        Function::Acquire | Function::Dequeue => true,
+        Function::Read | Function::Add | Function::Append => model.contents().has_elements(),
+        _ => false,
+    }
+}
+
+/// Whether no call of `model` returns a key's plain value.
+fn has_only_structured_answers(model: Model) -> bool {
+    matches!(
+        model,
+        Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo | Model::Watch
+    )
 }
 
 /// Decodes the response to a call on a register, a map or a counter, which returns at most one
@@ -61,37 +84,50 @@ fn scalar_answer(
     meaning: Meaning,
     response: &Heard,
 ) -> Result<Answer, String> {
-    let is_success = meaning == Meaning::Ok;
-    // This is `None` if the scenario expects no value, and an error if the response lacks the
-    // expected one. Only the calls that need the value return that error.
-    let returned = operation
-        .value
-        .as_ref()
-        .map(|location| required_value(location, response));
-
     match &call.f {
         Function::Read => Ok(Answer {
-            value: Some(value_of_read(model, operation, is_success, returned)?),
+            value: Some(value_of_read(model, operation, meaning, response)?),
             ..Answer::default()
         }),
         Function::Cas => Ok(cas_answer(operation, meaning, response)),
-        Function::Contains => match returned {
-            Some(returned) if is_success => parse_bool(&returned?).map(with_result),
-            _ => Ok(with_result(is_success)),
-        },
-        Function::Remove => match returned {
-            None if operation.absent.any.is_empty() => Ok(Answer::default()),
-            // If the scenario describes the answer for an absent key, a plain success means that
-            // the key existed.
-            None => Ok(with_result(true)),
-            Some(returned) => parse_bool(&returned?).map(with_result),
-        },
-        Function::Add => match returned.transpose()? {
-            None => Ok(Answer::default()),
-            Some(sum @ Value::Int(_)) => Ok(with_result(sum)),
-            Some(other) => Err(format!("the value in the answer is {other}, not a number")),
-        },
+        Function::Contains => contains_answer(operation, meaning, response),
+        Function::Remove => remove_answer(operation, response),
+        Function::Add => add_answer(operation, response),
         _ => Ok(Answer::default()),
+    }
+}
+
+/// Decodes whether a key exists. A success without a value means that it does.
+fn contains_answer(
+    operation: &Operation,
+    meaning: Meaning,
+    response: &Heard,
+) -> Result<Answer, String> {
+    let is_success = meaning == Meaning::Ok;
+    match &operation.value {
+        Some(place) if is_success => parse_bool(&required_value(place, response)?).map(with_result),
+        _ => Ok(with_result(is_success)),
+    }
+}
+
+/// Decodes whether a removed key had existed, if the response shows that.
+fn remove_answer(operation: &Operation, response: &Heard) -> Result<Answer, String> {
+    match &operation.value {
+        Some(place) => parse_bool(&required_value(place, response)?).map(with_result),
+        None if operation.absent.any.is_empty() => Ok(Answer::default()),
+        // An absent key has a response of its own, so a plain success means that the key existed.
+        None => Ok(with_result(true)),
+    }
+}
+
+/// Decodes a counter's new total, if the scenario says where the response has it.
+fn add_answer(operation: &Operation, response: &Heard) -> Result<Answer, String> {
+    let Some(place) = &operation.value else {
+        return Ok(Answer::default());
+    };
+    match required_value(place, response)? {
+        total @ Value::Int(_) => Ok(with_result(total)),
+        other => Err(format!("the value in the answer is {other}, not a number")),
     }
 }
 
@@ -133,11 +169,11 @@ fn structured_answer(
 fn value_of_read(
     model: Model,
     operation: &Operation,
-    is_success: bool,
-    told: Option<Result<Value, String>>,
+    meaning: Meaning,
+    response: &Heard,
 ) -> Result<Value, String> {
-    let value = match told {
-        Some(told) if is_success => told?,
+    let value = match &operation.value {
+        Some(place) if meaning == Meaning::Ok => required_value(place, response)?,
         _ => Value::Null,
     };
     // Read an empty text as an absent key: many servers answer so, and no workload writes one. This

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use reqwest::header::{CONTENT_TYPE, LOCATION};
+use reqwest::{Method, RequestBuilder};
 use testimony_core::{Call, Ending, Reply, Value};
 use testimony_engine::scenario::{Description, Heard, Meaning, Operation, RAW_ANSWER};
 use testimony_engine::workload::steps::only_reads;
@@ -60,64 +61,94 @@ impl RequestOutcome {
 }
 
 impl OwnClient {
-    /// Makes a call at `node` over HTTP. As long as the request was certainly not applied and time
-    /// is left, the client follows a redirect, or tries the next node after a pause.
+    /// Performs a database call over HTTP, starting at `node`.
     async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
         self.has_misread = false;
         let deadline = Instant::now() + self.options.timeout;
-        let mut node_index = self
+        let node_index = self
             .nodes
             .iter()
             .position(|(name, _)| name == node)
             .unwrap_or(0);
 
-        let question = encode_arguments(
-            Question::from_call(call, self.process, &self.prefix),
-            &self.system,
-        );
-        let request = match request(&self.system.http, &question, &self.variables.all) {
-            Ok(request) => request,
-            Err(error) => return self.reply(1, node_index, Ending::Fail(error.into()), None),
-        };
+        let question = Question::from_call(call, self.process, &self.prefix);
+        let encoded = encode_arguments(question, &self.system);
+        match request(&self.system.http, &encoded, &self.variables.all) {
+            Ok(request) => {
+                self.ask_with_retries(node_index, call, &request, deadline)
+                    .await
+            }
+            Err(error) => self.reply(1, node_index, Ending::Fail(error.into()), None),
+        }
+    }
 
+    /// Sends `request` to the node at `node_index`. As long as it was certainly not applied, it is
+    /// retried at other nodes, until the deadline.
+    async fn ask_with_retries(
+        &mut self,
+        mut node_index: usize,
+        call: &Call,
+        request: &Request,
+        deadline: Instant,
+    ) -> Reply {
         let mut attempts = 0;
-        let mut redirects = 0;
+        let mut redirects_in_a_row = 0;
         loop {
             attempts += 1;
-            let (outcome, response) = self.ask(node_index, call, &request, deadline).await;
-            let (redirect, error) = match outcome {
-                RequestOutcome::End(ending) => {
-                    return self.reply(attempts, node_index, ending, response);
+            let (outcome, response) = self.ask(node_index, call, request, deadline).await;
+            match outcome {
+                RequestOutcome::End(result) => {
+                    return self.reply(attempts, node_index, result, response);
                 }
-                RequestOutcome::Retry { redirect, error } => (redirect, error),
-            };
+                RequestOutcome::Retry { redirect, error } => {
+                    let next_index = self
+                        .redirect_or_back_off(
+                            node_index,
+                            redirect,
+                            &mut redirects_in_a_row,
+                            deadline,
+                        )
+                        .await;
 
-            let asked_index = node_index;
-            if let Some(target) = redirect
-                && redirects < REDIRECTS_MAX
-            {
-                node_index = target;
-                redirects += 1;
-            } else {
-                sleep_until(deadline.min(Instant::now() + PAUSE)).await;
-                node_index = (node_index + 1) % self.nodes.len();
-                redirects = 0;
+                    // Give up if too little time is left for another attempt.
+                    if Instant::now() + PAUSE >= deadline {
+                        let reported_node = self.node_to_report(node_index, next_index);
+                        let failure = Ending::Fail(error.into());
+                        return self.reply(attempts, reported_node, failure, response);
+                    }
+                    node_index = next_index;
+                }
             }
+        }
+    }
 
-            if Instant::now() + PAUSE >= deadline {
-                // Some stored plans name the next node, and their histories must stay the same.
-                let recorded_index = if self.names_asked_node {
-                    asked_index
-                } else {
-                    node_index
-                };
-                return self.reply(
-                    attempts,
-                    recorded_index,
-                    Ending::Fail(error.into()),
-                    response,
-                );
-            }
+    /// Returns the index of the node to try next: the target of a redirect at once, or else the
+    /// node after `node_index`, after a pause.
+    async fn redirect_or_back_off(
+        &self,
+        node_index: usize,
+        redirect: Option<usize>,
+        redirects_in_a_row: &mut u32,
+        deadline: Instant,
+    ) -> usize {
+        if let Some(target_index) = redirect
+            && *redirects_in_a_row < REDIRECTS_MAX
+        {
+            *redirects_in_a_row += 1;
+            return target_index;
+        }
+        sleep_until(deadline.min(Instant::now() + PAUSE)).await;
+        *redirects_in_a_row = 0;
+        (node_index + 1) % self.nodes.len()
+    }
+
+    /// The index of the node that the history names for a call that ran out of time.
+    fn node_to_report(&self, asked_index: usize, next_index: usize) -> usize {
+        // Some stored plans name the next node, and their histories must stay the same.
+        if self.names_asked_node {
+            asked_index
+        } else {
+            next_index
         }
     }
 
@@ -131,34 +162,45 @@ impl OwnClient {
         deadline: Instant,
     ) -> (RequestOutcome, Option<Heard>) {
         let (node, url) = &self.nodes[node_index];
-        let exchange = self.exchange(url, request);
-        let (heard, location) = match timeout_at(deadline, exchange).await {
-            Ok(Ok((Some(heard), location))) => (heard, location),
-            Ok(Ok((None, _))) => return (unknown_outcome(call, TOO_LONG), None),
+        let (raw_response, location) = match timeout_at(deadline, self.exchange(url, request)).await
+        {
+            Ok(Ok(received)) => received,
             Ok(Err(error)) => return (transport_error_outcome(call, &error), None),
-            Err(_) => return (unknown_outcome(call, "timeout"), None),
+            Err(_elapsed) => return (unknown_outcome(call, "timeout"), None),
+        };
+        let Some(raw_response) = raw_response else {
+            return (unknown_outcome(call, TOO_LONG), None);
         };
 
-        let meaning = request.operation.meaning(&heard);
-        let heard = decode_values(heard, &request.operation, &self.system);
-        tracing::trace!(%node, f = %call.f, heard.status, ?meaning, "answered");
+        let meaning = request.operation.meaning(&raw_response);
+        let response = decode_values(raw_response, &request.operation, &self.system);
+        tracing::trace!(%node, f = %call.f, heard.status = response.status, ?meaning, "answered");
 
-        let outcome = match meaning {
+        let outcome = self.response_outcome(call, request, meaning, &response, location.as_deref());
+        (outcome, Some(response))
+    }
+
+    /// Decides whether a response ends the call or allows a retry.
+    fn response_outcome(
+        &mut self,
+        call: &Call,
+        request: &Request,
+        meaning: Meaning,
+        response: &Heard,
+        location_header: Option<&str>,
+    ) -> RequestOutcome {
+        match meaning {
             Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
-                self.decode_answer(call, &request.operation, meaning, &heard)
+                self.decode_answer(call, &request.operation, meaning, response)
             }
-            Meaning::Failed => RequestOutcome::End(Ending::Fail(status_error(&heard).into())),
-            Meaning::Elsewhere => RequestOutcome::retry_at_next_node(status_error(&heard)),
-            Meaning::Redirect => {
-                let target = location.and_then(|location| self.index_of_node_at(&location));
-                RequestOutcome::Retry {
-                    redirect: target,
-                    error: status_error(&heard),
-                }
-            }
-            Meaning::Unknown => unknown_outcome(call, &status_error(&heard)),
-        };
-        (outcome, Some(heard))
+            Meaning::Failed => RequestOutcome::End(Ending::Fail(status_error(response).into())),
+            Meaning::Elsewhere => RequestOutcome::retry_at_next_node(status_error(response)),
+            Meaning::Redirect => RequestOutcome::Retry {
+                redirect: location_header.and_then(|url| self.index_of_node_at(url)),
+                error: status_error(response),
+            },
+            Meaning::Unknown => unknown_outcome(call, &status_error(response)),
+        }
     }
 
     /// Ends a call with the answer in `response`, or with an unknown outcome if that cannot be
@@ -190,37 +232,43 @@ impl OwnClient {
         url: &str,
         request: &Request,
     ) -> Result<(Option<Heard>, Option<String>), reqwest::Error> {
-        let method = reqwest::Method::from_bytes(request.operation.method.as_bytes())
-            .unwrap_or(reqwest::Method::GET);
-        let mut builder = self.http.request(method, format!("{url}{}", request.path));
-        if let Some(body) = &request.body {
-            builder = builder.body(body.clone());
-            // Set the default content type only if the scenario sets none, so that the request does
-            // not get two.
-            if request.operation.content_type().is_none() {
-                builder = builder.header(CONTENT_TYPE, request.content_type);
-            }
-        }
-
-        let raw_headers = &request.operation.headers;
-        match headers(raw_headers, "http", &self.variables.secrets) {
-            Ok(headers) => builder = builder.headers(headers),
-            // Pass the headers on as written. Only a target without a plan gets here: it has no
-            // secrets, and its headers were not validated.
-            Err(_) => {
-                for (name, value) in raw_headers {
-                    builder = builder.header(name, value);
-                }
-            }
-        }
-
-        let response = builder.send().await?;
+        let response = self.build_request(url, request).send().await?;
         let location = response
             .headers()
             .get(LOCATION)
             .and_then(|value| value.to_str().ok())
             .map(str::to_owned);
         Ok((read_response(response).await?, location))
+    }
+
+    /// Prepares `request` for sending to the node at `url`.
+    fn build_request(&self, url: &str, request: &Request) -> RequestBuilder {
+        let operation = &request.operation;
+        let method = Method::from_bytes(operation.method.as_bytes()).unwrap_or(Method::GET);
+        let mut builder = self.http.request(method, format!("{url}{}", request.path));
+        if let Some(body) = &request.body {
+            builder = builder.body(body.clone());
+            // Set the default content type only if the scenario sets none, so that the request does
+            // not get two.
+            if operation.content_type().is_none() {
+                builder = builder.header(CONTENT_TYPE, request.content_type);
+            }
+        }
+        self.add_headers(builder, operation)
+    }
+
+    /// Adds the headers that the scenario sets for `operation`, with their secrets filled in.
+    fn add_headers(&self, mut builder: RequestBuilder, operation: &Operation) -> RequestBuilder {
+        if let Ok(filled_headers) = headers(&operation.headers, "http", &self.variables.secrets) {
+            return builder.headers(filled_headers);
+        }
+
+        // Pass the headers on as written. Only a target without a plan gets here: it has no
+        // secrets, and its headers were not validated.
+        for (name, value) in &operation.headers {
+            builder = builder.header(name, value);
+        }
+        builder
     }
 
     /// The answer with its secrets redacted. That comes before a quotation shortens it, since a

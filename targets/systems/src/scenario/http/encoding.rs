@@ -29,8 +29,8 @@ pub(crate) fn encode_arguments<'a>(
     question
 }
 
-/// Decodes the values of an answer from base64, if the scenario asks for that. An invalid value is
-/// removed, so that the answer counts as not understood, and not as the system's mistake.
+/// Decodes the values of a response from base64, if the scenario asks for that. An invalid value is
+/// removed, so that the response counts as not understood, and not as the system's mistake.
 pub(super) fn decode_values(
     mut response: Heard,
     operation: &Operation,
@@ -43,33 +43,41 @@ pub(super) fn decode_values(
     // The scenario says where a response has its value, and the actual value after a failed
     // compare-and-set.
     for location in operation.value.iter().chain(&operation.actual) {
-        let Some(base64_value) = location.of(&response).filter(|value| !value.is_null()) else {
+        let Some(encoded) = location.of(&response).filter(|value| !value.is_null()) else {
             continue;
         };
-        let decoded_text = base64_value
-            .as_str()
-            .and_then(|encoded| STANDARD.decode(encoded).ok())
-            .and_then(|bytes| String::from_utf8(bytes).ok());
+        response.json = match decode_text(&encoded) {
+            Some(text) => replace_value(response.json.take(), location, text),
+            None => body_without_value(location),
+        };
+    }
+    response
+}
 
-        match (location, decoded_text) {
-            (Place::Body, Some(decoded_text)) => response.json = Some(decoded_text.into()),
-            // Replace an invalid body by `{}`, which is never accepted as a value, so that the
-            // answer counts as not understood.
-            (Place::Body, None) => response.json = Some("{}".into()),
-            (Place::Pointer(pointer), decoded_text) => {
-                let slot = response
-                    .json
-                    .as_mut()
-                    .and_then(|json| json.pointer_mut(pointer));
-                match (slot, decoded_text) {
-                    (Some(slot), Some(decoded_text)) => *slot = Json::from(decoded_text),
-                    _ => response.json = None,
-                }
-            }
+/// Decodes a JSON string that holds UTF-8 text in base64.
+fn decode_text(encoded: &Json) -> Option<String> {
+    let bytes = STANDARD.decode(encoded.as_str()?).ok()?;
+    String::from_utf8(bytes).ok()
+}
+
+/// Returns `body` with `text` at `location`, or `None` if it has no such location.
+fn replace_value(mut body: Option<Json>, location: &Place, text: String) -> Option<Json> {
+    match location {
+        Place::Body => Some(text.into()),
+        Place::Pointer(pointer) => {
+            *body.as_mut()?.pointer_mut(pointer)? = text.into();
+            body
         }
     }
+}
 
-    response
+/// A body that has no acceptable value at `location`.
+fn body_without_value(location: &Place) -> Option<Json> {
+    match location {
+        // `{}` is never accepted as a value.
+        Place::Body => Some("{}".into()),
+        Place::Pointer(_) => None,
+    }
 }
 
 #[cfg(test)]

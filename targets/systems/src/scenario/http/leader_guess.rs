@@ -16,40 +16,42 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The guess needs three nodes, because of two that differ either could be the leader.
 const NODES_MIN: usize = 3;
 
-/// Polls the nodes' status, and returns a `[system.leader]` table for the scenario if one field
-/// singles out a leader.
+/// Guesses how to recognise the cluster's leader, by comparing the nodes' status pages. Returns
+/// the guess as TOML that the user can paste into a scenario.
 pub(crate) async fn propose(
     http: &reqwest::Client,
     system: &Description,
     urls: &[String],
 ) -> Option<String> {
-    let ready = system.ready.as_ref().map(|ready| ready.path.as_str());
-    let mut paths: Vec<&str> = ready.into_iter().chain([USUAL_PATH]).collect();
+    let readiness_path = system.ready.as_ref().map(|ready| ready.path.as_str());
+    let mut paths: Vec<&str> = readiness_path.into_iter().chain([USUAL_PATH]).collect();
 
-    // The nodes may not have elected a leader yet, so they are asked several times.
+    // Ask several times, because the nodes may not have elected a leader yet.
     for _ in 0..ATTEMPTS {
         let mut paths_to_retry = Vec::new();
         for path in paths {
-            let answers = fetch_from_all(http, urls, path).await?;
-            if let Some((pointer, leader_value)) = leader_field(&answers) {
-                // As JSON strings, the texts are printed with quotes and escapes.
-                let path = Json::from(path);
-                let pointer = Json::from(pointer);
-                return Some(format!(
-                    "[system.leader]\npath = {path}\nrole = {pointer}\nleads = {leader_value}"
-                ));
+            let statuses = fetch_from_all(http, urls, path).await?;
+            if let Some((pointer, leader_value)) = leader_field(&statuses) {
+                return Some(leader_table(path, &pointer, leader_value));
             }
 
             // Only a path that answers with objects is worth asking again.
-            if answers.iter().all(Json::is_object) {
+            if statuses.iter().all(Json::is_object) {
                 paths_to_retry.push(path);
             }
         }
         paths = paths_to_retry;
         sleep(PAUSE).await;
     }
-
     None
+}
+
+/// Writes a `[system.leader]` table in TOML.
+fn leader_table(path: &str, pointer: &str, leader_value: &Json) -> String {
+    // As JSON strings, the texts are printed with quotes and escapes.
+    let path = Json::from(path);
+    let pointer = Json::from(pointer);
+    format!("[system.leader]\npath = {path}\nrole = {pointer}\nleads = {leader_value}")
 }
 
 /// Fetches the JSON at `path` from each node, with null for any other body. Returns `None` if a
@@ -65,37 +67,45 @@ async fn fetch_from_all(http: &reqwest::Client, urls: &[String], path: &str) -> 
     Some(answers)
 }
 
-/// Finds a string or boolean field on which all nodes but one agree. Returns its JSON pointer and
-/// the value of the odd node, which is presumably the leader.
-fn leader_field(answers: &[Json]) -> Option<(String, &Json)> {
-    if answers.len() < NODES_MIN {
+/// Finds a status field in which exactly one node differs, which is presumably the leader. Returns
+/// the field's JSON pointer and that node's value, such as `/role` and `"primary"`.
+fn leader_field(statuses: &[Json]) -> Option<(String, &Json)> {
+    if statuses.len() < NODES_MIN {
         return None;
     }
 
-    let first = answers.first()?;
     let mut fields = Vec::new();
-    for pointer in pointers(first, String::new()) {
-        // A flag that only one node has turned off does not mark a leader.
-        if let Some(value) = odd_one_out(answers, &pointer)
-            && *value != false
+    for pointer in pointers(statuses.first()?, String::new()) {
+        if let Some(value) = odd_one_out(statuses, &pointer)
+            && may_mark_leader(value)
         {
             fields.push((pointer, value));
         }
     }
 
-    // During an election, the one node that differs is a candidate.
-    fields.retain(|(_, value)| !value.to_string().to_lowercase().contains("candidate"));
-
-    // Of several such fields, only one that sounds like leadership is trusted.
+    // If several fields qualify, let their wording decide.
     if fields.len() > 1 {
-        fields.retain(|(pointer, value)| {
-            let text = format!("{pointer}{value}").to_lowercase();
-            ["lead", "primary", "master"]
-                .iter()
-                .any(|word| text.contains(word))
-        });
+        fields.retain(|(pointer, value)| mentions_leadership(pointer, value));
     }
     fields.into_iter().next()
+}
+
+/// Whether a value that only one node reports may mean that this node leads.
+fn may_mark_leader(value: &Json) -> bool {
+    // A flag that only one node has turned off does not mark a leader.
+    if value.as_bool() == Some(false) {
+        return false;
+    }
+    // During an election, the one node that differs is a candidate.
+    !value.to_string().to_lowercase().contains("candidate")
+}
+
+/// Whether a field's name or value contains a usual word for a leader.
+fn mentions_leadership(pointer: &str, value: &Json) -> bool {
+    let text = format!("{pointer}{value}").to_lowercase();
+    ["lead", "primary", "master"]
+        .iter()
+        .any(|word| text.contains(word))
 }
 
 /// Returns the value at `pointer` that only one answer has, if all other answers agree on another.

@@ -49,39 +49,46 @@ impl OwnClient {
         operation: &Operation,
         keys: &[Value],
     ) -> Option<ReplicaState> {
+        // Without any key, all replicas would look equal.
+        if keys.is_empty() {
+            return None;
+        }
+
         let mut values = Vec::new();
         for key in keys {
-            let call = Call {
-                f: Function::Read,
-                key: Some(key.clone()),
-                value: None,
-            };
-            let question = Question::from_call(&call, self.process, &self.prefix);
-            let question = super::encoding::encode_arguments(question, &self.system);
-            let request = fill_request(operation, &question, &self.variables.all);
+            let mut value = self.read_key(url, operation, key).await?;
 
-            let response = timeout(PATIENCE, self.exchange(url, &request)).await;
-            let Ok(Ok((Some(response), _location))) = response else {
-                return None;
-            };
-            let mut value = match request.operation.meaning(&response) {
-                Meaning::Ok => value_at(request.operation.value.as_ref()?, &response)?,
-                Meaning::Absent => Json::Null,
-                _ => return None,
-            };
-
-            // Equal sets must give equal texts, in whatever order a node lists them.
-            if let (Json::Array(elements), Model::Set) = (&mut value, self.options.model) {
+            // Sort a set, because each node may list it in another order.
+            if self.options.model == Model::Set
+                && let Json::Array(elements) = &mut value
+            {
                 elements.sort_by_cached_key(Json::to_string);
             }
             values.push((plain(key), canonical_text(&value, &self.variables.secrets)));
         }
-
-        // Without any value, all replicas would look equal.
-        if values.is_empty() {
-            return None;
-        }
         Some(ReplicaState::of_values(values))
+    }
+
+    /// Reads one key at `url`. Returns null if the key is absent, and `None` if the read fails.
+    async fn read_key(&self, url: &str, operation: &Operation, key: &Value) -> Option<Json> {
+        let call = Call {
+            f: Function::Read,
+            key: Some(key.clone()),
+            value: None,
+        };
+        let question = Question::from_call(&call, self.process, &self.prefix);
+        let encoded = super::encoding::encode_arguments(question, &self.system);
+        let request = fill_request(operation, &encoded, &self.variables.all);
+
+        let received = timeout(PATIENCE, self.exchange(url, &request)).await.ok()?;
+        let Ok((Some(response), _location)) = received else {
+            return None;
+        };
+        match request.operation.meaning(&response) {
+            Meaning::Ok => value_at(request.operation.value.as_ref()?, &response),
+            Meaning::Absent => Some(Json::Null),
+            _ => None,
+        }
     }
 }
 

@@ -34,46 +34,67 @@ pub(crate) fn request(
     Ok(fill_request(operation, question, variables))
 }
 
-/// Builds the request that `operation` describes. Each placeholder in its path and its body is
-/// replaced by one of the scenario's `variables`, or by an argument of the call in `question`.
+/// Builds an HTTP request from the templates in `operation`, so that `/kv/{key}` becomes `/kv/x`.
+/// A placeholder names one of the scenario's `variables`, or an argument of the call in `question`.
 pub(crate) fn fill_request(
     operation: &Operation,
     question: &Question<'_>,
     variables: &BTreeMap<String, String>,
 ) -> Request {
-    let argument = |placeholder: &str| match placeholder.strip_prefix(VARIABLE) {
-        Some(name) => variables.get(name).map(|text| parse_variable(text)),
-        None => question.argument(placeholder).cloned(),
+    let values = PlaceholderValues {
+        question,
+        variables,
     };
-    let as_text = |placeholder: &str| {
-        argument(placeholder)
+    let content_type = match &operation.body {
+        Some(template) if template.is_json() => "application/json",
+        _ => "text/plain",
+    };
+    Request {
+        body: values.fill_body(operation),
+        path: values.fill_path(operation),
+        operation: operation.asked_with(&|name: &str| values.text(name)),
+        content_type,
+    }
+}
+
+/// The values for the placeholders of one request.
+struct PlaceholderValues<'a> {
+    question: &'a Question<'a>,
+    variables: &'a BTreeMap<String, String>,
+}
+
+impl PlaceholderValues<'_> {
+    /// The operation's path, with the values escaped for a URL.
+    fn fill_path(&self, operation: &Operation) -> String {
+        operation
+            .path
+            .filled(|name, _| percent_encoded(&self.text(name)))
+    }
+
+    /// The operation's body, if it has one. The values are escaped only in a body of JSON.
+    fn fill_body(&self, operation: &Operation) -> Option<String> {
+        let template = operation.body.as_ref()?;
+        if template.is_json() {
+            Some(template.filled(|name, quoted| as_json(self.get(name).as_ref(), quoted)))
+        } else {
+            Some(template.filled(|name, _| self.text(name)))
+        }
+    }
+
+    /// The variable or the argument that a placeholder names.
+    fn get(&self, placeholder: &str) -> Option<Value> {
+        match placeholder.strip_prefix(VARIABLE) {
+            Some(name) => self.variables.get(name).map(|text| parse_variable(text)),
+            None => self.question.argument(placeholder).cloned(),
+        }
+    }
+
+    /// A placeholder's value as text, which is empty if it has none.
+    fn text(&self, placeholder: &str) -> String {
+        self.get(placeholder)
             .as_ref()
             .map(plain)
             .unwrap_or_default()
-    };
-
-    // Each part of a request escapes an argument in its own way.
-    let is_json = operation.body.as_ref().is_some_and(|body| body.is_json());
-    let body = operation.body.as_ref().map(|body| {
-        if is_json {
-            body.filled(|placeholder, quoted| as_json(argument(placeholder).as_ref(), quoted))
-        } else {
-            body.filled(|placeholder, _| as_text(placeholder))
-        }
-    });
-    let path = operation
-        .path
-        .filled(|placeholder, _| percent_encoded(&as_text(placeholder)));
-
-    Request {
-        operation: operation.asked_with(&as_text),
-        path,
-        body,
-        content_type: if is_json {
-            "application/json"
-        } else {
-            "text/plain"
-        },
     }
 }
 

@@ -33,11 +33,9 @@ async fn try_fetch(
     system: &Description,
     node: &Address,
 ) -> reqwest::Result<Option<NodeStatus>> {
-    let url = &node.url;
-
     // Without a readiness check, a node counts as alive if it accepts a connection.
     if let Some(ready) = &system.ready {
-        let Some(response) = get(http, url, &ready.path).await? else {
+        let Some(response) = get(http, &node.url, &ready.path).await? else {
             return Ok(Some(too_long(&ready.path)));
         };
         if response.status != ready.status {
@@ -47,26 +45,36 @@ async fn try_fetch(
         return Ok(None);
     }
 
+    status_of_live_node(http, system, &node.url).await.map(Some)
+}
+
+/// The status of the live node at `url`, with its role and term if the scenario says how to ask.
+async fn status_of_live_node(
+    http: &reqwest::Client,
+    system: &Description,
+    url: &str,
+) -> reqwest::Result<NodeStatus> {
     let mut status = NodeStatus {
         alive: true,
         ..NodeStatus::default()
     };
     if let Some(lookup) = &system.leader {
         let Some(response) = get(http, url, &lookup.path).await? else {
-            return Ok(Some(too_long(&lookup.path)));
+            return Ok(too_long(&lookup.path));
         };
         status.role = role(lookup, &response);
-
-        let term = lookup
-            .term
-            .as_deref()
-            .and_then(|pointer| response.json.as_ref()?.pointer(pointer));
-        status.term = term.and_then(|term| match term {
-            serde_json::Value::String(text) => text.parse().ok(),
-            number => number.as_u64(),
-        });
+        status.term = term(lookup, &response);
     }
-    Ok(Some(status))
+    Ok(status)
+}
+
+/// The election term in a node's response, where it may be a number or a string of digits.
+fn term(lookup: &LeaderLookup, response: &Heard) -> Option<u64> {
+    let pointer = lookup.term.as_deref()?;
+    match response.json.as_ref()?.pointer(pointer)? {
+        serde_json::Value::String(text) => text.parse().ok(),
+        number => number.as_u64(),
+    }
 }
 
 /// The status of a node that answers the readiness check with another HTTP status. It shows a user

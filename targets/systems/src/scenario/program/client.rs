@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::protocol::Outcome;
 use super::session::{AnswerLine, Session};
-use crate::client::errors::{CallError, reply};
+use crate::client::errors::{Answered, CallError, reply};
 use crate::scenario::address::{Address, PAUSE};
 
 /// Makes one process's calls through the user's client program. It retries a call only after the
@@ -32,8 +32,8 @@ pub(crate) struct OverdueCall {
 }
 
 impl ProgramClient {
-    /// Has the client program make a call at `node`. While it answers that another node has to be
-    /// asked, and half of the timeout is left, the next node is tried.
+    /// Performs a database call through the user's client program, starting at `node`. If a node
+    /// refuses, for example because it does not lead, the next one is tried.
     async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
         self.overdue = None;
         let deadline = Instant::now() + self.timeout;
@@ -43,46 +43,59 @@ impl ProgramClient {
             .position(|address| address.node == *node)
             .unwrap_or(0);
 
-        let mut attempts = 0;
-        let outcome = loop {
+        let mut attempts = 1;
+        let mut outcome = self.attempt(node_index, call, deadline).await;
+        while self.should_retry(&outcome, deadline) {
+            sleep(PAUSE).await;
+            node_index = (node_index + 1) % self.nodes.len();
             attempts += 1;
-            let mut answer = match self
-                .session
-                .call(self.process, &self.nodes[node_index], call)
-            {
-                Ok(answer) => answer,
-                Err(why) => break Err(CallError::NotApplied(why)),
-            };
-
-            let Ok(received) = timeout_at(deadline, &mut answer).await else {
-                // The program may still answer, so `late_reply` gets the call.
-                self.overdue = Some(OverdueCall {
-                    node: self.nodes[node_index].node.clone(),
-                    call: call.clone(),
-                    answer,
-                });
-                break Err(CallError::Unknown("timeout".to_owned()));
-            };
-
-            match received.map(|line| line.outcome) {
-                Ok(Outcome::Completed(answer)) => break Ok(answer.into()),
-                // An attempt just before the deadline would turn a certain failure into an unknown.
-                Ok(Outcome::Elsewhere(_)) if Instant::now() + self.timeout / 2 < deadline => {
-                    sleep(PAUSE).await;
-                    node_index = (node_index + 1) % self.nodes.len();
-                }
-                Ok(Outcome::Failed(why) | Outcome::Elsewhere(why)) => {
-                    break Err(CallError::NotApplied(why));
-                }
-                Ok(Outcome::Unknown(why)) => break Err(CallError::Unknown(why)),
-                _ => break Err(CallError::Unknown("timeout".to_owned())),
-            }
-        };
+            outcome = self.attempt(node_index, call, deadline).await;
+        }
 
         Reply {
             attempts,
-            ..reply(&self.nodes[node_index].node, call, outcome)
+            ..reply(&self.nodes[node_index].node, call, call_result(outcome))
         }
+    }
+
+    /// Has the program make `call` at one node, and waits for its answer until the deadline.
+    async fn attempt(&mut self, node_index: usize, call: &Call, deadline: Instant) -> Outcome {
+        let address = &self.nodes[node_index];
+        let mut answer = match self.session.call(self.process, address, call) {
+            Ok(answer) => answer,
+            Err(why) => return Outcome::Failed(why),
+        };
+
+        let received = timeout_at(deadline, &mut answer).await;
+        match received {
+            Ok(Ok(line)) => line.outcome,
+            Ok(Err(_closed)) => Outcome::Unknown("timeout".to_owned()),
+            Err(_elapsed) => {
+                // Keep the call for `late_reply`, because the program may still answer.
+                self.overdue = Some(OverdueCall {
+                    node: address.node.clone(),
+                    call: call.clone(),
+                    answer,
+                });
+                Outcome::Unknown("timeout".to_owned())
+            }
+        }
+    }
+
+    /// Whether another node has to be asked, and half of the timeout is left. An attempt just
+    /// before the deadline would turn a certain failure into an unknown outcome.
+    fn should_retry(&self, outcome: &Outcome, deadline: Instant) -> bool {
+        matches!(outcome, Outcome::Elsewhere(_)) && Instant::now() + self.timeout / 2 < deadline
+    }
+}
+
+/// Converts the outcome of a call's last attempt into the result of the call.
+fn call_result(outcome: Outcome) -> Result<Answered, CallError> {
+    match outcome {
+        Outcome::Completed(answer) => Ok(answer.into()),
+        Outcome::Failed(why) | Outcome::Elsewhere(why) => Err(CallError::NotApplied(why)),
+        Outcome::Unknown(why) => Err(CallError::Unknown(why)),
+        _ => Err(CallError::Unknown("timeout".to_owned())),
     }
 }
 

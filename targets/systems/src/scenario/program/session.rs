@@ -64,9 +64,8 @@ pub(crate) struct AnswerLine {
 }
 
 impl Session {
-    /// Opens a session with a client program that has just started: sends `init`, spawns the task
-    /// that reads the program's lines, and waits for the answer. Aborts the run if the program
-    /// refuses or stays silent.
+    /// Opens a session with a client program that has just started, and learns which operations it
+    /// offers. Aborts the run if the program refuses or stays silent.
     pub(crate) async fn open(
         conversation: Arc<dyn Conversation>,
         host: Arc<dyn Host>,
@@ -86,21 +85,27 @@ impl Session {
             calls: Mutex::default(),
         });
 
-        let (_, answer) = session.send(protocol::init(plan), Asked::Init);
-        tokio::spawn(Arc::clone(&session).listen());
+        let operations = session.handshake(plan).await?;
+        session.offers.get_or_init(|| operations);
+        Ok(session)
+    }
+
+    /// Sends `init`, spawns the task that reads the program's output, and returns the operations
+    /// that the program lists in its answer.
+    async fn handshake(self: &Arc<Self>, plan: &RunSpec) -> Result<Vec<String>, String> {
+        let (_id, answer) = self.send(protocol::init(plan), Asked::Init);
+        tokio::spawn(Arc::clone(self).listen());
+
         let Ok(Ok(line)) = timeout(START_PATIENCE, answer).await else {
-            return Err(session.abort_run(&format!(
+            return Err(self.abort_run(&format!(
                 "did not answer `init` within {}: end each answer with a newline, and flush it",
                 span::format(START_PATIENCE)
             )));
         };
-
-        // A program accepts `init` by listing the operations that it offers.
-        let Outcome::Offers(offers) = line.outcome else {
-            return Err(session.abort_run(&format!("refused `init` {}", session.cite(&line))));
-        };
-        session.offers.get_or_init(|| offers);
-        Ok(session)
+        match line.outcome {
+            Outcome::Offers(operations) => Ok(operations),
+            _ => Err(self.abort_run(&format!("refused `init` {}", self.cite(&line)))),
+        }
     }
 
     pub(crate) fn offers(&self, name: &str) -> bool {
