@@ -200,35 +200,22 @@ impl Decision {
     }
 }
 
-/// Derives a run's outcome from the checker's verdict, its findings, and the requirements for a
-/// pass (*proofs*) that follow from its plan. A run passes only if it met all of them. A *gap* is
-/// one reason why it missed a requirement, such as too few calls.
+/// Decides the outcome of a test run. To pass, a run must show no violation, and must also meet
+/// every requirement of its plan, such as making enough calls and recovering from faults.
 pub fn decide(evidence: &Evidence<'_>) -> Decision {
+    // Collect what the system did wrong (findings), and where the test fell short (gaps).
     let mut findings = findings::apply_rules(evidence);
     let mut gaps = gaps::find_all(evidence, &findings);
     findings::escalate_recurring_symptom(evidence, &mut findings, &mut gaps);
+    let skipped_checks = find_skipped_checks(evidence);
 
-    // A requirement starts as met if the run finished the step that checks it.
-    let mut proofs = BTreeMap::new();
-    let mut skipped_checks = Vec::new();
-    for proof in owed::required_proofs(evidence) {
-        match owed::gap_if_skipped(proof, evidence) {
-            Some(gap) => skipped_checks.push(gap),
-            None => {
-                proofs.insert(proof, ProofState::Seen);
-            }
-        }
-    }
-
-    for gap in gaps.iter().chain(&skipped_checks) {
-        apply_gap(&mut proofs, gap);
-    }
-
-    apply_verdicts(&mut proofs, &findings, evidence.history);
-
-    // A lab skips its remaining checks once a run cannot pass. So skipped checks are reported only
-    // if nothing else explains them.
+    let requirements = evaluate_requirements(evidence, &findings, &gaps, &skipped_checks);
+    let is_any_unmet = requirements
+        .values()
+        .any(|state| *state != ProofState::Seen);
     let has_violation = findings.iter().any(Finding::is_violation);
+
+    // A run skips its remaining checks once it cannot pass, so report only unexplained skips.
     let are_skips_explained = has_violation
         || evidence.history == Standing::VIOLATED
         || gaps.iter().any(explains_skipped_checks);
@@ -236,14 +223,40 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
         gaps.extend(skipped_checks);
     }
 
-    let is_unproven = proofs.values().any(|state| *state != ProofState::Seen);
     Decision {
-        outcome: RunOutcome::of(evidence.history, has_violation, is_unproven),
-        missed: missed::proofs(evidence, &findings, &proofs),
+        outcome: RunOutcome::of(evidence.history, has_violation, is_any_unmet),
+        missed: missed::proofs(evidence, &findings, &requirements),
         findings: findings.into_iter().map(findings::in_words).collect(),
-        proofs,
+        proofs: requirements,
         gaps,
     }
+}
+
+/// Returns a reason against a pass for each required check that the run did not finish.
+fn find_skipped_checks(evidence: &Evidence<'_>) -> Vec<Gap> {
+    owed::required_proofs(evidence)
+        .into_iter()
+        .filter_map(|proof| owed::gap_if_skipped(proof, evidence))
+        .collect()
+}
+
+/// Gives each requirement for a pass its state. It is met unless a gap, a skipped check or a
+/// verdict says otherwise.
+fn evaluate_requirements(
+    evidence: &Evidence<'_>,
+    findings: &[Finding],
+    gaps: &[Gap],
+    skipped_checks: &[Gap],
+) -> BTreeMap<Proof, ProofState> {
+    let mut states = BTreeMap::new();
+    for requirement in owed::required_proofs(evidence) {
+        states.insert(requirement, ProofState::Seen);
+    }
+    for gap in gaps.iter().chain(skipped_checks) {
+        apply_gap(&mut states, gap);
+    }
+    apply_verdicts(&mut states, findings, evidence.history);
+    states
 }
 
 /// Marks the gap's requirement as unmet. Of several gaps, the first in which something went wrong

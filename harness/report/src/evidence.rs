@@ -116,6 +116,7 @@ pub(crate) fn excerpt(
 }
 
 /// The events of a counterexample before they are sorted and merged.
+#[derive(Default)]
 struct UnorderedEvents {
     /// The calls and returns.
     lines: Vec<Line>,
@@ -139,55 +140,36 @@ impl Line {
 
 /// Converts a counterexample into the events of a history file, so that checking that file finds
 /// the same operations concurrent.
-///
-/// A file's times decide its order, but shrinking may have changed the order (the *positions*) of
-/// calls and returns. If the recorded times no longer give that order, they move to the field
-/// `time_recorded`.
 fn counterexample_events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
-    let originals: HashMap<u64, &Event> = recording
-        .events
-        .iter()
-        .map(|event| (event.index, event))
-        .collect();
     let operations = &drains::joined(found.operations.operations());
-    let UnorderedEvents {
-        mut lines,
-        mut info_events,
-    } = build_events(found, operations, &originals);
-    lines.sort_by_key(|line| (line.position, line.is_return()));
+    let mut events = build_events(found, operations, recording);
+    events
+        .lines
+        .sort_by_key(|line| (line.position, line.is_return()));
 
-    // Reports may show times from a later zero, but evidence has the file's own times.
+    // Reports may show times from a later zero, so restore the file's own times.
     let start_time = crate::findings::understanding::time_zero(recording).unwrap_or(0);
-    for event in lines
-        .iter_mut()
-        .map(|line| &mut line.event)
-        .chain(info_events.values_mut())
-    {
+    for event in events.all_mut() {
         event.time = event.time.map(|time| time.saturating_add(start_time));
     }
 
-    // With a clock error, which the header keeps, the positions follow from the recorded times.
-    let has_times = lines.iter().all(|line| line.event.time.is_some());
-    let has_clock_error = has_times && recording.header.clock_error() > 0;
-    let keeps_times = has_clock_error || times_match_positions(&lines);
-    if !keeps_times {
-        for line in &mut lines {
-            move_time_to_extra_field(&mut line.event);
-        }
-        for info in info_events.values_mut() {
-            move_time_to_extra_field(info);
-        }
+    // A file's times decide its order, so set them aside if shrinking has changed that order.
+    if !can_keep_times(&events.lines, &recording.header) {
+        events.all_mut().for_each(move_time_to_extra_field);
         // Only equal times can say that a process returned and called again at one position.
         if operations.iter().any(|operation| operation.after.is_some()) {
-            assign_logical_times(&mut lines);
+            assign_logical_times(&mut events.lines);
         }
     }
+    events.into_file_order()
+}
 
-    let is_timed = lines.first().is_some_and(|line| line.event.time.is_some());
-    if is_timed {
-        lines.sort_by_key(|line| (line.event.time, line.operation, line.is_return()));
-    }
-    merge_info_events(lines, info_events, is_timed)
+/// Whether the recorded times still imply the order of `lines`, which are sorted by position.
+fn can_keep_times(lines: &[Line], header: &Header) -> bool {
+    // With a clock error, which the header keeps, the positions follow from the recorded times.
+    let has_times = lines.iter().all(|line| line.event.time.is_some());
+    let has_clock_error = has_times && header.clock_error() > 0;
+    has_clock_error || times_match_positions(lines)
 }
 
 /// Replaces each time by the number of its burst: consecutive calls and the returns that follow
@@ -231,115 +213,176 @@ fn assign_process_ids(operations: &[Operation<Call, Answer>]) -> Vec<u64> {
     of
 }
 
-/// Builds two events for each operation: its invocation, and its `ok`, `fail` or `info`.
-/// `originals` has the recorded events by index, which supply nodes, errors and the values from
-/// before shrinking.
+/// Converts each operation of a counterexample into two log events: one for its call, and one for
+/// its end. Details that operations lack, such as node names, come from the original `recording`.
 fn build_events(
-    found: &Counterexample,
+    counterexample: &Counterexample,
     operations: &[Operation<Call, Answer>],
-    originals: &HashMap<u64, &Event>,
+    recording: &Recording,
 ) -> UnorderedEvents {
-    // An operation without a recorded end gets an index beyond all others for its last event.
-    let end_indices = operations
-        .iter()
-        .map(|operation| operation.end.unwrap_or(operation.call).index);
-    let last_index = originals.keys().copied().chain(end_indices).max();
-    let mut unused_index = last_index.map_or(0, |last| last + 1);
+    let originals = events_by_index(recording);
+    let process_ids = assign_process_ids(operations);
+    let mut next_unused_index = first_unused_index(operations, recording);
 
-    let mut lines = Vec::new();
-    let mut info_events = HashMap::new();
-    let processes = assign_process_ids(operations);
+    let mut events = UnorderedEvents::default();
     for (number, operation) in operations.iter().enumerate() {
-        // A failed operation has no effect. A failed transaction stays, to prove an aborted read.
-        if operation.outcome == Outcome::Failed && operation.input.f != Function::Txn {
+        if is_irrelevant_failure(operation) {
             continue;
         }
 
-        let key = operation.input.key.clone().or_else(|| found.key.clone());
+        // Build the event for the call.
+        let key = operation.input.key.as_ref().or(counterexample.key.as_ref());
         let original_call = originals.get(&operation.call.index).copied();
-        let mut call = invocation(operation, processes[number], key, original_call);
+        let call = invocation(operation, process_ids[number], key.cloned(), original_call);
 
-        let end_index = operation.end.map_or(unused_index, |end| end.index);
-        if operation.end.is_none() {
-            unused_index += 1;
-        }
+        // Build the event for the end. If the operation never ended, that needs a new index.
+        let end_index = existing_or_new_end_index(operation, &mut next_unused_index);
         let original_end = originals.get(&end_index).copied();
-        match (&operation.outcome, operation.returned) {
-            (Outcome::Completed(answer), Some(position)) => {
-                let mut event = completion(operation, &call, answer, end_index, original_end);
-                add_recorded_fields(&mut event, original_end);
-                lines.push(Line {
-                    position,
-                    operation: number,
-                    event,
-                });
-            }
-            (Outcome::Failed, Some(position)) => {
-                let event = Event {
-                    kind: Kind::Fail,
-                    ..info_event(operation, &call, end_index, original_end)
-                };
-                lines.push(Line {
-                    position,
-                    operation: number,
-                    event,
-                });
-            }
-            _ => {
-                let info = info_event(operation, &call, end_index, original_end);
-                info_events.insert(number, info);
-            }
-        }
+        let end = end_event(operation, &call, end_index, original_end);
 
-        // The end copies fields of the call, so the call gets its `*_recorded` fields only now.
-        add_recorded_fields(&mut call, original_call);
-        lines.push(Line {
-            position: operation.called,
-            operation: number,
-            event: call,
-        });
+        events.add_end(number, operation.returned, end);
+        events.add_call(number, operation.called, call, original_call);
     }
-    UnorderedEvents { lines, info_events }
+    events
 }
 
-/// Merges `lines` with the `info` events, which end the operations of unknown outcome and are keyed
-/// by operation. Each goes before the next call of its process, or else at the end. If `is_timed`,
-/// it gets a time that fits its place.
-fn merge_info_events(
-    lines: Vec<Line>,
-    mut info_events: HashMap<usize, Event>,
-    is_timed: bool,
-) -> Vec<Event> {
-    let mut events: Vec<Event> = Vec::with_capacity(lines.len() + info_events.len());
-    let mut last_operation_by_process: HashMap<Process, usize> = HashMap::new();
-    for line in lines {
-        let event = line.event;
-        if event.kind == Kind::Invoke {
-            let previous = last_operation_by_process.insert(event.process.clone(), line.operation);
-            if let Some(previous) = previous
-                && let Some(mut info) = info_events.remove(&previous)
+/// Maps the index of each recorded event to that event.
+fn events_by_index(recording: &Recording) -> HashMap<u64, &Event> {
+    recording
+        .events
+        .iter()
+        .map(|event| (event.index, event))
+        .collect()
+}
+
+/// Returns the first event index beyond all that `operations` and `recording` use.
+fn first_unused_index(operations: &[Operation<Call, Answer>], recording: &Recording) -> u64 {
+    let recorded_indices = recording.events.iter().map(|event| event.index);
+    let end_indices = operations
+        .iter()
+        .map(|operation| operation.end.unwrap_or(operation.call).index);
+    let last_index = recorded_indices.chain(end_indices).max();
+    last_index.map_or(0, |last| last + 1)
+}
+
+/// Whether `operation` failed and can be left out, since it has no effect. A failed transaction
+/// stays, to prove an aborted read.
+fn is_irrelevant_failure(operation: &Operation<Call, Answer>) -> bool {
+    operation.outcome == Outcome::Failed && operation.input.f != Function::Txn
+}
+
+/// Returns the index of the operation's recorded end, or else takes the next unused one.
+fn existing_or_new_end_index(operation: &Operation<Call, Answer>, next_unused: &mut u64) -> u64 {
+    if let Some(end) = operation.end {
+        return end.index;
+    }
+    let index = *next_unused;
+    *next_unused += 1;
+    index
+}
+
+/// Builds the `ok`, `fail` or `info` event that ends `operation`.
+fn end_event(
+    operation: &Operation<Call, Answer>,
+    call: &Event,
+    index: u64,
+    original: Option<&Event>,
+) -> Event {
+    let has_returned = operation.returned.is_some();
+    match &operation.outcome {
+        Outcome::Completed(answer) if has_returned => {
+            let mut event = completion(operation, call, answer, index, original);
+            add_recorded_fields(&mut event, original);
+            event
+        }
+        Outcome::Failed if has_returned => Event {
+            kind: Kind::Fail,
+            ..info_event(operation, call, index, original)
+        },
+        _ => info_event(operation, call, index, original),
+    }
+}
+
+impl UnorderedEvents {
+    /// Adds an operation's call. It gets its `*_recorded` fields only here, so that the end, which
+    /// copies fields of the call, does not inherit them.
+    fn add_call(
+        &mut self,
+        operation: usize,
+        position: Position,
+        mut event: Event,
+        original: Option<&Event>,
+    ) {
+        add_recorded_fields(&mut event, original);
+        self.lines.push(Line {
+            position,
+            operation,
+            event,
+        });
+    }
+
+    /// Adds an operation's end. An `info` event has no position, so it is kept apart.
+    fn add_end(&mut self, operation: usize, returned: Option<Position>, event: Event) {
+        if let Some(position) = returned
+            && event.kind != Kind::Info
+        {
+            self.lines.push(Line {
+                position,
+                operation,
+                event,
+            });
+        } else {
+            self.info_events.insert(operation, event);
+        }
+    }
+
+    /// Iterates over the calls, the returns and the `info` events.
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Event> {
+        let calls_and_returns = self.lines.iter_mut().map(|line| &mut line.event);
+        calls_and_returns.chain(self.info_events.values_mut())
+    }
+
+    /// Merges all events into one list, sorted by time if they have times. An `info` event, which
+    /// ends an operation of unknown outcome, goes before the next call of its process, or last.
+    fn into_file_order(mut self) -> Vec<Event> {
+        let is_timed = self
+            .lines
+            .first()
+            .is_some_and(|line| line.event.time.is_some());
+        if is_timed {
+            self.lines
+                .sort_by_key(|line| (line.event.time, line.operation, line.is_return()));
+        }
+
+        let mut events = Vec::with_capacity(self.lines.len() + self.info_events.len());
+        let mut last_calls: HashMap<Process, usize> = HashMap::new();
+        for line in self.lines {
+            if line.event.kind == Kind::Invoke
+                && let Some(earlier) = last_calls.insert(line.event.process.clone(), line.operation)
+                && let Some(mut info) = self.info_events.remove(&earlier)
             {
                 if is_timed {
-                    info.time = event.time;
+                    info.time = line.event.time;
                 }
                 events.push(info);
             }
+            events.push(line.event);
         }
-        events.push(event);
+        append_info_events(&mut events, self.info_events);
+        events
     }
+}
 
-    // The remaining events go to the end, with times that never decrease.
-    let mut latest_time = events.iter().filter_map(|event| event.time).max();
-    let mut remaining: Vec<Event> = info_events.into_values().collect();
-    remaining.sort_by_key(|event| (event.time, event.index));
-    for mut info in remaining {
-        latest_time = latest_time.max(info.time);
-        if is_timed {
-            info.time = latest_time;
-        }
+/// Appends `info_events` by time. If `events` have times, those are kept from decreasing.
+fn append_info_events(events: &mut Vec<Event>, info_events: HashMap<usize, Event>) {
+    let mut sorted: Vec<Event> = info_events.into_values().collect();
+    sorted.sort_by_key(|event| (event.time, event.index));
+
+    let latest_time = events.iter().filter_map(|event| event.time).max();
+    for mut info in sorted {
+        info.time = info.time.max(latest_time);
         events.push(info);
     }
-    events
 }
 
 fn invocation(

@@ -153,46 +153,64 @@ fn excused_answers(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     findings.push(finding.with_excuse(Excuse::ExcusingFault));
 }
 
-/// Turns an excused symptom into a violation if an earlier run of the same plan showed it too,
+/// Turns an unexplained symptom into a violation if an earlier run of the same plan showed it too,
 /// since it is then unlikely to be an accident. The symptom leaves `gaps`, the reasons against a
-/// pass, and joins the violations in `findings`.
-///
-/// Only the run's first symptom counts, because later ones mostly follow from it. It stays excused
-/// if the machine, the lab or the test caused it.
+/// pass, and joins the violations at the front of `findings`.
 pub(super) fn escalate_recurring_symptom(
     evidence: &Evidence<'_>,
     findings: &mut Vec<Finding>,
     gaps: &mut Vec<Gap>,
 ) {
-    let first_open = gaps
-        .iter()
-        .position(|gap| matches!(gap.state, ProofState::Open(_)));
-    let Some(gap_index) = first_open else {
+    let Some(index) = find_recurring_symptom(evidence, gaps) else {
         return;
     };
+    let symptom = gaps.remove(index).reason;
 
-    // The plan of a repeated run names the proofs that the earlier run left open.
-    let gap = &gaps[gap_index];
-    let has_recurred = evidence.plan.keys().findings.recurred.contains(&gap.proof);
-    let is_cause_unknown = gap.state == ProofState::Open(Blame::Unknown);
-    if !has_recurred || !is_cause_unknown || evidence.summary.interrupted {
-        return;
+    // Remove the excused version of the finding, so that it is not reported twice.
+    if let Reason::Symptom(excused) = &symptom {
+        findings.retain(|finding| *finding != **excused);
     }
 
+    let mut finding = finding_for_symptom(symptom, evidence);
+    mark_as_recurring_violation(&mut finding);
+    let after_violations = findings.partition_point(Finding::is_violation);
+    findings.insert(after_violations, finding);
+}
+
+/// Returns the index of the run's first symptom, if an earlier run showed it too and neither the
+/// machine, the lab nor the test caused it. Later symptoms mostly follow from the first.
+fn find_recurring_symptom(evidence: &Evidence<'_>, gaps: &[Gap]) -> Option<usize> {
+    let index = gaps
+        .iter()
+        .position(|gap| matches!(gap.state, ProofState::Open(_)))?;
+    let gap = &gaps[index];
+
+    // The plan of a repeated run names the proofs that the earlier run left open.
+    let has_recurred = evidence.plan.keys().findings.recurred.contains(&gap.proof);
+    let is_cause_unknown = gap.state == ProofState::Open(Blame::Unknown);
+    if has_recurred && is_cause_unknown && !evidence.summary.interrupted {
+        Some(index)
+    } else {
+        None
+    }
+}
+
+/// Converts a symptom of unknown cause into a finding.
+fn finding_for_symptom(symptom: Reason, evidence: &Evidence<'_>) -> Finding {
     let last_time = evidence.events.last().and_then(|event| event.time);
-    let end = Nanos(last_time.unwrap_or(0));
-    let mut finding = match gaps.remove(gap_index).reason {
-        Reason::Symptom(symptom) => {
-            findings.retain(|finding| *finding != *symptom);
-            *symptom
-        }
+    let run_end = Nanos(last_time.unwrap_or(0));
+    match symptom {
+        Reason::Symptom(finding) => *finding,
         Reason::Shortcoming(Shortcoming::FinalReadsMissing { keys, missing }) => {
-            unread_keys_finding(keys, &missing, end)
+            unread_keys_finding(keys, &missing, run_end)
         }
         // The only other gap of unknown cause is a simulation that reached its limit of events.
-        _ => message_loop_finding(evidence, end),
-    };
+        _ => message_loop_finding(evidence, run_end),
+    }
+}
 
+/// Makes `finding` a violation without an excuse, and tells the user why.
+fn mark_as_recurring_violation(finding: &mut Finding) {
     finding.severity = Severity::Violation;
     finding.text += " That is a finding, because an earlier run of this plan showed it too.";
     let former_excuse = finding.excuse.take();
@@ -200,9 +218,6 @@ pub(super) fn escalate_recurring_symptom(
         finding.text += " A mistake in that program which only faults reach looks the same, so \
                          read its output first.";
     }
-
-    let after_violations = findings.partition_point(Finding::is_violation);
-    findings.insert(after_violations, finding);
 }
 
 fn unread_keys_finding(keys: u64, missing: &[String], end: Nanos) -> Finding {

@@ -158,73 +158,95 @@ fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     findings.iter().filter(is_open).map(gap).collect()
 }
 
-/// Maps each shortcoming in the run's summary, such as too few calls or a failed heal, to the
-/// requirement for a pass that it leaves unmet.
-///
-/// The state is `Thin` if the run only tested too little, and `Open` if something went wrong that
-/// could hide a bug.
+/// Turns each shortcoming in the run's summary, such as too few calls or a failed heal, into a
+/// reason against a pass.
 fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let plan = evidence.plan;
     // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.
     let allows_few_calls = plan.keys().shrunk
         && (evidence.summary.completed() > 0 || findings.iter().any(Finding::is_violation));
-    let is_overloaded = evidence
-        .observations()
-        .is_some_and(|seen| seen.lowered_load.is_some());
 
     let mut gaps = Vec::new();
     for shortcoming in evidence.summary.shortcomings_of(plan) {
-        let test_went_wrong = ProofState::Open(Blame::Test);
-        let (proof, state) = match shortcoming {
-            Shortcoming::FewCompleted { .. }
-            | Shortcoming::FewListedCompleted { .. }
-            | Shortcoming::FewCommitted { .. }
-            | Shortcoming::FunctionMissing { .. }
-            | Shortcoming::NoCasSwapped { .. }
-            | Shortcoming::NothingDuringFaults => {
-                if allows_few_calls {
-                    continue;
-                }
-                (Proof::Calls, ProofState::Thin)
-            }
-            Shortcoming::NoFaultTookEffect { .. }
-            | Shortcoming::FewFaultsTookEffect { .. }
-            | Shortcoming::FaultsOutOfTime { .. } => (Proof::Faults, ProofState::Thin),
-            Shortcoming::Interrupted { .. } => (Proof::Recording, ProofState::Thin),
-            Shortcoming::Unfinished | Shortcoming::HealFailed { .. } if evidence.was_cut_off() => {
-                (Proof::Recording, ProofState::Thin)
-            }
-            Shortcoming::FinalReadsMissing { .. }
-                if evidence.was_cut_off() && !is_read_refused(evidence) =>
-            {
-                (Proof::Keys, ProofState::Thin)
-            }
-            Shortcoming::Unfinished => (Proof::Recording, test_went_wrong),
-            Shortcoming::NothingCompleted { .. } | Shortcoming::Misread { .. } => {
-                (Proof::Calls, test_went_wrong)
-            }
-            Shortcoming::HealFailed { .. } => (Proof::Heals, test_went_wrong),
-            Shortcoming::NotRecovered { .. } => (Proof::Service, test_went_wrong),
-            Shortcoming::FinalReadsMissing { .. } => (
-                Proof::Keys,
-                ProofState::Open(blame_for_unread_keys(evidence)),
-            ),
+        let gap = Gap {
+            proof: unmet_requirement(&shortcoming, evidence),
+            state: requirement_state(&shortcoming, evidence),
+            reason: reason_to_report(shortcoming, evidence),
         };
-
-        // An overloaded cluster needs other advice than one that got too few calls.
-        let reason = match shortcoming {
-            Shortcoming::FewCompleted { completed, needed } if is_overloaded => {
-                Reason::TooSlow { completed, needed }
-            }
-            other => Reason::Shortcoming(other),
-        };
-        gaps.push(Gap {
-            proof,
-            state,
-            reason,
-        });
+        let is_too_few_calls = gap.proof == Proof::Calls && gap.state == ProofState::Thin;
+        if is_too_few_calls && allows_few_calls {
+            continue;
+        }
+        gaps.push(gap);
     }
     gaps
+}
+
+/// Returns the requirement for a pass that `shortcoming` leaves unmet.
+fn unmet_requirement(shortcoming: &Shortcoming, evidence: &Evidence<'_>) -> Proof {
+    match shortcoming {
+        Shortcoming::FewCompleted { .. }
+        | Shortcoming::FewListedCompleted { .. }
+        | Shortcoming::FewCommitted { .. }
+        | Shortcoming::FunctionMissing { .. }
+        | Shortcoming::NoCasSwapped { .. }
+        | Shortcoming::NothingDuringFaults
+        | Shortcoming::NothingCompleted { .. }
+        | Shortcoming::Misread { .. } => Proof::Calls,
+        Shortcoming::NoFaultTookEffect { .. }
+        | Shortcoming::FewFaultsTookEffect { .. }
+        | Shortcoming::FaultsOutOfTime { .. } => Proof::Faults,
+        Shortcoming::Interrupted { .. } | Shortcoming::Unfinished => Proof::Recording,
+        Shortcoming::HealFailed { .. } if evidence.was_cut_off() => Proof::Recording,
+        Shortcoming::HealFailed { .. } => Proof::Heals,
+        Shortcoming::NotRecovered { .. } => Proof::Service,
+        Shortcoming::FinalReadsMissing { .. } => Proof::Keys,
+    }
+}
+
+/// Returns `Thin` if `shortcoming` means that the run only tested too little, and `Open` if
+/// something went wrong that could hide a bug.
+fn requirement_state(shortcoming: &Shortcoming, evidence: &Evidence<'_>) -> ProofState {
+    let was_cut_off = evidence.was_cut_off();
+    match shortcoming {
+        Shortcoming::FewCompleted { .. }
+        | Shortcoming::FewListedCompleted { .. }
+        | Shortcoming::FewCommitted { .. }
+        | Shortcoming::FunctionMissing { .. }
+        | Shortcoming::NoCasSwapped { .. }
+        | Shortcoming::NothingDuringFaults
+        | Shortcoming::NoFaultTookEffect { .. }
+        | Shortcoming::FewFaultsTookEffect { .. }
+        | Shortcoming::FaultsOutOfTime { .. }
+        | Shortcoming::Interrupted { .. } => ProofState::Thin,
+
+        // A run that was stopped from outside had no chance to finish these steps.
+        Shortcoming::Unfinished | Shortcoming::HealFailed { .. } if was_cut_off => ProofState::Thin,
+        Shortcoming::FinalReadsMissing { .. } if was_cut_off && !is_read_refused(evidence) => {
+            ProofState::Thin
+        }
+
+        Shortcoming::Unfinished
+        | Shortcoming::NothingCompleted { .. }
+        | Shortcoming::Misread { .. }
+        | Shortcoming::HealFailed { .. }
+        | Shortcoming::NotRecovered { .. } => ProofState::Open(Blame::Test),
+        Shortcoming::FinalReadsMissing { .. } => ProofState::Open(blame_for_unread_keys(evidence)),
+    }
+}
+
+/// Chooses how to report `shortcoming`. An overloaded cluster needs other advice than one that got
+/// too few calls.
+fn reason_to_report(shortcoming: Shortcoming, evidence: &Evidence<'_>) -> Reason {
+    let is_overloaded = evidence
+        .observations()
+        .is_some_and(|seen| seen.lowered_load.is_some());
+    match shortcoming {
+        Shortcoming::FewCompleted { completed, needed } if is_overloaded => {
+            Reason::TooSlow { completed, needed }
+        }
+        other => Reason::Shortcoming(other),
+    }
 }
 
 /// The suspected cause of missing final reads. A node may rightly refuse to read data that a fault

@@ -6,85 +6,84 @@ use testimony_engine::{FaultKind, Recovery};
 
 use super::{Evidence, Gap, ProofState, Reason};
 
-/// Lists the requirements (*proofs*) that a run must meet to pass, such as verified faults and
-/// recovery. Each applies only if the plan asks for it and the lab can check it.
+/// Lists the checks that a test run must pass, such as "the faults took effect" and "the replicas
+/// agree". A few always apply, and the rest depend on what the run's plan asks for.
 pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
     let plan = evidence.plan;
     let settings = plan.keys();
-    let rules = &settings.findings;
-    let is_simulated = plan.lab_kind().is_simulated();
-    let has_faults = plan.fault_kinds().next().is_some();
-    let removes_members = plan
-        .fault_kinds()
-        .any(|kind| matches!(kind, FaultKind::Membership | FaultKind::ReplaceNode));
-    let has_program = plan.workload_program().is_some();
-    let has_probes = plan.script.as_ref().is_none_or(|script| script.probes);
+    let enabled_checks = &settings.findings;
 
-    // A check is not required if the lab has recorded that it cannot make it.
-    let observations = evidence.observations();
-    let can_check = |check| observations.is_none_or(|seen| !seen.unchecked.contains(&check));
+    let injects_faults = plan.fault_kinds().next().is_some();
+    let probes_recovery = plan.script.as_ref().is_none_or(|script| script.probes);
+    let compares_replicas = enabled_checks.divergence && can_check(evidence, Unchecked::Replicas);
 
-    let candidates = [
+    // These checks read the output of real programs, which a simulation does not run.
+    let is_real = !plan.lab_kind().is_simulated();
+    let checks_agreement = is_real && !enabled_checks.agree.is_empty();
+    let searches_logs = is_real && !enabled_checks.log.is_empty();
+    let reads_assertions = is_real && plan.reads_assertions();
+
+    // Each row pairs a check with whether it is required.
+    let checks = [
         (Proof::Recording, true),
         (Proof::History, plan.has_history()),
         (Proof::Calls, true),
-        (Proof::Faults, has_faults),
-        (Proof::Heals, has_faults),
+        (Proof::Faults, injects_faults),
+        (Proof::Heals, injects_faults),
         (Proof::Uptime, true),
-        (Proof::Leaders, rules.two_leaders),
-        (
-            Proof::Invariants,
-            is_simulated && settings.sim.audit && can_check(Unchecked::Invariants),
-        ),
-        // A simulated node that serves and has caught up has shown that it is a member.
-        (Proof::Members, !is_simulated && removes_members),
-        (Proof::Service, has_probes),
+        (Proof::Leaders, enabled_checks.two_leaders),
+        (Proof::Invariants, needs_invariant_check(evidence)),
+        (Proof::Members, needs_membership_check(evidence)),
+        (Proof::Service, probes_recovery),
         (Proof::Keys, plan.has_final_reads()),
-        (
-            Proof::Replicas,
-            rules.divergence && can_check(Unchecked::Replicas),
-        ),
-        (Proof::Agreement, !is_simulated && !rules.agree.is_empty()),
-        (Proof::Logs, !is_simulated && !rules.log.is_empty()),
-        (Proof::Assertions, !is_simulated && plan.reads_assertions()),
-        (Proof::Workload, has_program),
+        (Proof::Replicas, compares_replicas),
+        (Proof::Agreement, checks_agreement),
+        (Proof::Logs, searches_logs),
+        (Proof::Assertions, reads_assertions),
+        (Proof::Workload, plan.workload_program().is_some()),
         (Proof::Check, settings.own_test.check.is_some()),
     ];
-    candidates
+    checks
         .into_iter()
         .filter(|(_, is_required)| *is_required)
-        .map(|(proof, _)| proof)
+        .map(|(check, _)| check)
         .collect()
 }
 
-/// Checks that the run finished the step that tests the requirement `proof`, and returns the reason
-/// against a pass if it did not. That reason is `Thin` if the run only tested too little, and
-/// `Open` if something went wrong.
-pub(super) fn gap_if_skipped(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
-    // Without the lab's record of its final checks, no step is known to be skipped.
-    let final_checks = evidence.ending?;
-    let summary = evidence.summary;
+/// Whether `check` is possible. It is, unless the lab has recorded that it cannot make it.
+fn can_check(evidence: &Evidence<'_>, check: Unchecked) -> bool {
+    evidence
+        .observations()
+        .is_none_or(|seen| !seen.unchecked.contains(&check))
+}
 
-    let was_checked = match proof {
-        Proof::Recording
-        | Proof::History
-        | Proof::Calls
-        | Proof::Faults
-        | Proof::Heals
-        | Proof::Uptime
-        | Proof::Leaders
-        | Proof::Invariants
-        | Proof::Keys => summary.finished,
-        Proof::Service if evidence.plan.workload_program().is_none() => {
-            matches!(summary.recovery, Recovery::Recovered { .. })
-        }
-        _ => final_checks.seen.contains(&proof),
-    };
-    if was_checked {
+/// Whether the run is a simulation that has to audit its protocol's invariants.
+fn needs_invariant_check(evidence: &Evidence<'_>) -> bool {
+    let plan = evidence.plan;
+    plan.lab_kind().is_simulated()
+        && plan.keys().sim.audit
+        && can_check(evidence, Unchecked::Invariants)
+}
+
+/// Whether the run has to show that the nodes which its faults removed are members again.
+fn needs_membership_check(evidence: &Evidence<'_>) -> bool {
+    let plan = evidence.plan;
+    let removes_members = plan
+        .fault_kinds()
+        .any(|kind| matches!(kind, FaultKind::Membership | FaultKind::ReplaceNode));
+    // A simulated node that serves and has caught up has shown that it is a member.
+    removes_members && !plan.lab_kind().is_simulated()
+}
+
+/// Returns a reason against a pass if the run skipped the check of the requirement `proof`. Its
+/// state is `Thin` if the run only tested too little, and `Open` if something went wrong.
+pub(super) fn gap_if_skipped(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
+    if was_checked(proof, evidence) {
         return None;
     }
 
     // A node that got no update to answer, and on which no call failed, has shown no symptom.
+    let summary = evidence.summary;
     let was_never_probed = proof == Proof::Service && summary.recovery == Recovery::NotAsked;
     let state = if summary.interrupted || was_never_probed {
         ProofState::Thin
@@ -96,6 +95,29 @@ pub(super) fn gap_if_skipped(proof: Proof, evidence: &Evidence<'_>) -> Option<Ga
         state,
         reason: Reason::Unseen(proof),
     })
+}
+
+/// Whether the run finished the step that checks the requirement `proof`.
+fn was_checked(proof: Proof, evidence: &Evidence<'_>) -> bool {
+    let Some(final_checks) = evidence.ending else {
+        // Without the lab's record of its final checks, no step is known to be skipped.
+        return true;
+    };
+    match proof {
+        Proof::Recording
+        | Proof::History
+        | Proof::Calls
+        | Proof::Faults
+        | Proof::Heals
+        | Proof::Uptime
+        | Proof::Leaders
+        | Proof::Invariants
+        | Proof::Keys => evidence.summary.finished,
+        Proof::Service if evidence.plan.workload_program().is_none() => {
+            matches!(evidence.summary.recovery, Recovery::Recovered { .. })
+        }
+        _ => final_checks.seen.contains(&proof),
+    }
 }
 
 /// The requirement for a pass that a finding contradicts, as a crash contradicts uptime.

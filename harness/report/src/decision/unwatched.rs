@@ -16,26 +16,39 @@ const JUDGED_ONE_IN: u32 = 10;
 /// nearly throughout has tested nothing.
 pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let mut gaps = Vec::new();
-
-    // Too few answers were judged.
-    if let Some(excused) = evidence.excused
-        && excused.judged < excused.results.div_ceil(JUDGED_ONE_IN.into())
-    {
+    if were_too_few_answers_judged(evidence) {
         gaps.push(Gap::thin(Proof::Calls, Reason::MostlyExcused));
     }
-
-    // A symptom occurred, and its kind was excused for most of the time.
-    let mut excused_findings = findings
-        .iter()
-        .filter(|finding| finding.excuse == Some(Excuse::ExcusingFault));
-    if let Some(finding) = excused_findings.find(|finding| is_mostly_excused(finding, evidence)) {
-        gaps.push(Gap::thin(
-            owed::contradicted_by(finding),
-            Reason::MostlyUnwatched,
-        ));
+    if let Some(symptom) = find_mostly_excused_symptom(evidence, findings) {
+        let requirement = owed::contradicted_by(symptom);
+        gaps.push(Gap::thin(requirement, Reason::MostlyUnwatched));
     }
+    if was_progress_check_mostly_suspended(evidence) {
+        gaps.push(Gap::thin(Proof::Service, Reason::ProgressUnwatched));
+    }
+    gaps
+}
 
-    // The check of progress was suspended for most of the time.
+/// Whether the scenario's excuses left less than a tenth of the answers to judge.
+fn were_too_few_answers_judged(evidence: &Evidence<'_>) -> bool {
+    evidence
+        .excused
+        .is_some_and(|answers| answers.judged < answers.results.div_ceil(JUDGED_ONE_IN.into()))
+}
+
+/// Finds a symptom that occurred, and whose kind was excused for nearly all of the time.
+fn find_mostly_excused_symptom<'a>(
+    evidence: &Evidence<'_>,
+    findings: &'a [Finding],
+) -> Option<&'a Finding> {
+    findings
+        .iter()
+        .filter(|finding| finding.excuse == Some(Excuse::ExcusingFault))
+        .find(|finding| is_mostly_excused(finding, evidence))
+}
+
+/// Whether progress was checked for less than a tenth of the time under faults.
+fn was_progress_check_mostly_suspended(evidence: &Evidence<'_>) -> bool {
     let time_suspended = evidence
         .observations()
         .map_or(Nanos::ZERO, |seen| seen.progress_unwatched);
@@ -43,10 +56,7 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
         .summary
         .worked
         .saturating_sub(evidence.plan.warm_up);
-    if leaves_too_little(time_suspended.into(), time_under_faults) {
-        gaps.push(Gap::thin(Proof::Service, Reason::ProgressUnwatched));
-    }
-    gaps
+    leaves_too_little(time_suspended.into(), time_under_faults)
 }
 
 fn is_mostly_excused(finding: &Finding, evidence: &Evidence<'_>) -> bool {

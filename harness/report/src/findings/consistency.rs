@@ -105,38 +105,50 @@ fn describe_with_process(operation: &Operation<Call, RecordedAnswer>) -> String 
 
 /// Describes the operations that break a guarantee, in one sentence.
 fn example_in_words(example: &Example) -> String {
-    // In a direct violation, one process saw or wrote a value, and then saw an older one.
     if example.direct
         && let [first, second] = &example.operations[..]
     {
-        let older = if second.input.f == Function::Cas {
-            "it found an older value"
-        } else {
-            "which is older"
-        };
-        let process = first.process;
-        let first = describe(first);
-        let second = describe(second);
-        return format!("p{process}: {first}, then {second}, {older}");
+        return describe_return_to_older_value(first, second);
     }
 
-    let mut words: Vec<String> = example
-        .operations
+    let operations = list_operations(&example.operations);
+    if example.operations.len() == 1 {
+        format!("{operations}: nothing explains this")
+    } else {
+        format!("{operations}: no order of all operations explains these")
+    }
+}
+
+/// Says that one process saw or wrote a value in `first`, and saw an older one in `second`.
+fn describe_return_to_older_value(
+    first: &Operation<Call, RecordedAnswer>,
+    second: &Operation<Call, RecordedAnswer>,
+) -> String {
+    let problem = if second.input.f == Function::Cas {
+        "it found an older value"
+    } else {
+        "which is older"
+    };
+    format!(
+        "p{}: {}, then {}, {problem}",
+        first.process,
+        describe(first),
+        describe(second)
+    )
+}
+
+/// Lists the first few operations, and counts the rest.
+fn list_operations(operations: &[Operation<Call, RecordedAnswer>]) -> String {
+    let mut items: Vec<String> = operations
         .iter()
         .take(EXAMPLE_MAX)
         .map(describe_with_process)
         .collect();
-    let more = example.operations.len().saturating_sub(EXAMPLE_MAX) as u64;
-    if more > 0 {
-        words.push(format!("{} more", phrase::count(more)));
+    let omitted = operations.len() - items.len();
+    if omitted > 0 {
+        items.push(format!("{} more", phrase::count(omitted as u64)));
     }
-
-    let conclusion = if example.operations.len() == 1 {
-        "nothing explains this"
-    } else {
-        "no order of all operations explains these"
-    };
-    format!("{}: {conclusion}", words.join("; "))
+    items.join("; ")
 }
 
 /// The sentence that the history was not examined, and why.
@@ -170,47 +182,50 @@ fn missing(missing: Missing) -> Option<String> {
 /// Says how many answers were stale, which was the worst, and what their median lag was. An answer
 /// is stale if its value had been overwritten before its call.
 fn stale_answers(examination: &Examination) -> Vec<String> {
-    let answers = &examination.answers;
-    let staleness = &examination.staleness;
-    let unexplained_clause = unexplained(answers.unexplained);
-    let (Some(worst), [overwrite, stale_read]) = (staleness.reads.first(), &staleness.worst[..])
-    else {
-        return vec![format!(
-            "{}{unexplained_clause}.",
-            describe_no_staleness(answers.asked)
-        )];
+    let checked_count = examination.answers.asked;
+    let unexplained_clause = unexplained(examination.answers.unexplained);
+    let Some(worst) = describe_stalest_read(examination) else {
+        let summary = describe_no_staleness(checked_count);
+        return vec![format!("{summary}{unexplained_clause}.")];
     };
 
-    let stale_count = staleness.reads.len() as u64;
-    let verb = if stale_count == 1 { "was" } else { "were" };
-    let subject = match answers.asked {
-        1 => "The only answer".to_owned(),
-        asked => format!(
-            "{} of the {}",
-            phrase::count(stale_count),
-            phrase::counted(asked, "answer")
-        ),
-    };
-    let mut sentences = vec![
-        format!("{subject} that could be checked {verb} stale{unexplained_clause}."),
-        format!(
-            "The worst: {}, called {} after {} had ended, {}.",
-            describe_with_process(stale_read),
-            worst_lag(examination),
-            describe_with_process(overwrite),
-            describe_backlog(worst.versions, examination.counted),
-        ),
-    ];
+    let reads_by_lag = &examination.staleness.reads;
+    let summary = describe_stale_count(reads_by_lag.len() as u64, checked_count);
+    let mut sentences = vec![format!("{summary}{unexplained_clause}."), worst];
 
-    // The stale reads are sorted by their lag, the worst first.
-    if stale_count > 2 {
-        let median = staleness.reads[staleness.reads.len() / 2].lag;
-        sentences.push(format!(
-            "Half of them were {} behind or less.",
-            lag(median, examination.unit)
-        ));
+    // The median of one or two reads would say little.
+    if reads_by_lag.len() > 2 {
+        let median = lag(reads_by_lag[reads_by_lag.len() / 2].lag, examination.unit);
+        sentences.push(format!("Half of them were {median} behind or less."));
     }
     sentences
+}
+
+/// Says, for example, "3 of the 20 answers that could be checked were stale".
+fn describe_stale_count(stale: u64, checked: u64) -> String {
+    let subject = if checked == 1 {
+        "The only answer".to_owned()
+    } else {
+        let answers = phrase::counted(checked, "answer");
+        format!("{} of the {answers}", phrase::count(stale))
+    };
+    let verb = if stale == 1 { "was" } else { "were" };
+    format!("{subject} that could be checked {verb} stale")
+}
+
+/// Describes the read with the longest lag and the write that it missed, if any read was stale.
+fn describe_stalest_read(examination: &Examination) -> Option<String> {
+    let worst = examination.staleness.reads.first()?;
+    let [overwrite, stale_read] = &examination.staleness.worst[..] else {
+        return None;
+    };
+    Some(format!(
+        "The worst: {}, called {} after {} had ended, {}.",
+        describe_with_process(stale_read),
+        worst_lag(examination),
+        describe_with_process(overwrite),
+        describe_backlog(worst.versions, examination.counted),
+    ))
 }
 
 /// The lag of the worst stale answer. A clock error makes it less than the recorded times say.
@@ -275,34 +290,28 @@ pub(crate) fn delta_tells_more(examination: &Examination) -> bool {
 /// Explains the history's Δ in a sentence. Δ measures staleness: it is the least amount by which
 /// every read would have to be called earlier for reads and writes to be linearizable.
 pub(crate) fn delta(examination: &Examination) -> String {
-    let unit = examination.unit;
-    match examination.delta {
-        Delta::Least(0) => "Staleness explains nothing here (Δ = 0): by their times alone, reads \
-                            and writes fit together."
-            .to_owned(),
-        Delta::AtLeast(0) if examination.counted != Counted::Versions => {
-            "Whether staleness explains all of it (Δ-atomicity) is not checked for this model."
-                .to_owned()
-        }
-        Delta::AtLeast(0) => "The answers that could be checked would fit together without any \
-                              staleness (Δ-atomicity)."
-            .to_owned(),
-        Delta::Least(delta) => format!(
-            "Reads and writes fit together only if every read counts as called {} earlier \
-             (Δ-atomicity).",
-            lag(delta, unit)
-        ),
-        Delta::AtLeast(delta) => format!(
-            "Reads and writes fit together only if every read counts as called at least {} \
-             earlier (Δ-atomicity).",
-            lag(delta, unit)
-        ),
-        Delta::Never => {
-            "No staleness explains it all: some answer is wrong however early its read \
-                         counts as called."
-                .to_owned()
-        }
-    }
+    const NO_STALENESS: &str = "Staleness explains nothing here (Δ = 0): by their times alone, \
+                                reads and writes fit together.";
+    const NONE_FOUND: &str = "The answers that could be checked would fit together without any \
+                              staleness (Δ-atomicity).";
+    const NOT_CHECKED: &str =
+        "Whether staleness explains all of it (Δ-atomicity) is not checked for this model.";
+    const WORSE_THAN_STALE: &str = "No staleness explains it all: some answer is wrong however \
+                                    early its read counts as called.";
+
+    let is_model_supported = examination.counted == Counted::Versions;
+    let amount = match examination.delta {
+        Delta::Least(0) => return NO_STALENESS.to_owned(),
+        Delta::AtLeast(0) if is_model_supported => return NONE_FOUND.to_owned(),
+        Delta::AtLeast(0) => return NOT_CHECKED.to_owned(),
+        Delta::Never => return WORSE_THAN_STALE.to_owned(),
+        Delta::Least(exact) => lag(exact, examination.unit),
+        Delta::AtLeast(lower_bound) => format!("at least {}", lag(lower_bound, examination.unit)),
+    };
+    format!(
+        "Reads and writes fit together only if every read counts as called {amount} earlier \
+         (Δ-atomicity)."
+    )
 }
 
 /// A lag as a person says it.
@@ -400,41 +409,19 @@ impl Consistency {
 }
 
 impl Examined {
+    /// Converts the analysis of a history's stale reads into the form that the JSON report uses.
     fn new(examination: &Examination) -> Self {
-        let unit = match examination.unit {
-            Unit::Nanoseconds => "ns",
-            Unit::Events => "events",
-        };
-        let counted = match examination.counted {
-            Counted::Versions => "versions",
-            Counted::Elements => "elements",
-            Counted::Adds => "adds",
-        };
-        let (bound, value) = match examination.delta {
-            Delta::Least(delta) => ("exact", Some(delta)),
-            Delta::AtLeast(delta) => ("at-least", Some(delta)),
-            Delta::Never => ("never", None),
-        };
-
-        let missing = if examination.missing.elements > 0 {
-            Some(MissingCounts {
-                elements: examination.missing.elements,
-                of: examination.missing.of,
-            })
-        } else {
-            None
-        };
-        let guarantees = examination
-            .guarantees
-            .by_promise()
-            .into_iter()
-            .map(|(promise, answer)| guarantee(promise, answer))
-            .collect();
-
         let answers = examination.answers;
         Examined {
-            unit,
-            counted,
+            unit: match examination.unit {
+                Unit::Nanoseconds => "ns",
+                Unit::Events => "events",
+            },
+            counted: match examination.counted {
+                Counted::Versions => "versions",
+                Counted::Elements => "elements",
+                Counted::Adds => "adds",
+            },
             answers: AnswerCounts {
                 all: answers.all,
                 asked: answers.asked,
@@ -443,11 +430,49 @@ impl Examined {
                 unexplained: answers.unexplained,
             },
             stale: stale(examination),
-            missing,
-            delta: DeltaJson { bound, value },
-            guarantees,
+            missing: missing_to_json(examination.missing),
+            delta: delta_to_json(examination),
+            guarantees: guarantees_to_json(&examination.guarantees),
         }
     }
+}
+
+/// Returns the counts of missing elements, if any are missing.
+fn missing_to_json(missing: Missing) -> Option<MissingCounts> {
+    if missing.elements == 0 {
+        return None;
+    }
+    Some(MissingCounts {
+        elements: missing.elements,
+        of: missing.of,
+    })
+}
+
+/// Returns the history's staleness Δ, and whether that value is exact.
+fn delta_to_json(examination: &Examination) -> DeltaJson {
+    match examination.delta {
+        Delta::Least(delta) => DeltaJson {
+            bound: "exact",
+            value: Some(delta),
+        },
+        Delta::AtLeast(delta) => DeltaJson {
+            bound: "at-least",
+            value: Some(delta),
+        },
+        Delta::Never => DeltaJson {
+            bound: "never",
+            value: None,
+        },
+    }
+}
+
+/// Maps the name of each weaker guarantee to the verdict on it.
+fn guarantees_to_json(guarantees: &Guarantees) -> serde_json::Map<String, Json> {
+    guarantees
+        .by_promise()
+        .into_iter()
+        .map(|(promise, answer)| guarantee(promise, answer))
+        .collect()
 }
 
 fn stale(examination: &Examination) -> Stale {

@@ -70,38 +70,23 @@ impl Order {
     /// those of the first few keys are replayed from `initial` to show the state after each. The
     /// others are only counted. O(n) for n operations.
     pub fn of(witness: &Witness, history: &CompactHistory, initial: Option<&Value>) -> Self {
-        let parts: Vec<&PartitionWitness> = witness
+        let keys: Vec<&PartitionWitness> = witness
             .partitions
             .iter()
-            .filter(|part| !part.order.is_empty())
+            .filter(|key| !key.order.is_empty())
             .collect();
-        let (shown, others) = parts.split_at(parts.len().min(KEYS_MAX));
-
-        let numbers = operation_numbers_by_index(shown, history);
-
-        let max_steps_per_key = SHOWN_MAX / shown.len().max(1);
-        let mut objects = Vec::with_capacity(shown.len());
-        for part in shown {
-            let order = part.order.iter().map(|index| numbers[index]);
-            let object = Object::starting_as(history.model(), initial);
-            objects.push(ObjectOrder {
-                key: part.key.clone(),
-                ..ObjectOrder::replay(order, history, object, max_steps_per_key)
-            });
-        }
+        let (shown_keys, other_keys) = keys.split_at(keys.len().min(KEYS_MAX));
 
         // An operation that has not failed and has no place takes no effect in this order.
-        let not_failed = history
-            .rows()
-            .iter()
-            .filter(|row| row.fate != Fate::Failed)
-            .count();
-        let linearized: usize = parts.iter().map(|part| part.order.len()).sum();
+        let rows = history.rows();
+        let not_failed = rows.iter().filter(|row| row.fate != Fate::Failed).count();
+        let without_effect = not_failed.saturating_sub(count_operations(&keys));
+
         Order {
-            without_effect: not_failed.saturating_sub(linearized),
-            objects,
-            other_keys: others.len(),
-            other_operations: others.iter().map(|part| part.order.len()).sum(),
+            objects: replay_keys(shown_keys, history, initial),
+            other_keys: other_keys.len(),
+            other_operations: count_operations(other_keys),
+            without_effect,
         }
     }
 
@@ -147,6 +132,32 @@ impl Order {
     }
 }
 
+/// Counts the ordered operations of all `keys`.
+fn count_operations(keys: &[&PartitionWitness]) -> usize {
+    keys.iter().map(|key| key.order.len()).sum()
+}
+
+/// Replays the operations of each key from `initial`. The keys share the room on display equally.
+fn replay_keys(
+    parts: &[&PartitionWitness],
+    history: &CompactHistory,
+    initial: Option<&Value>,
+) -> Vec<ObjectOrder> {
+    let numbers = operation_numbers_by_index(parts, history);
+    let max_steps_per_key = SHOWN_MAX / parts.len().max(1);
+
+    let mut objects = Vec::with_capacity(parts.len());
+    for part in parts {
+        let order = part.order.iter().map(|index| numbers[index]);
+        let object = Object::starting_as(history.model(), initial);
+        objects.push(ObjectOrder {
+            key: part.key.clone(),
+            ..ObjectOrder::replay(order, history, object, max_steps_per_key)
+        });
+    }
+    objects
+}
+
 /// Maps the index of each invocation, by which a witness names an operation, to the operation's
 /// number in `history`.
 fn operation_numbers_by_index(
@@ -168,61 +179,84 @@ fn operation_numbers_by_index(
 }
 
 impl ObjectOrder {
-    /// Applies the operations of `history` to `object` in the given `order`, and keeps the steps to
-    /// show, each with the state after it. Of more than `max_steps`, the middle is left out: three
-    /// quarters of those shown are from the beginning, and a quarter from the end.
+    /// Applies the operations of `history` to `object` in the given `order`, and records each step
+    /// for display. If there are more than `max_steps`, those in the middle are hidden.
     fn replay(
         order: impl ExactSizeIterator<Item = usize>,
         history: &CompactHistory,
         mut object: Object,
         max_steps: usize,
     ) -> Self {
-        let total = order.len();
-        let (head, tail) = if total <= max_steps {
-            (total, 0)
-        } else {
-            (max_steps - max_steps / 4, max_steps / 4)
-        };
+        let omission = omit_middle(order.len(), max_steps);
+        let hidden_positions = omission.after..omission.after + omission.count;
 
-        let mut shown = Vec::with_capacity(head + tail);
-        for (position, number) in order.enumerate() {
-            // An update that is not shown still changes the state that later steps show.
-            let is_shown = position < head || position >= total - tail;
-            if !is_shown && !object::changes(history.rows()[number].action) {
+        let mut shown = Vec::with_capacity(order.len() - omission.count);
+        for (position, id) in order.enumerate() {
+            if hidden_positions.contains(&position) {
+                // Apply a hidden update too, because it changes the state that later steps show.
+                apply_if_update(&mut object, history, id);
                 continue;
             }
 
-            let mut operation = history.operation(number);
-            // Show the client's own number: a history renames a process after an unknown outcome.
-            if let Ok(number) = u32::try_from(number) {
-                operation.process = history.client(number);
-            }
+            let operation = operation_for_display(history, id);
             object.apply(&operation);
-
-            if is_shown {
-                // Only the user's program knows the states of its model.
-                let state_after = if history.model() == Model::Own {
-                    None
-                } else {
-                    object.describe_state_after(&operation)
-                };
-                shown.push(OrderStep {
-                    number: position + 1,
-                    state_after,
-                    operation,
-                });
-            }
+            shown.push(OrderStep {
+                number: position + 1,
+                state_after: describe_state(&object, &operation, history.model()),
+                operation,
+            });
         }
 
         ObjectOrder {
             key: None,
             shown,
-            omission: Omission {
-                after: head,
-                count: total - head - tail,
-            },
+            omission,
         }
     }
+}
+
+/// Chooses which of `total` steps to hide so that at most `max_steps` remain. Three quarters of
+/// those are from the beginning, and a quarter from the end.
+fn omit_middle(total: usize, max_steps: usize) -> Omission {
+    let after = if total <= max_steps {
+        total
+    } else {
+        max_steps - max_steps / 4
+    };
+    Omission {
+        after,
+        count: total.saturating_sub(max_steps),
+    }
+}
+
+/// Applies operation `number` of `history` to `object`, unless it only reads.
+fn apply_if_update(object: &mut Object, history: &CompactHistory, number: usize) {
+    if object::changes(history.rows()[number].action) {
+        object.apply(&history.operation(number));
+    }
+}
+
+/// Returns an operation with its client's own number, since a history renames a process after an
+/// unknown outcome.
+fn operation_for_display(history: &CompactHistory, number: usize) -> Operation<Call, Answer> {
+    let mut operation = history.operation(number);
+    if let Ok(number) = u32::try_from(number) {
+        operation.process = history.client(number);
+    }
+    operation
+}
+
+/// Describes the state in which `operation` has left `object`, if that is known and worth showing.
+fn describe_state(
+    object: &Object,
+    operation: &Operation<Call, Answer>,
+    model: Model,
+) -> Option<String> {
+    // Only the user's program knows the states of its model.
+    if model == Model::Own {
+        return None;
+    }
+    object.describe_state_after(operation)
 }
 
 impl OrderStep {

@@ -88,47 +88,53 @@ impl Report<'_> {
     }
 
     /// Returns the report's rows, as label and text, about the checked *promise*: a guarantee other
-    /// than linearizability, such as at-least-once delivery. They give its statistics, the
-    /// undelivered elements, and the verdicts on other promises. A broken run has none.
+    /// than linearizability, such as at-least-once delivery. A broken run has none.
     pub(crate) fn promise_rows(&self) -> Vec<(&'static str, String)> {
         if self.is_broken() {
             return Vec::new();
         }
 
-        let detail = &self.detail;
         let mut rows = Vec::new();
-        if detail.is_open_across_keys {
+        if self.detail.is_open_across_keys {
             let note = "each key is linearizable. Where the clock cannot order a client's calls on \
                         different keys, an order across keys was neither found nor ruled out";
             rows.push(("note", note.to_owned()));
         }
-        if let Some(census) = &detail.census {
-            rows.extend(census_rows(census));
+        if let Some(statistics) = &self.detail.census {
+            rows.extend(census_rows(statistics));
         }
-
-        if let Some(counts) = detail.undelivered {
-            let advice = "If a dequeue without an answer takes nothing in your system, promise \
-                          \"at-least-once-acked\"";
-            let unanswered_dequeues_explain_all = counts.excused == counts.missing;
-            if unanswered_dequeues_explain_all {
-                rows.push(("maybe lost", format!("{counts}. {advice}")));
-            } else {
-                rows.push(("missing", counts.to_string()));
-            }
-        }
-
-        for standing in [Standing::Holds, Standing::VIOLATED, Standing::Undecided] {
-            let names: Vec<String> = detail
-                .other_promises
-                .iter()
-                .filter(|(_, other)| *other == standing)
-                .map(|(promise, _)| promise.to_string())
-                .collect();
-            if !names.is_empty() {
-                rows.push((in_a_word(standing), names.join(", ")));
-            }
+        rows.extend(self.undelivered_row());
+        for verdict in [Standing::Holds, Standing::VIOLATED, Standing::Undecided] {
+            rows.extend(self.other_promises_row(verdict));
         }
         rows
+    }
+
+    /// Returns the row that counts the elements which a queue never delivered, if there are any.
+    fn undelivered_row(&self) -> Option<(&'static str, String)> {
+        let counts = self.detail.undelivered?;
+        let unanswered_dequeues_explain_all = counts.excused == counts.missing;
+        if unanswered_dequeues_explain_all {
+            let advice = "If a dequeue without an answer takes nothing in your system, promise \
+                          \"at-least-once-acked\"";
+            Some(("maybe lost", format!("{counts}. {advice}")))
+        } else {
+            Some(("missing", counts.to_string()))
+        }
+    }
+
+    /// Returns the row that lists the other promises with this `verdict`, if there are any.
+    fn other_promises_row(&self, verdict: Standing) -> Option<(&'static str, String)> {
+        let mut names = Vec::new();
+        for (promise, standing) in &self.detail.other_promises {
+            if *standing == verdict {
+                names.push(promise.to_string());
+            }
+        }
+        if names.is_empty() {
+            return None;
+        }
+        Some((in_a_word(verdict), names.join(", ")))
     }
 }
 

@@ -3,6 +3,7 @@
 mod adjustments;
 pub(crate) mod finding;
 mod holds;
+mod injections;
 pub(crate) mod logs;
 mod roles;
 pub(crate) mod stops;
@@ -18,7 +19,7 @@ use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
     ClientPlace, DeclaredExit, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan,
-    Recovery, RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, ThreadHold, Trouble,
+    Recovery, RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, ThreadHold,
 };
 
 use crate::blame::power;
@@ -30,13 +31,12 @@ use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
 use crate::scene::band::Band;
 use crate::words::table::LabelledRow;
-use crate::words::{advice, links, phrase};
+use crate::words::{advice, phrase};
+use injections::{band, trouble_in_words};
 use logs::{LogFile, Step};
 
 /// The most reasons that a brief report gives for faults that did not go as planned.
 const TROUBLES_MAX: usize = 3;
-/// The most injections that are named for one reason. The others are counted.
-const NAMED_MAX: usize = 5;
 /// The most planned faults that a report lists.
 const SCHEDULE_MAX: usize = 60;
 
@@ -471,44 +471,40 @@ impl<'a> RunFacts<'a> {
 
     /// Says which nodes served again after the last fault was healed, and how soon.
     fn recovery_in_words(&self) -> String {
-        let summary = self.summary;
-        let has_program = self.spec.workload_program().is_some();
-        let served = if has_program { "answered" } else { "served" };
-        let had_faults = summary.all_injections().planned > 0 || !self.injections.is_empty();
-
-        match &summary.recovery {
+        let had_faults = self.summary.all_injections().planned > 0 || !self.injections.is_empty();
+        match &self.summary.recovery {
             Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
             Recovery::NotAsked => "recovery was not checked".to_owned(),
-            Recovery::Recovered { after } => {
-                let when = if had_faults {
-                    format!(
-                        " {} after the last heal",
-                        phrase::duration(Nanos::from(*after).0)
-                    )
-                } else {
-                    String::new()
-                };
-                // The summary may count a dead node as serving, if its clients went on to another.
-                let down = self.nodes_left_down();
-                let names = down.join(", ");
-                if down.is_empty() {
-                    format!("every node {served}{when}")
-                } else if self.is_any_alive_at_end(&down) {
-                    format!("the run did not wait for {names} to serve again")
-                } else if down.len() == self.plan.node_names().len() {
-                    format!("{names} did not come back")
-                } else {
-                    format!("{names} did not come back; the other nodes {served}{when}")
-                }
+            Recovery::Recovered { after } if had_faults => {
+                let delay = phrase::duration(Nanos::from(*after).0);
+                self.describe_recovered_nodes(&format!(" {delay} after the last heal"))
+            }
+            Recovery::Recovered { .. } => self.describe_recovered_nodes(""),
+            Recovery::NotRecovered { silent } if had_faults => {
+                format!("{} took no update after the last heal", silent.join(", "))
             }
             Recovery::NotRecovered { silent } => {
-                let when = if had_faults {
-                    "after the last heal"
-                } else {
-                    "at the end"
-                };
-                format!("{} took no update {when}", silent.join(", "))
+                format!("{} took no update at the end", silent.join(", "))
             }
+        }
+    }
+
+    /// Says which nodes served at the end. `when` follows the verb: "every node served{when}".
+    fn describe_recovered_nodes(&self, when: &str) -> String {
+        let has_program = self.spec.workload_program().is_some();
+        let served = if has_program { "answered" } else { "served" };
+
+        // The summary may count a dead node as serving, if its clients went on to another.
+        let down = self.nodes_left_down();
+        let names = down.join(", ");
+        if down.is_empty() {
+            format!("every node {served}{when}")
+        } else if self.is_any_alive_at_end(&down) {
+            format!("the run did not wait for {names} to serve again")
+        } else if down.len() == self.plan.node_names().len() {
+            format!("{names} did not come back")
+        } else {
+            format!("{names} did not come back; the other nodes {served}{when}")
         }
     }
 
@@ -633,10 +629,8 @@ impl<'a> RunFacts<'a> {
         })
     }
 
-    /// The plan as names and values.
+    /// Lists the run's configuration as table rows, such as `("Nodes", "3")`.
     pub(crate) fn plan_rows(&self) -> Vec<(&'static str, String)> {
-        use testimony_engine::span;
-
         let plan = self.plan;
         let bug = plan.bug.as_deref().unwrap_or("none");
         let mut rows = vec![
@@ -646,25 +640,12 @@ impl<'a> RunFacts<'a> {
             ("Lab", plan.lab.clone()),
             ("Nodes", plan.nodes.to_string()),
         ];
+        rows.extend(self.load_and_timing_rows());
 
-        // A workload program makes its own calls, so the clients' settings do not apply to it.
-        let has_clients = self.spec.workload_program().is_none();
-        if has_clients {
-            rows.push(("Clients", self.clients()));
-            rows.push(("Operations per second", plan.rate.to_string()));
+        let mut settings = Vec::new();
+        for (name, value) in self.spec.listed_settings() {
+            settings.push(format!("{name}={value}"));
         }
-        rows.push(("Warm-up", span::format(plan.warm_up)));
-        rows.push(("Time under faults", span::format(plan.time)));
-        if has_clients {
-            rows.push(("Time-out of a call", span::format(plan.call_timeout)));
-        }
-
-        let settings: Vec<String> = self
-            .spec
-            .listed_settings()
-            .into_iter()
-            .map(|(name, value)| format!("{name}={value}"))
-            .collect();
         if !settings.is_empty() {
             rows.push(("Settings", settings.join(", ")));
         }
@@ -673,6 +654,27 @@ impl<'a> RunFacts<'a> {
         }
         rows.push(("Schedule", self.schedule()));
         rows
+    }
+
+    /// Lists the planned load and durations as table rows.
+    fn load_and_timing_rows(&self) -> Vec<(&'static str, String)> {
+        use testimony_engine::span;
+
+        let plan = self.plan;
+        let warm_up = ("Warm-up", span::format(plan.warm_up));
+        let time_under_faults = ("Time under faults", span::format(plan.time));
+
+        // A workload program makes its own calls, so the clients' settings do not apply to it.
+        if self.spec.workload_program().is_some() {
+            return vec![warm_up, time_under_faults];
+        }
+        vec![
+            ("Clients", self.clients()),
+            ("Operations per second", plan.rate.to_string()),
+            warm_up,
+            time_under_faults,
+            ("Time-out of a call", span::format(plan.call_timeout)),
+        ]
     }
 
     /// The faults that were planned, in order.
@@ -716,77 +718,4 @@ impl<'a> RunFacts<'a> {
             None => format!("injection {injection}"),
         }
     }
-}
-
-/// Converts an injected fault into the labelled time span that plots shade. A fault that was never
-/// healed lasts until `run_end`.
-fn band(injection: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) -> Band {
-    let from = injection.started_at.unwrap_or(injection.requested_at).0;
-    let to = match injection.ended_at {
-        Some(ended) => ended.0.max(from),
-        // An instant fault that was not verified has no recorded end either.
-        None if injection.action.is_instant() => from,
-        None => run_end.max(from),
-    };
-
-    let nodes = run.plan.nodes as usize;
-    let name = phrase::printable(injection.name());
-    let action = phrase::printable(&links::action(&injection.action.to_string(), nodes));
-    let verified = if injection.verified {
-        ""
-    } else {
-        ", not verified"
-    };
-    let instants = phrase::Instants::telling_apart([]);
-    let title = format!(
-        "{name} ({}), {} to {} s{verified}: {action}",
-        run.injection_in_words(injection.injection),
-        instants.say(from),
-        instants.say(to)
-    );
-
-    let targets = injection.action.targets().names();
-    Band {
-        from,
-        to,
-        label: links::label(&name, &targets, nodes),
-        verified: injection.verified,
-        title,
-    }
-}
-
-/// Describes a group of injections that went wrong for the same reason.
-fn trouble_in_words(group: &[&InjectionTrouble], run: &RunFacts<'_>) -> String {
-    let mut names = Vec::new();
-    for trouble in group.iter().take(NAMED_MAX) {
-        let id = trouble.injection;
-        // The kind does not give the user's name for a fault, but its record or the plan does.
-        let name = if let Some(record) = run.injections.iter().find(|fault| fault.injection == id) {
-            record.name()
-        } else if trouble.kind == FaultKind::Command
-            && let Some(planned) = run.plan.injections.iter().find(|fault| fault.id == id)
-        {
-            planned.name()
-        } else {
-            trouble.kind.name()
-        };
-        names.push(format!("{id} ({})", phrase::printable(name)));
-    }
-    let more = group.len() - names.len();
-    if more > 0 {
-        names.push(format!("and {} more", phrase::count(more as u64)));
-    }
-
-    let what = match group[0].trouble {
-        Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",
-        Trouble::Failed => "not seen to take effect",
-        Trouble::HealFailed => "not seen to be healed",
-    };
-    format!(
-        "{} {} {} {what}: {}",
-        phrase::sentence(&phrase::plural(group.len() as u64, "injection")),
-        names.join(", "),
-        if group.len() == 1 { "was" } else { "were" },
-        phrase::printable(&group[0].reason)
-    )
 }

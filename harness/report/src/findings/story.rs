@@ -176,52 +176,58 @@ impl Sentence {
     }
 }
 
-/// Narrates the run's events up to the violation, with a sentence for each one that matters. Lost
-/// messages are summed up in a sentence before the next event, and a node's repeated remarks, such
-/// as log lines, are dropped.
+/// Tells the user what led to a violation, with one sentence for each event that matters, such as
+/// "n1 steps down".
 fn narrate(
-    moments: &[Moment],
+    events: &[Moment],
     selected: &SelectedOperations,
     focus: &Focus,
     stops: &Stops<'_>,
 ) -> Vec<Sentence> {
-    let moments = until_violation(moments, focus);
-
     let mut sentences = Vec::new();
-    let mut lost_by_link: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+    let mut losses_by_link = BTreeMap::new();
     let mut seen_remarks = BTreeSet::new();
-    for moment in causes_first(moments) {
-        if let Happening::Message {
-            from,
-            to,
-            arrived: false,
-            ..
-        } = &moment.what
-            && selected.involves(from)
-            && selected.involves(to)
-        {
-            *lost_by_link.entry((from, to)).or_default() += 1;
+    for event in causes_first(until_violation(events, focus)) {
+        // Lost messages are too many for a sentence each, so count them for a summary.
+        if let Some(link) = link_of_lost_message(event, selected) {
+            *losses_by_link.entry(link).or_insert(0_u64) += 1;
         }
 
-        let Some(sentence) = narrate_event(moment, selected, focus, stops) else {
+        let Some(sentence) = narrate_event(event, selected, focus, stops) else {
             continue;
         };
-        if sentence.weight == Weight::Remark {
-            let is_new = seen_remarks.insert(sentence.text.clone());
-            if !is_new {
-                continue;
-            }
+        if sentence.weight == Weight::Remark && !seen_remarks.insert(sentence.text.clone()) {
+            continue;
         }
-
-        // Do not report lost messages before a remark or a late message, or one partition would be
-        // told many times.
-        if !matches!(moment.what, Happening::Says { .. } | Happening::Late { .. }) {
-            sentences.extend(summarize_lost_messages(moment.time.0, &lost_by_link));
-            lost_by_link.clear();
+        if should_report_losses_before(event) {
+            sentences.extend(summarize_lost_messages(event.time.0, &losses_by_link));
+            losses_by_link.clear();
         }
         sentences.push(sentence);
     }
     sentences
+}
+
+/// Returns the sender and the receiver if `event` is a lost message that concerns the story.
+fn link_of_lost_message<'a>(
+    event: &'a Moment,
+    selected: &SelectedOperations,
+) -> Option<(&'a str, &'a str)> {
+    match &event.what {
+        Happening::Message {
+            from,
+            to,
+            arrived: false,
+            ..
+        } if selected.involves(from) && selected.involves(to) => Some((from, to)),
+        _ => None,
+    }
+}
+
+/// Whether to sum up the lost messages before `event`. Doing so before each remark or late message
+/// would tell of one partition many times.
+fn should_report_losses_before(event: &Moment) -> bool {
+    !matches!(event.what, Happening::Says { .. } | Happening::Late { .. })
 }
 
 /// Cuts off the events after the violation.
@@ -269,82 +275,73 @@ fn summarize_lost_messages(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Opt
     Some(Sentence::new(time, Weight::Loss, text))
 }
 
-/// Puts one event of the run into a sentence, with the weight that decides whether a shortened
-/// story keeps it. Returns `None` for an event that the story leaves out.
+/// Describes one event of a test run for the user, for example "n1 starts an election for term 2".
+/// Returns `None` if the event is not worth mentioning.
 fn narrate_event(
-    moment: &Moment,
+    event: &Moment,
     selected: &SelectedOperations,
     focus: &Focus,
     stops: &Stops<'_>,
 ) -> Option<Sentence> {
-    let time = moment.time.0;
-    let (weight, text) = match &moment.what {
-        Happening::Called { .. } | Happening::Ended { .. } => {
-            return narrate_operation(moment, selected, focus);
-        }
+    let time = event.time.0;
+    let text = match &event.what {
+        Happening::Called { .. } => return narrate_call(event, selected, focus),
+        Happening::Ended { .. } => return narrate_return(event, selected, focus),
+        // Ordinary messages and the initial start of a node are routine.
         Happening::Message { .. } => return None,
-        // A start at time 0 is no restart.
         Happening::Started { .. } if time == 0 => return None,
-        // A sentence such as "n1 is killed" already covers this fault.
-        Happening::Injected { injection, .. } | Happening::Healed { injection, .. }
-            if stops.only_stops_nodes(*injection) =>
-        {
-            return None;
-        }
-        Happening::Injected { injection, action } => {
-            let action = links::command(action);
-            (Weight::Event, format!("injection {injection}: {action}"))
-        }
-        Happening::Healed { injection, action } => {
-            let action = links::command(action);
-            let text = format!("injection {injection} is healed: {action}");
-            (Weight::Event, text)
-        }
-        Happening::Campaigns { node, term } => {
-            let text = format!("{node} starts an election for term {term}");
-            (Weight::Campaign, text)
-        }
-        Happening::Says { node, says } => {
-            let weight = if focus.is_relevant_remark(time, node, says) {
-                Weight::Relevant
-            } else {
-                Weight::Remark
-            };
-            (weight, format!("{node} {}", remark_in_words(says)))
-        }
-        Happening::Late { .. } if focus.is_relevant_late_message(moment) => {
-            (Weight::Cause, late_messages::in_words(moment)?)
+        Happening::Injected { .. } | Happening::Healed { .. } => describe_fault(event, stops)?,
+        Happening::Campaigns { node, term } => format!("{node} starts an election for term {term}"),
+        Happening::Says { node, says } => format!("{node} {}", remark_in_words(says)),
+        Happening::Late { .. } if focus.is_relevant_late_message(event) => {
+            late_messages::in_words(event)?
         }
         Happening::Unserved { nodes } => {
-            let text = format!("{} did not serve after the last heal", nodes.join(", "));
-            (Weight::Needed, text)
+            format!("{} did not serve after the last heal", nodes.join(", "))
         }
-        Happening::Broken { invariant, seen } => {
-            (Weight::Needed, format!("{invariant} does not hold: {seen}"))
-        }
-        _ => (Weight::Event, describe_node_change(moment, stops)?),
+        Happening::Broken { invariant, seen } => format!("{invariant} does not hold: {seen}"),
+        _ => describe_node_change(event, stops)?,
     };
-    Some(Sentence::new(time, weight, text))
+    Some(Sentence::new(time, weight_of(event, focus), text))
 }
 
-/// Puts the call or the end of a client's operation into a sentence. Returns `None` unless the
-/// operation is among those `selected` for the story.
-fn narrate_operation(
-    moment: &Moment,
-    selected: &SelectedOperations,
-    focus: &Focus,
-) -> Option<Sentence> {
-    let time = moment.time.0;
-    // The operations of the counterexample are the last to go when the story is shortened.
-    let weight = || {
-        if focus.is_in_counterexample(moment) {
-            Weight::Needed
-        } else {
+/// Rates the importance of a narrated event, which decides whether a shortened story keeps it.
+fn weight_of(event: &Moment, focus: &Focus) -> Weight {
+    if focus.is_in_counterexample(event) {
+        return Weight::Needed;
+    }
+    match &event.what {
+        Happening::Unserved { .. } | Happening::Broken { .. } => Weight::Needed,
+        Happening::Late { .. } => Weight::Cause,
+        Happening::Called { .. } | Happening::Ended { .. } => Weight::Relevant,
+        Happening::Says { node, says } if focus.is_relevant_remark(event.time.0, node, says) => {
             Weight::Relevant
         }
-    };
+        Happening::Says { .. } => Weight::Remark,
+        Happening::Campaigns { .. } => Weight::Campaign,
+        _ => Weight::Event,
+    }
+}
 
-    match &moment.what {
+/// Describes the start or the end of a fault. Returns `None` if the fault only stops nodes, because
+/// a sentence such as "n1 is killed" already covers it.
+fn describe_fault(event: &Moment, stops: &Stops<'_>) -> Option<String> {
+    match &event.what {
+        Happening::Injected { injection, action } if !stops.only_stops_nodes(*injection) => {
+            Some(format!("injection {injection}: {}", links::command(action)))
+        }
+        Happening::Healed { injection, action } if !stops.only_stops_nodes(*injection) => {
+            let action = links::command(action);
+            Some(format!("injection {injection} is healed: {action}"))
+        }
+        _ => None,
+    }
+}
+
+/// Describes a client's call, if its operation is `selected` for the story.
+fn narrate_call(event: &Moment, selected: &SelectedOperations, focus: &Focus) -> Option<Sentence> {
+    let time = event.time.0;
+    match &event.what {
         Happening::Called {
             process,
             node,
@@ -358,9 +355,21 @@ fn narrate_operation(
             };
             Some(Sentence {
                 call_by: Some(process.clone()),
-                ..Sentence::new(time, weight(), text)
+                ..Sentence::new(time, weight_of(event, focus), text)
             })
         }
+        _ => None,
+    }
+}
+
+/// Describes the end of a client's operation, if that is `selected` for the story.
+fn narrate_return(
+    event: &Moment,
+    selected: &SelectedOperations,
+    focus: &Focus,
+) -> Option<Sentence> {
+    let time = event.time.0;
+    match &event.what {
         Happening::Ended {
             process,
             call,
@@ -370,7 +379,7 @@ fn narrate_operation(
             Some(Sentence {
                 return_to: Some(process.clone()),
                 ending: Some(ending.clone()),
-                ..Sentence::new(time, weight(), text)
+                ..Sentence::new(time, weight_of(event, focus), text)
             })
         }
         _ => None,
@@ -425,37 +434,50 @@ fn joined(sentences: Vec<Sentence>) -> Vec<Sentence> {
     joined
 }
 
-/// Shortens the story to a readable length: the least important sentences go first, and then
+/// Shortens the story to at most `limit` sentences: the least important ones go first, and then
 /// those that are furthest from the violation.
-fn shortened(mut sentences: Vec<Sentence>, focus: &Focus, room: usize) -> Vec<Sentence> {
-    for least in [Weight::Remark, Weight::Loss, Weight::Campaign] {
-        if sentences.len() > room {
-            sentences.retain(|sentence| sentence.weight != least);
+fn shortened(mut sentences: Vec<Sentence>, focus: &Focus, limit: usize) -> Vec<Sentence> {
+    for minor_weight in [Weight::Remark, Weight::Loss, Weight::Campaign] {
+        if sentences.len() > limit {
+            sentences.retain(|sentence| sentence.weight != minor_weight);
         }
     }
-    if sentences.len() <= room {
+    if sentences.len() <= limit {
         return sentences;
     }
-    let mut events = Vec::from_iter(
-        sentences
-            .iter_mut()
-            .filter(|sentence| sentence.weight == Weight::Event),
-    );
+
+    // Give up to half of the room to likely causes, so that operations do not crowd them out.
+    promote_nearest_events(&mut sentences, focus, limit / 2);
+
+    // Leave room for a note on what is missing.
+    let total = sentences.len();
+    let mut kept = most_important(sentences, focus, limit - 1);
+    let omitted = phrase::counted((total - kept.len()) as u64, "other event");
+    let note = format!("({omitted} are left out)");
+    kept.insert(0, Sentence::new(kept[0].time, Weight::Needed, note));
+    kept
+}
+
+/// Marks the `count` faults and node changes that are nearest to the violation as likely causes.
+fn promote_nearest_events(sentences: &mut [Sentence], focus: &Focus, count: usize) {
+    let mut events: Vec<&mut Sentence> = sentences
+        .iter_mut()
+        .filter(|sentence| sentence.weight == Weight::Event)
+        .collect();
     events.sort_by_key(|sentence| focus.distance(sentence.time));
-    for event in events.into_iter().take(room / 2) {
+    for event in events.into_iter().take(count) {
         event.weight = Weight::Cause;
     }
-    let mut ranked = Vec::from_iter(sentences.into_iter().enumerate());
+}
+
+/// Keeps the `count` most important sentences in their order. Nearness to the violation breaks
+/// ties.
+fn most_important(sentences: Vec<Sentence>, focus: &Focus, count: usize) -> Vec<Sentence> {
+    let mut ranked: Vec<_> = sentences.into_iter().enumerate().collect();
     ranked.sort_by_key(|(_, sentence)| (sentence.weight, focus.distance(sentence.time)));
-    let left_out = ranked.split_off(room - 1).len() as u64;
-    ranked.sort_by_key(|(place, _)| *place);
-    let text = format!(
-        "({} are left out)",
-        phrase::counted(left_out, "other event")
-    );
-    let mut kept = Vec::from_iter(ranked.into_iter().map(|(_, sentence)| sentence));
-    kept.insert(0, Sentence::new(kept[0].time, Weight::Needed, text));
-    kept
+    ranked.truncate(count);
+    ranked.sort_by_key(|(original_index, _)| *original_index);
+    ranked.into_iter().map(|(_, sentence)| sentence).collect()
 }
 
 #[cfg(test)]

@@ -58,50 +58,55 @@ impl Repetition {
         })
     }
 
-    /// Labelled rows that say whether the run repeats, and where the virtual lab differed from
-    /// Linux.
+    /// Returns the report's rows on how far to trust a run in the virtual lab: whether it repeats,
+    /// and where that lab differed from Linux.
     pub(crate) fn remarks(&self, outcome: RunOutcome) -> Vec<LabelledRow> {
-        let repetition = if !self.preempted.is_empty() {
-            format!(
-                "not repeatable: {} made no system call for so long that it was preempted",
-                listed(&self.preempted)
-            )
-        } else if self.repeated == Some(true) {
-            "repeatable: two runs gave the same bytes".to_owned()
-        } else if self.repeated == Some(false) {
-            "not repeatable: a second run, kept in the folder `second`, differs; \
-             `testimony manual virtual-rules` says how to find the cause"
-                .to_owned()
-        } else if outcome == RunOutcome::Violation {
-            "run once; `testimony replay` shows whether it is repeatable".to_owned()
-        } else {
-            "run once; only findings are run twice".to_owned()
-        };
         let may_repeat = self.preempted.is_empty() && self.repeated != Some(false);
-        let mut remarks = vec![LabelledRow::new("repetition", repetition).routine_if(may_repeat)];
+        let repeatability = self.describe_repeatability(outcome);
+        let mut rows = vec![LabelledRow::new("repetition", repeatability).routine_if(may_repeat)];
 
         if !self.unknown_calls.is_empty() {
             let calls = listed(&self.unknown_calls);
             let text = format!(
                 "the virtual lab does not support these system calls, and failed them: {calls}"
             );
-            remarks.push(LabelledRow::new("syscalls", text));
+            rows.push(LabelledRow::new("syscalls", text));
         }
-        for stored in &self.differences {
-            let difference = Difference::in_words(stored);
-            remarks.push(LabelledRow::new(
-                "differs",
-                format!("unlike on Linux, {difference}"),
-            ));
+        for difference in &self.differences {
+            let text = format!("unlike on Linux, {}", Difference::in_words(difference));
+            rows.push(LabelledRow::new("differs", text));
         }
 
+        // Warn that pausing threads may have provoked a violation, or that a pass may miss races.
         if outcome == RunOutcome::Violation && self.has_drawn_breakpoints {
-            remarks.push(LabelledRow::new("held", HELD.to_owned()));
+            rows.push(LabelledRow::new("held", HELD.to_owned()));
         }
         if outcome == RunOutcome::Pass {
-            remarks.push(LabelledRow::new("unexplored", self.unexplored.to_owned()));
+            rows.push(LabelledRow::new("unexplored", self.unexplored.to_owned()));
         }
-        remarks
+        rows
+    }
+
+    /// Says whether a second run gives the same bytes, or that none was tried.
+    fn describe_repeatability(&self, outcome: RunOutcome) -> String {
+        if !self.preempted.is_empty() {
+            return format!(
+                "not repeatable: {} made no system call for so long that it was preempted",
+                listed(&self.preempted)
+            );
+        }
+        let text = match self.repeated {
+            Some(true) => "repeatable: two runs gave the same bytes",
+            Some(false) => {
+                "not repeatable: a second run, kept in the folder `second`, differs; \
+                 `testimony manual virtual-rules` says how to find the cause"
+            }
+            None if outcome == RunOutcome::Violation => {
+                "run once; `testimony replay` shows whether it is repeatable"
+            }
+            None => "run once; only findings are run twice",
+        };
+        text.to_owned()
     }
 }
 

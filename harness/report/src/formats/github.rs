@@ -117,31 +117,16 @@ fn coverage(out: &mut String, coverage: &Coverage) {
     }
 }
 
-/// Writes the reasons for the outcome as Markdown: the counterexample or why the checker gave up,
-/// the findings about nodes, what kept the run from passing, and advice.
+/// Writes the reasons for the outcome as Markdown: the checker's result, the findings about nodes,
+/// what kept the run from passing, and advice. Nothing is repeated that another part already says.
 fn write_reasons(out: &mut String, report: &Report<'_>) {
-    if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
-        write_contradiction(out, &scene);
-        let _ = writeln!(out, "{}.\n", plain(&shrunk(found)));
-        match &report.detail.examination {
-            Some(Ok(examination)) => write_consistency(out, examination),
-            Some(Err(why)) => {
-                let _ = writeln!(out, "**How bad:** {}\n", plain(&not_examined(why)));
-            }
-            None => {}
-        }
-    } else if let Some(exhausted) = report.exhausted() {
-        let advice = advice::after_undecided(&exhausted.reason);
-        let _ = writeln!(out, "{} {advice}\n", plain(&report.reason()));
-    }
+    write_checker_result(out, report);
 
     for finding in report.findings() {
-        if report.is_covered_by_timeline(finding) {
-            continue;
+        if !report.is_covered_by_timeline(finding) {
+            let _ = writeln!(out, "{}\n", plain(&in_words(finding)));
         }
-        let _ = writeln!(out, "{}\n", plain(&in_words(finding)));
     }
-
     for shortcoming in report.shortcomings() {
         if !report.is_stated_by_finding(&shortcoming) {
             let _ = writeln!(out, "- {}", plain(&shortcoming));
@@ -156,37 +141,61 @@ fn write_reasons(out: &mut String, report: &Report<'_>) {
     }
 }
 
-fn write_contradiction(out: &mut String, scene: &Scene) {
-    let _ = writeln!(out, "**{}**\n", plain(&scene.headline));
-    for sentence in &scene.sentences {
-        if *sentence != scene.headline {
+/// Writes the counterexample and how bad it is, or why the checker gave up, if either applies.
+fn write_checker_result(out: &mut String, report: &Report<'_>) {
+    if let Some(counterexample) = report.counterexample()
+        && let Some(scene) = report.scene()
+    {
+        write_contradiction(out, &scene);
+        let _ = writeln!(out, "{}.\n", plain(&shrunk(counterexample)));
+        match &report.detail.examination {
+            Some(Ok(examination)) => write_consistency(out, examination),
+            Some(Err(why)) => {
+                let _ = writeln!(out, "**How bad:** {}\n", plain(&not_examined(why)));
+            }
+            None => {}
+        }
+    } else if let Some(exhausted) = report.exhausted() {
+        let advice = advice::after_undecided(&exhausted.reason);
+        let _ = writeln!(out, "{} {advice}\n", plain(&report.reason()));
+    }
+}
+
+/// Writes a counterexample as Markdown: its explanation, its operations, the cycle in their order,
+/// and the faults around it.
+fn write_contradiction(out: &mut String, counterexample: &Scene) {
+    let _ = writeln!(out, "**{}**\n", plain(&counterexample.headline));
+    for sentence in &counterexample.sentences {
+        if *sentence != counterexample.headline {
             let _ = writeln!(out, "{}\n", plain(sentence));
         }
     }
 
-    let _ = writeln!(
-        out,
-        "| | # | process | operation → answer | called | returned | node |"
-    );
-    let _ = writeln!(out, "|---|--:|---|---|--:|--:|---|");
-    for shown in &scene.operations {
-        row(out, scene, shown);
-    }
-    for sentence in scene.omitted() {
-        let _ = writeln!(out, "\n{sentence}");
-    }
-    out.push('\n');
+    write_operation_table(out, counterexample);
 
-    for edge in &scene.cycle {
+    for edge in &counterexample.cycle {
         let why = plain(&edge.why);
         let _ = writeln!(out, "- {} before {}: {why}", edge.from, edge.to);
     }
 
-    if !scene.faults.is_empty() {
-        let _ = writeln!(out, "\nFaults around it:\n");
+    if !counterexample.faults.is_empty() {
+        out.push_str("\nFaults around it:\n\n");
     }
-    for fault in &scene.faults {
+    for fault in &counterexample.faults {
         let _ = writeln!(out, "- {}", plain(&fault.title));
+    }
+    out.push('\n');
+}
+
+/// Writes a counterexample's operations as a Markdown table, and says what that leaves out.
+fn write_operation_table(out: &mut String, counterexample: &Scene) {
+    out.push_str("| | # | process | operation → answer | called | returned | node |\n");
+    out.push_str("|---|--:|---|---|--:|--:|---|\n");
+    for operation in &counterexample.operations {
+        row(out, counterexample, operation);
+    }
+    for sentence in counterexample.omitted() {
+        let _ = writeln!(out, "\n{sentence}");
     }
     out.push('\n');
 }

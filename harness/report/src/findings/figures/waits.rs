@@ -113,34 +113,38 @@ impl Waiting {
     /// until any call succeeds, so failures and timeouts do not end it.
     fn observe(&mut self, kind: Kind, now: u64) {
         match kind {
-            Kind::Invoke => {
-                // No client has asked since the last failure, so the system may have been well
-                // meanwhile.
-                if self.open_calls == 0 && self.waiting_since.is_some() {
-                    self.idle_time = now.saturating_sub(self.last_event);
-                }
-                self.open_calls += 1;
-                self.waiting_since.get_or_insert(now);
-                self.first_call.get_or_insert(now);
-            }
+            Kind::Invoke => self.observe_call(now),
+            Kind::Ok => self.observe_success(now),
             Kind::Fail | Kind::Info => {
                 self.open_calls = self.open_calls.saturating_sub(1);
                 self.idle_time = 0;
             }
-            Kind::Ok => {
-                self.open_calls = self.open_calls.saturating_sub(1);
-
-                self.record_outage_if_notable(now);
-
-                // The next wait begins at once if other calls are still open.
-                self.waiting_since = if self.open_calls > 0 { Some(now) } else { None };
-                self.first_call = None;
-                self.idle_time = 0;
-                self.first_completion.get_or_insert(now);
-                self.last_completion = now;
-            }
         }
         self.last_event = now;
+    }
+
+    /// Counts a new call, and starts a wait unless one is under way.
+    fn observe_call(&mut self, now: u64) {
+        // No client has asked since the last failure, so the system may have been well meanwhile.
+        if self.open_calls == 0 && self.waiting_since.is_some() {
+            self.idle_time = now.saturating_sub(self.last_event);
+        }
+        self.open_calls += 1;
+        self.waiting_since.get_or_insert(now);
+        self.first_call.get_or_insert(now);
+    }
+
+    /// Ends the current wait, because a call has succeeded.
+    fn observe_success(&mut self, now: u64) {
+        self.open_calls = self.open_calls.saturating_sub(1);
+        self.record_outage_if_notable(now);
+
+        // The next wait begins at once if other calls are still open.
+        self.waiting_since = if self.open_calls > 0 { Some(now) } else { None };
+        self.first_call = None;
+        self.idle_time = 0;
+        self.first_completion.get_or_insert(now);
+        self.last_completion = now;
     }
 
     /// Records the wait that ends `now` as an outage, if it may be the longest or earn a warning.

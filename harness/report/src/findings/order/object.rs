@@ -52,54 +52,24 @@ impl Object {
     /// Updates the tracked state with an operation, which must be legal in that state. An operation
     /// that only reads changes nothing.
     pub(super) fn apply(&mut self, operation: &Operation<Call, Answer>) {
-        let function = &operation.input.f;
-        let argument = || operation.input.value.clone().unwrap_or_default();
-
-        match (&mut *self, function) {
-            (Object::Register(_, appended), Function::Append) => {
-                if let Value::Str(text) = argument() {
-                    appended.push_str(&text);
+        let call = &operation.input;
+        match self {
+            Object::Register(written, appended) => apply_to_register(written, appended, operation),
+            Object::Counter(count) => apply_to_counter(count, call),
+            Object::Set(elements) => apply_to_set(elements, call),
+            Object::Sequence(elements) => apply_to_sequence(elements, call),
+            Object::Bag(elements) => match call.f {
+                Function::Enqueue | Function::Append | Function::Add => {
+                    elements.push(argument_of(call))
                 }
-            }
-            (Object::Register(written, appended), _) => {
-                if let Some(value) = written_by(operation, || register_value(written, appended)) {
-                    *written = value;
-                    appended.clear();
-                }
-            }
-            (Object::Counter(count), Function::Add) => {
-                *count = count.saturating_add(integer_or_zero(&argument()));
-            }
-            (Object::Set(elements), Function::Add) => {
-                elements.insert(argument());
-            }
-            (Object::Set(elements), Function::Remove) => {
-                elements.remove(&argument());
-            }
-            (Object::Sequence(sequence), Function::Enqueue | Function::Append) => {
-                sequence.push_back(argument());
-            }
-            (Object::Sequence(sequence), Function::Dequeue) => {
-                sequence.pop_front();
-            }
-            (Object::Bag(elements), Function::Enqueue | Function::Append | Function::Add) => {
-                elements.push(argument());
-            }
-            (Object::Bag(elements), Function::Dequeue | Function::Remove) => {
-                let taken = match &operation.outcome {
-                    Outcome::Completed(answer) if *function == Function::Dequeue => &answer.value,
-                    _ => &operation.input.value,
-                };
-                let Some(taken) = taken else {
+                Function::Dequeue | Function::Remove => match removed_by(operation) {
+                    Some(element) => remove_first(elements, element),
                     // An unknown element has left, so the contents are no longer known.
-                    *self = Object::Untracked;
-                    return;
-                };
-                if let Some(place) = elements.iter().position(|element| element == taken) {
-                    elements.remove(place);
-                }
-            }
-            _ => {}
+                    None => *self = Object::Untracked,
+                },
+                _ => {}
+            },
+            Object::Untracked => {}
         }
     }
 
@@ -131,6 +101,71 @@ impl Object {
             }
             Object::Untracked => None,
         }
+    }
+}
+
+/// Returns the call's argument, or the default value if it has none.
+fn argument_of(call: &Call) -> Value {
+    call.value.clone().unwrap_or_default()
+}
+
+/// Updates a register, which holds the value last `written` and the text `appended` since.
+fn apply_to_register(
+    written: &mut Value,
+    appended: &mut String,
+    operation: &Operation<Call, Answer>,
+) {
+    if operation.input.f == Function::Append {
+        if let Value::Str(text) = argument_of(&operation.input) {
+            appended.push_str(&text);
+        }
+    } else if let Some(value) = written_by(operation, || register_value(written, appended)) {
+        *written = value;
+        appended.clear();
+    }
+}
+
+/// Adds to a counter, if `call` asks for that.
+fn apply_to_counter(count: &mut i64, call: &Call) {
+    if call.f == Function::Add {
+        *count = count.saturating_add(integer_or_zero(&argument_of(call)));
+    }
+}
+
+/// Adds or removes an element, if `call` asks for that.
+fn apply_to_set(elements: &mut BTreeSet<Value>, call: &Call) {
+    if call.f == Function::Add {
+        elements.insert(argument_of(call));
+    } else if call.f == Function::Remove {
+        elements.remove(&argument_of(call));
+    }
+}
+
+/// Adds an element at the back or removes one at the front, if `call` asks for that.
+fn apply_to_sequence(elements: &mut VecDeque<Value>, call: &Call) {
+    match call.f {
+        Function::Enqueue | Function::Append => elements.push_back(argument_of(call)),
+        Function::Dequeue => {
+            elements.pop_front();
+        }
+        _ => {}
+    }
+}
+
+/// Returns the element that a dequeue or a removal took, if that is known.
+fn removed_by(operation: &Operation<Call, Answer>) -> Option<&Value> {
+    match &operation.outcome {
+        Outcome::Completed(answer) if operation.input.f == Function::Dequeue => {
+            answer.value.as_ref()
+        }
+        _ => operation.input.value.as_ref(),
+    }
+}
+
+/// Removes the first occurrence of `value`, if there is one.
+fn remove_first(elements: &mut Vec<Value>, value: &Value) {
+    if let Some(index) = elements.iter().position(|element| element == value) {
+        elements.remove(index);
     }
 }
 

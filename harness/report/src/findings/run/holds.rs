@@ -81,47 +81,57 @@ impl Report<'_> {
             .max_by_key(|overtaking| (overtaking.evidence(), !overtaking.others.is_empty()))
     }
 
-    /// Pairs each call among the run's events with its end, to find the operations during which the
-    /// lab suspended (*held*) a thread. One that never ends lasts until `u64::MAX`. Returns nothing
-    /// if no thread was held.
+    /// Lists the run's operations, to find those during which the lab suspended (*held*) a thread.
+    /// Returns nothing if no thread was held.
     fn operations_of_story(&self) -> Vec<Operation<'_>> {
         let Some(run) = self.run.as_ref().filter(|run| !run.holds.is_empty()) else {
             return Vec::new();
         };
-
         let counterexample = self.numbered_operations();
-        let mut operations = Vec::new();
-        // For each process, the place of its open call in `operations`.
-        let mut open_calls = BTreeMap::new();
-        for Moment { time, what } in run.story {
-            match what {
-                Happening::Called {
+        let call_times: Vec<u64> = counterexample.iter().map(|shown| shown.called).collect();
+        pair_calls_with_ends(run.story, &call_times)
+    }
+}
+
+/// Reconstructs client operations from an event log, by pairing each call with the next end event
+/// of the same process. Those called at one of `counterexample_times` are marked as part of the
+/// counterexample.
+fn pair_calls_with_ends<'a>(
+    events: &'a [Moment],
+    counterexample_times: &[u64],
+) -> Vec<Operation<'a>> {
+    const NEVER: u64 = u64::MAX;
+
+    let mut operations = Vec::new();
+    let mut pending_index_by_process = BTreeMap::new();
+    for event in events {
+        let time = event.time.0;
+        match &event.what {
+            Happening::Called {
+                process,
+                node,
+                call,
+            } => {
+                // Remember where the operation is, so that its end time can be filled in later.
+                pending_index_by_process.insert(process, operations.len());
+                operations.push(Operation {
                     process,
                     node,
                     call,
-                } => {
-                    open_calls.insert(process, operations.len());
-                    operations.push(Operation {
-                        process,
-                        node,
-                        call,
-                        called: time.0,
-                        ended: u64::MAX,
-                        is_in_counterexample: counterexample
-                            .iter()
-                            .any(|shown| shown.called == time.0),
-                    });
-                }
-                Happening::Ended { process, .. } => {
-                    if let Some(index) = open_calls.remove(process) {
-                        operations[index].ended = time.0;
-                    }
-                }
-                _ => {}
+                    called: time,
+                    ended: NEVER,
+                    is_in_counterexample: counterexample_times.contains(&time),
+                });
             }
+            Happening::Ended { process, .. } => {
+                if let Some(index) = pending_index_by_process.remove(process) {
+                    operations[index].ended = time;
+                }
+            }
+            _ => {}
         }
-        operations
     }
+    operations
 }
 
 impl<'a> Overtaking<'a> {

@@ -37,49 +37,28 @@ pub(crate) struct Focus {
 
 impl Focus {
     /// Finds what the account of a run should centre on: the times at which the violation showed,
-    /// and the nodes' remarks (such as log lines) and late messages that may explain it. A
-    /// violation shows as a finding about nodes, such as a crash, as a wrong answer, or as both.
+    /// and the nodes' remarks (such as log lines) and late messages that may explain it.
     pub(crate) fn find(
         report: &Report<'_>,
         story: &[Moment],
         selected: &SelectedOperations,
     ) -> Self {
-        let wrong_answer_at = if report.counterexample().is_some() {
-            selected.window().map(|(_, last_answer)| last_answer)
-        } else {
-            None
-        };
+        let violation_times = find_violation_times(report, selected);
 
-        let mut violation_times = Vec::new();
-        let mut involved_nodes = BTreeSet::new();
-        if let Some(finding) = report.finding() {
-            // A finding about the whole run has the time 0, and one after the wrong answer did not
-            // lead to it.
-            let found_at = finding.time.0;
-            let is_after_wrong_answer = wrong_answer_at.is_some_and(|time| found_at > time);
-            if found_at > 0 && !is_after_wrong_answer {
-                violation_times.push(found_at);
-            }
-            involved_nodes.extend(finding.nodes.iter().map(|node| node.as_str()));
-        }
-        if let Some(time) = wrong_answer_at {
-            violation_times.push(time);
-            involved_nodes.extend(selected.nodes(story));
-        }
-
+        // Later events cannot explain the violation, so search only up to it.
         let end = violation_times.last().copied().unwrap_or(u64::MAX);
         let has_violation = report.signature().is_some();
         let remarks = if has_violation {
-            relevant_remarks(story, &involved_nodes, end)
+            relevant_remarks(story, &find_involved_nodes(report, story, selected), end)
         } else {
             BTreeSet::new()
         };
-        let counterexample = SelectedOperations::of_counterexample(report, story);
+
         Focus {
-            late_messages: late_messages::relevant(story, end),
             violation_times,
             remarks,
-            counterexample,
+            counterexample: SelectedOperations::of_counterexample(report, story),
+            late_messages: late_messages::relevant(story, end),
         }
     }
 
@@ -122,6 +101,46 @@ impl Focus {
     }
 }
 
+/// Returns when a client got a wrong answer, if one did.
+fn wrong_answer_time(report: &Report<'_>, selected: &SelectedOperations) -> Option<u64> {
+    report.counterexample()?;
+    selected.window().map(|(_, last_answer)| last_answer)
+}
+
+/// Returns the times at which the violation showed, in order. It shows as a finding about nodes,
+/// such as a crash, as a wrong answer, or as both.
+fn find_violation_times(report: &Report<'_>, selected: &SelectedOperations) -> Vec<u64> {
+    let wrong_answer_at = wrong_answer_time(report, selected);
+
+    let mut times = Vec::new();
+    if let Some(finding) = report.finding() {
+        // A finding about the whole run has the time 0, and one after the wrong answer did not lead
+        // to it.
+        let found_at = finding.time.0;
+        if found_at > 0 && wrong_answer_at.is_none_or(|time| found_at <= time) {
+            times.push(found_at);
+        }
+    }
+    times.extend(wrong_answer_at);
+    times
+}
+
+/// Returns the nodes that the finding names, and those involved in a wrong answer.
+fn find_involved_nodes<'a>(
+    report: &'a Report<'_>,
+    story: &'a [Moment],
+    selected: &'a SelectedOperations,
+) -> BTreeSet<&'a str> {
+    let mut nodes = BTreeSet::new();
+    if let Some(finding) = report.finding() {
+        nodes.extend(finding.nodes.iter().map(|node| node.as_str()));
+    }
+    if wrong_answer_time(report, selected).is_some() {
+        nodes.extend(selected.nodes(story));
+    }
+    nodes
+}
+
 /// Picks the nodes' remarks (such as log lines) up to the time `end` that most likely explain a
 /// violation. Only a node's last remark of each kind is a candidate.
 fn relevant_remarks(
@@ -129,35 +148,55 @@ fn relevant_remarks(
     involved_nodes: &BTreeSet<&str>,
     end: u64,
 ) -> BTreeSet<NodeRemark> {
-    // Remarks that differ only in their numbers are of one kind.
-    let mut count_by_kind = BTreeMap::new();
-    let mut last_by_kind_and_node = BTreeMap::new();
+    let mut candidates = Vec::new();
+    for (kind, group) in group_remarks_by_kind(story, end) {
+        for (node, remark) in group.last_by_node {
+            let rank = RemarkRank {
+                is_from_bystander: !involved_nodes.is_empty() && !involved_nodes.contains(node),
+                is_unrelated_to_members: !kind.contains(MEMBER),
+                rough_frequency: group.count.ilog2(),
+                age: end - remark.time,
+            };
+            candidates.push((rank, remark));
+        }
+    }
+
+    candidates.sort_by_key(|(rank, _)| *rank);
+    candidates.truncate(REMARKS_MAX);
+    candidates.into_iter().map(|(_, remark)| remark).collect()
+}
+
+/// Sorts the remarks of involved nodes first, then those on membership, which decides what a
+/// majority is, then rare kinds, and among about equally rare kinds the latest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct RemarkRank {
+    is_from_bystander: bool,
+    is_unrelated_to_members: bool,
+    rough_frequency: u32,
+    age: u64,
+}
+
+/// The remarks of one kind, which differ only in their numbers.
+#[derive(Default)]
+struct RemarkGroup<'a> {
+    count: u64,
+    last_by_node: BTreeMap<&'a str, NodeRemark>,
+}
+
+/// Groups the remarks up to the time `end` by their text without its numbers.
+fn group_remarks_by_kind(story: &[Moment], end: u64) -> BTreeMap<String, RemarkGroup<'_>> {
+    let mut groups: BTreeMap<String, RemarkGroup<'_>> = BTreeMap::new();
     for moment in story.iter().filter(|moment| moment.time.0 <= end) {
         if let Happening::Says { node, says } = &moment.what {
-            let kind = without_numbers(says);
-            *count_by_kind.entry(kind.clone()).or_insert(0_u64) += 1;
             let remark = NodeRemark {
                 time: moment.time.0,
                 node: node.clone(),
                 text: says.clone(),
             };
-            last_by_kind_and_node.insert((kind, node), remark);
+            let group = groups.entry(without_numbers(says)).or_default();
+            group.count += 1;
+            group.last_by_node.insert(node, remark);
         }
     }
-
-    // Prefer the involved nodes, then remarks on membership, which decides what a majority is, then
-    // rare kinds, and among about equally rare kinds the latest.
-    let mut ranked: Vec<_> = last_by_kind_and_node.into_iter().collect();
-    ranked.sort_by_cached_key(|((kind, node), remark)| {
-        let is_bystander = !involved_nodes.is_empty() && !involved_nodes.contains(node.as_str());
-        let is_about_members = kind.contains(MEMBER);
-        let age = end - remark.time;
-        let rough_count = count_by_kind[kind].ilog2();
-        (is_bystander, !is_about_members, rough_count, age)
-    });
-    ranked
-        .into_iter()
-        .take(REMARKS_MAX)
-        .map(|(_, remark)| remark)
-        .collect()
+    groups
 }

@@ -113,31 +113,17 @@ impl CampaignPage {
 
 /// Renders a card for each finding, below radio buttons that filter the cards by kind.
 fn filterable_cards(findings: &[&CauseEntry]) -> Markup {
-    let mut kinds: Vec<_> = findings.iter().map(|finding| &finding.kind).collect();
-    kinds.sort();
+    let mut kinds: Vec<&str> = findings.iter().map(|entry| entry.kind.as_str()).collect();
+    kinds.sort_unstable();
     kinds.dedup();
 
-    // The page has no script, so a rule of style hides the other kinds while a button is checked.
-    let mut style = String::new();
-    for number in 0..kinds.len() {
-        let others = format!("#kind-{number}:checked ~ div:not(.kind-{number})");
-        let _ = writeln!(style, "{others} {{ display: none; }}");
-    }
-
     html! {
-        style { (PreEscaped(style)) }
+        style { (PreEscaped(filter_css(kinds.len()))) }
         div.filter {
-            @if kinds.len() > 1 {
-                input #kinds type="radio" name="kind" checked;
-                label for="kinds" { "all kinds" }
-                @for (number, kind) in kinds.iter().enumerate() {
-                    input id={ "kind-" (number) } type="radio" name="kind";
-                    label for={ "kind-" (number) } { (kind) }
-                }
-            }
+            @if kinds.len() > 1 { (filter_buttons(&kinds)) }
             @for index in display_order(findings) {
                 @let finding = findings[index];
-                @let kind_number = kinds.partition_point(|kind| **kind < finding.kind);
+                @let kind_number = kinds.partition_point(|kind| *kind < finding.kind.as_str());
                 @let has_parent = finding.parent_among(findings).is_some();
                 div.{ "kind-" (kind_number) }.follows[has_parent] { (cause_card(finding)) }
             }
@@ -145,6 +131,28 @@ fn filterable_cards(findings: &[&CauseEntry]) -> Markup {
         p.note {
             "Runs are grouped by what went wrong. One finding may hold several bugs, and several "
             "findings may be one bug."
+        }
+    }
+}
+
+/// Returns CSS that hides the other kinds while a button is checked, since the page has no script.
+fn filter_css(kind_count: usize) -> String {
+    let mut css = String::new();
+    for number in 0..kind_count {
+        let other_cards = format!("#kind-{number}:checked ~ div:not(.kind-{number})");
+        let _ = writeln!(css, "{other_cards} {{ display: none; }}");
+    }
+    css
+}
+
+/// Renders a radio button for all kinds, and one for each kind.
+fn filter_buttons(kinds: &[&str]) -> Markup {
+    html! {
+        input #kinds type="radio" name="kind" checked;
+        label for="kinds" { "all kinds" }
+        @for (number, kind) in kinds.iter().enumerate() {
+            input id={ "kind-" (number) } type="radio" name="kind";
+            label for={ "kind-" (number) } { (kind) }
         }
     }
 }
@@ -170,15 +178,6 @@ fn cause_section(title: &str, causes: &[&CauseEntry]) -> Markup {
 /// Renders the card for a group of runs that went wrong in the same way: what happened and how
 /// often, the smallest such run with the command that repeats it, and a list of the others.
 fn cause_card(cause: &CauseEntry) -> Markup {
-    // The smallest run has a row of its own, and the page may list only some of the others.
-    let listed = cause.others.len() as u64;
-    let others = cause.count.saturating_sub(1);
-    let description = &cause.smallest.what;
-    let after_heading = description
-        .strip_prefix(cause.heading())
-        .unwrap_or(description)
-        .trim();
-
     html! {
         article.cause.red[cause.is_red()] {
             h3 {
@@ -186,35 +185,59 @@ fn cause_card(cause: &CauseEntry) -> Markup {
                 (cause.heading())
             }
             @if let Some(faults) = &cause.faults { p.faults { (faults) } }
-            dl {
-                dt { "kind" } dd.kind { (cause.name()) }
-                @if !cause.preceded_by.is_empty() {
-                    dt { "always after" } dd { (cause.preceded_by.join("; ")) }
-                }
-                dt { "runs" }
-                dd { (cause.rate.clone().unwrap_or_else(|| phrase::count(cause.count))) }
-                @if let Some(history) = &cause.history { dt { "history" } dd { (history) } }
-                @if let Some(entry) = &cause.known_as { dt { "known as" } dd { code { (entry) } } }
-                @if let Some(link) = cause.issue_link() {
-                    dt { "issue" } dd { a href=(link) rel="noreferrer" { (link) } }
-                }
-                dt { "smallest run" }
-                dd {
-                    (run_links(&cause.smallest))
-                    @if let Some(lab) = &cause.lab { ", in the " (lab) " lab" }
-                    @if !after_heading.is_empty() { ": " (after_heading) }
-                    @if let Some(drawn) = &cause.drawn { div.note { (drawn) } }
-                }
-                dt { "repeat it" } dd { (command(&cause.smallest.command)) }
-                @if let Some(next) = &cause.next { dt { "next" } dd { (command(next)) } }
-            }
-
+            (cause_facts(cause))
             @if !cause.shared.rows.is_empty() { (table(&cause.shared)) }
-            @if listed > 0 { details {
-                summary { @if listed < others { (listed) " of " } (counted(others, "other run")) }
-                ul { @for run in &cause.others { li { (run_line(run)) } } }
-            } }
+            @if !cause.others.is_empty() { (other_runs(cause)) }
             @if let Some(entry) = &cause.suggestion { (suggestion(entry, cause.count)) }
+        }
+    }
+}
+
+/// Renders the labelled facts of a card as a description list.
+fn cause_facts(cause: &CauseEntry) -> Markup {
+    html! {
+        dl {
+            dt { "kind" } dd.kind { (cause.name()) }
+            @if !cause.preceded_by.is_empty() {
+                dt { "always after" } dd { (cause.preceded_by.join("; ")) }
+            }
+            dt { "runs" }
+            dd { (cause.rate.clone().unwrap_or_else(|| phrase::count(cause.count))) }
+            @if let Some(history) = &cause.history { dt { "history" } dd { (history) } }
+            @if let Some(entry) = &cause.known_as { dt { "known as" } dd { code { (entry) } } }
+            @if let Some(link) = cause.issue_link() {
+                dt { "issue" } dd { a href=(link) rel="noreferrer" { (link) } }
+            }
+            dt { "smallest run" } dd { (smallest_run(cause)) }
+            dt { "repeat it" } dd { (command(&cause.smallest.command)) }
+            @if let Some(next) = &cause.next { dt { "next" } dd { (command(next)) } }
+        }
+    }
+}
+
+/// Links to the smallest run of a card, and describes it without repeating the card's heading.
+fn smallest_run(cause: &CauseEntry) -> Markup {
+    let description = &cause.smallest.what;
+    let after_heading = description
+        .strip_prefix(cause.heading())
+        .unwrap_or(description)
+        .trim();
+    html! {
+        (run_links(&cause.smallest))
+        @if let Some(lab) = &cause.lab { ", in the " (lab) " lab" }
+        @if !after_heading.is_empty() { ": " (after_heading) }
+        @if let Some(drawn) = &cause.drawn { div.note { (drawn) } }
+    }
+}
+
+/// Renders a folded list of a card's runs besides the smallest. It may hold only some of them.
+fn other_runs(cause: &CauseEntry) -> Markup {
+    let listed = cause.others.len() as u64;
+    let total = cause.count.saturating_sub(1);
+    html! {
+        details {
+            summary { @if listed < total { (listed) " of " } (counted(total, "other run")) }
+            ul { @for run in &cause.others { li { (run_line(run)) } } }
         }
     }
 }

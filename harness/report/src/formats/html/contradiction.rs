@@ -75,17 +75,33 @@ pub(super) fn faults(scene: &Scene) -> Markup {
     }
 }
 
+/// Renders a counterexample as a timeline with a legend, or nothing if it cannot be drawn.
 fn drawing(scene: &Scene) -> Markup {
-    let Some(timeline) = Sheet::both(|sheet| timeline(sheet, scene)) else {
+    let Some(plot) = Sheet::both(|sheet| timeline(sheet, scene)) else {
         return html! {};
     };
+    html! {
+        figure {
+            (timeline_legend(scene))
+            (plot)
+            figcaption {
+                "A row for each process, a bar for each operation from call to answer; one without \
+                 an answer is open to the right. The order from left to right is exact; lengths \
+                 are not to scale."
+                @for sentence in scene.omitted() { " " (sentence) }
+            }
+        }
+    }
+}
 
-    // The legend lists only what is drawn. A contradicting operation has the contradiction's
-    // colour, whatever its outcome.
+/// Renders the legend of a timeline, with a CSS class and a label for each style that it uses.
+fn timeline_legend(scene: &Scene) -> Markup {
+    // Skip the marked operations, which have the contradiction's colour whatever their outcome.
     let operations = &scene.operations;
-    let mut entries = vec![("accuse", "part of the contradiction")];
     let unmarked = operations.iter().filter(|shown| !shown.marked);
     let colours: Vec<&str> = unmarked.map(Shown::class).collect();
+
+    let mut entries = vec![("accuse", "part of the contradiction")];
     if colours.contains(&"completed") {
         entries.push(("completed", "other operations"));
     }
@@ -98,19 +114,7 @@ fn drawing(scene: &Scene) -> Markup {
     if !scene.faults.is_empty() {
         entries.push(("fault", "fault active"));
     }
-
-    html! {
-        figure {
-            (legend(&entries))
-            (timeline)
-            figcaption {
-                "A row for each process, a bar for each operation from call to answer; one without an \
-                 answer is open to the right. The order from left to right is exact; lengths \
-                 are not to scale."
-                @for sentence in scene.omitted() { " " (sentence) }
-            }
-        }
-    }
+    legend(&entries)
 }
 
 pub(super) fn table(scene: &Scene) -> Markup {

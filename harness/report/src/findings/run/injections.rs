@@ -1,0 +1,91 @@
+//! Describes injected faults: as time spans for plots, and in sentences if they went wrong.
+
+use testimony_engine::{FaultKind, InjectionRecord, InjectionTrouble, Trouble};
+
+use super::RunFacts;
+use crate::scene::band::Band;
+use crate::words::{links, phrase};
+
+/// The most injections that are named for one reason. The others are counted.
+const NAMED_MAX: usize = 5;
+
+/// Converts an injected fault into the labelled time span that plots shade. A fault that was never
+/// healed lasts until `run_end`.
+pub(super) fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) -> Band {
+    let from = fault.started_at.unwrap_or(fault.requested_at).0;
+    let to = match fault.ended_at {
+        Some(ended) => ended.0.max(from),
+        // An instant fault that was not verified has no recorded end either.
+        None if fault.action.is_instant() => from,
+        None => run_end.max(from),
+    };
+
+    let name = phrase::printable(fault.name());
+    let targets = fault.action.targets().names();
+    Band {
+        from,
+        to,
+        label: links::label(&name, &targets, run.plan.nodes as usize),
+        verified: fault.verified,
+        title: describe_fault(fault, from, to, run),
+    }
+}
+
+/// Describes a fault in one line: its name, when it was active, and what it did.
+fn describe_fault(fault: &InjectionRecord, from: u64, to: u64, run: &RunFacts<'_>) -> String {
+    let name = phrase::printable(fault.name());
+    let injection = run.injection_in_words(fault.injection);
+
+    let time_format = phrase::Instants::telling_apart([]);
+    let start = time_format.say(from);
+    let end = time_format.say(to);
+
+    let caveat = if fault.verified { "" } else { ", not verified" };
+    let node_count = run.plan.nodes as usize;
+    let action = phrase::printable(&links::action(&fault.action.to_string(), node_count));
+    format!("{name} ({injection}), {start} to {end} s{caveat}: {action}")
+}
+
+/// Describes a non-empty group of fault injections that went wrong for the same reason, for
+/// example: "Injections 2 (kill), 5 (pause) were skipped: no leader".
+pub(super) fn trouble_in_words(group: &[&InjectionTrouble], run: &RunFacts<'_>) -> String {
+    let noun = phrase::sentence(&phrase::plural(group.len() as u64, "injection"));
+    let names = list_injections(group, run);
+    let verb = if group.len() == 1 { "was" } else { "were" };
+    let problem = match group[0].trouble {
+        Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",
+        Trouble::Failed => "not seen to take effect",
+        Trouble::HealFailed => "not seen to be healed",
+    };
+    let reason = phrase::printable(&group[0].reason);
+    format!("{noun} {names} {verb} {problem}: {reason}")
+}
+
+/// Lists the first few injections by number and name, and counts the rest.
+fn list_injections(group: &[&InjectionTrouble], run: &RunFacts<'_>) -> String {
+    let mut items = Vec::new();
+    for trouble in group.iter().take(NAMED_MAX) {
+        items.push(number_and_name(trouble, run));
+    }
+    let omitted = group.len() - items.len();
+    if omitted > 0 {
+        items.push(format!("and {} more", phrase::count(omitted as u64)));
+    }
+    items.join(", ")
+}
+
+/// Identifies an injection for the user, as in "2 (kill)".
+fn number_and_name(trouble: &InjectionTrouble, run: &RunFacts<'_>) -> String {
+    let id = trouble.injection;
+    // Try the record and the plan first, because only they have the user's name for a fault.
+    let name = if let Some(record) = run.injections.iter().find(|fault| fault.injection == id) {
+        record.name()
+    } else if trouble.kind == FaultKind::Command
+        && let Some(planned) = run.plan.injections.iter().find(|fault| fault.id == id)
+    {
+        planned.name()
+    } else {
+        trouble.kind.name()
+    };
+    format!("{id} ({})", phrase::printable(name))
+}
