@@ -17,7 +17,7 @@ mod preflight;
 mod project;
 mod sidecars;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -52,8 +52,8 @@ const FILE_COPIES: &str = ".mounts";
 /// How long the sidecars may take to count their packets at the end.
 const COUNT_PATIENCE: Duration = Duration::from_secs(2);
 
-/// Runs a plan on the services of its compose file. The recording is that of
-/// [`run`](crate::run()), with `compose.log` and the other services' output in `services/`.
+/// Runs a test plan against the containers of a Docker Compose file. It records the same files as
+/// [`run`](crate::run()), plus `compose.log` and the other services' output in `services/`.
 ///
 /// Whichever way this ends, also if this process is killed, the run's containers, networks, volumes
 /// and images are removed. The launcher's program must offer [`SIDECAR_SUBCOMMAND`].
@@ -66,31 +66,18 @@ pub async fn run(
     mut file: ResolvedFile,
     mut options: LabOptions,
 ) -> Result<Ended, LabError> {
-    let launcher = options.launcher.clone();
-    let folder = &options.folder;
-    let program = launcher.program.clone();
-    let spawner = Spawner::for_plan(launcher, &RunSpec::of(plan)).map_err(LabError::Network)?;
-    let commands = Commands::new(spawner, file.compose.clone(), &file.project.name, folder)
-        .map(Arc::new)
-        .map_err(LabError::write(folder))?;
+    let commands = docker_command_runner(plan, &file, &options)?;
 
-    // The copies may hold secrets. They are deleted when this guard is dropped.
-    let copies = FileCopies(folder.join(FILE_COPIES));
-    file.project
-        .copy_files(&copies.0)
-        .map_err(LabError::write(&copies.0))?;
+    // Let containers write to copies of the user's files. They may hold secrets, so the guard
+    // deletes them when the run ends.
+    let _copies_guard = copy_mounted_files(&mut file, &options.folder)?;
 
     // Build and pull images before the run's clock starts, because the run's time limits depend on
     // how long the first start takes.
-    let provide_images = async {
-        let project = &mut file.project;
-        let nodes = &file.nodes;
-        images::provide(&commands, project, nodes, file.upgrade.as_deref()).await?;
-        images::provide_for_sidecars(&commands, project, &file.linked, &file.sidecar, &program)
-            .await
-    };
     tokio::select! {
-        result = provide_images => result.map_err(LabError::Containers)?,
+        result = provide_images(&commands, &mut file, &options.launcher.program) => {
+            result.map_err(LabError::Containers)?;
+        }
         Some(()) = options.interrupts.recv() => return Err(LabError::Interrupted),
     }
 
@@ -100,10 +87,41 @@ pub async fn run(
         commands,
         deadline: options.start_deadline,
     };
-    let build: BuildLab = Box::new(move |plan, launcher, folder, channels| {
-        Box::pin(async move { builder.build(plan, launcher, folder, channels) })
-    });
-    perform(plan, build, options).await
+    perform(plan, builder.into_callback(), options).await
+}
+
+/// Creates the runner of `docker` and Compose commands, which logs to the run's folder.
+fn docker_command_runner(
+    plan: &Plan,
+    file: &ResolvedFile,
+    options: &LabOptions,
+) -> Result<Arc<Commands>, LabError> {
+    let launcher = options.launcher.clone();
+    let folder = &options.folder;
+    let spawner = Spawner::for_plan(launcher, &RunSpec::of(plan)).map_err(LabError::Network)?;
+    Commands::new(spawner, file.compose.clone(), &file.project.name, folder)
+        .map(Arc::new)
+        .map_err(LabError::write(folder))
+}
+
+/// Copies the files that containers may write to into the run's folder, and mounts the copies.
+fn copy_mounted_files(file: &mut ResolvedFile, run_folder: &Path) -> Result<FileCopies, LabError> {
+    let copies = FileCopies(run_folder.join(FILE_COPIES));
+    file.project
+        .copy_files(&copies.0)
+        .map_err(LabError::write(&copies.0))?;
+    Ok(copies)
+}
+
+/// Builds or pulls the images of the user's services and of the sidecars.
+async fn provide_images(
+    commands: &Commands,
+    file: &mut ResolvedFile,
+    program: &Path,
+) -> Result<(), String> {
+    let project = &mut file.project;
+    images::provide(commands, project, &file.nodes, file.upgrade.as_deref()).await?;
+    images::provide_for_sidecars(commands, project, &file.linked, &file.sidecar, program).await
 }
 
 /// The parts of a compose lab that exist before the run has its folder and its clock.
@@ -115,8 +133,14 @@ struct ComposeLabBuilder {
 }
 
 impl ComposeLabBuilder {
-    /// Assembles the lab from the host, which runs the user's commands and client programs, and the
-    /// cluster of containers. No container is started yet.
+    /// Wraps [`Self::build`] in the callback that [`perform`] takes.
+    fn into_callback(self) -> BuildLab {
+        Box::new(move |plan, launcher, folder, channels| {
+            Box::pin(async move { self.build(plan, launcher, folder, channels) })
+        })
+    }
+
+    /// Assembles the test environment for a Docker Compose project. No container is started yet.
     fn build(
         self,
         plan: &RunSpec,
@@ -124,48 +148,52 @@ impl ComposeLabBuilder {
         folder: &Folder,
         channels: RunChannels,
     ) -> Result<BuiltLab, LabError> {
-        let ComposeLabBuilder {
-            target,
-            file,
-            commands,
-            deadline,
-        } = self;
-
-        // With this, the user's `docker compose exec` finds the run's containers.
-        let plan_with_project =
-            (plan.clone()).with_variable("COMPOSE_PROJECT_NAME", &file.project.name);
-        let host = LabHost::attach(
-            &plan_with_project,
-            &*target,
-            launcher,
-            folder,
-            channels.fatal_errors.clone(),
-        )?;
-
-        let system = plan.description();
-        let context = Arc::new(ContainerContext {
-            commands,
-            channels,
-            links: OnceLock::new(),
-            has_served: AtomicBool::new(false),
-            has_readiness_check: system
-                .is_some_and(|system| system.ready.is_some() || system.is_led()),
-        });
-        let mut cluster = ContainerCluster::new(plan, target, file.project, context, folder)
-            .map_err(LabError::Network)?;
-        cluster.upgrade = file.upgrade;
-
+        // Set up this machine to run the user's commands and client programs. Export the project's
+        // name, so that a `docker compose exec` among them finds the right containers.
+        let project = self.file.project;
+        let host_plan = plan
+            .clone()
+            .with_variable("COMPOSE_PROJECT_NAME", &project.name);
+        let fatal_errors = channels.fatal_errors.clone();
+        let host = LabHost::attach(&host_plan, &*self.target, launcher, folder, fatal_errors)?;
         let shell = Arc::clone(&host.shell);
+
+        // Describe the containers in which the system under test will run.
+        let context = shared_container_context(plan, self.commands, channels);
+        let mut containers = ContainerCluster::new(plan, self.target, project, context, folder)
+            .map_err(LabError::Network)?;
+        containers.upgrade = self.file.upgrade;
+
+        let has_only_network_faults = plan.fault_kinds().all(FaultKind::is_of_links);
+        let lab = ComposeLab {
+            containers: Arc::new(containers),
+            host,
+            deadline: self.deadline,
+            hits_only_links: has_only_network_faults,
+        };
         Ok(BuiltLab {
-            lab: Arc::new(ComposeLab {
-                containers: Arc::new(cluster),
-                host,
-                deadline,
-                hits_only_links: plan.fault_kinds().all(FaultKind::is_of_links),
-            }),
+            lab: Arc::new(lab),
             shell: Some(shell),
         })
     }
+}
+
+/// Creates the state that all containers of a run share.
+fn shared_container_context(
+    plan: &RunSpec,
+    commands: Arc<Commands>,
+    channels: RunChannels,
+) -> Arc<ContainerContext> {
+    let has_readiness_check = plan
+        .description()
+        .is_some_and(|system| system.ready.is_some() || system.is_led());
+    Arc::new(ContainerContext {
+        commands,
+        channels,
+        links: OnceLock::new(),
+        has_served: AtomicBool::new(false),
+        has_readiness_check,
+    })
 }
 
 /// The folder with the copies of mounted files. They may hold secrets, so dropping this deletes it.

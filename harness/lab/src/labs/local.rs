@@ -51,7 +51,7 @@ pub async fn run(
     perform(plan, build, options).await
 }
 
-/// Builds a lab of local processes, with its network. No node is started yet.
+/// Assembles a test environment whose nodes are local processes. No node is started yet.
 async fn build_lab(
     plan: &RunSpec,
     target: Arc<dyn Target>,
@@ -59,9 +59,10 @@ async fn build_lab(
     folder: &Folder,
     channels: RunChannels,
 ) -> Result<BuiltLab, LabError> {
-    // The host runs the commands and client programs of a system that the scenario
-    // describes.
-    let host = if plan.system.is_some() {
+    // A user-defined system brings its own commands and client programs, so it needs a host to run
+    // them. A built-in system does not.
+    let is_user_defined = plan.system.is_some();
+    let host = if is_user_defined {
         Some(LabHost::attach(
             plan,
             &*target,
@@ -73,40 +74,46 @@ async fn build_lab(
         None
     };
 
-    let deaths = channels.deaths;
+    // Create the nodes and their network, and let the host run commands inside that network.
     let clock = channels.clock;
-    let local = LocalCluster::build(plan, target, launcher, folder, deaths, clock).await?;
+    let cluster =
+        LocalCluster::build(plan, target, launcher, folder, channels.deaths, clock).await?;
     if let Some(host) = &host {
-        host.network_namespaces.get_or_init(|| {
-            local
-                .nodes
-                .names()
-                .map(|node| (node.clone(), local.network.space(node)))
-                .collect()
-        });
+        share_network_namespaces(&cluster, host);
     }
 
-    let lab = LocalLab::new(Arc::new(local), plan, folder, clock);
-    // These ids tell the scheduled injections from those of triggers.
-    let scheduled_ids = if plan.keys().triggers.is_empty() {
-        None
-    } else {
-        Some(
-            plan.injections
-                .iter()
-                .map(|injection| injection.id)
-                .collect(),
-        )
-    };
     let shell = host.as_ref().map(|host| Arc::clone(&host.shell));
+    let mut lab = LocalLab::new(Arc::new(cluster), plan, folder, clock);
+    lab.host = host;
+    lab.scheduled_ids = scheduled_fault_ids(plan);
     Ok(BuiltLab {
-        lab: Arc::new(LocalLab {
-            host,
-            scheduled_ids,
-            ..lab
-        }),
+        lab: Arc::new(lab),
         shell,
     })
+}
+
+/// Tells the host the network namespace of each node.
+fn share_network_namespaces(cluster: &LocalCluster, host: &LabHost) {
+    host.network_namespaces.get_or_init(|| {
+        cluster
+            .nodes
+            .names()
+            .map(|node| (node.clone(), cluster.network.space(node)))
+            .collect()
+    });
+}
+
+/// The ids that tell scheduled injections from those of triggers, or `None` without triggers.
+fn scheduled_fault_ids(plan: &RunSpec) -> Option<BTreeSet<u64>> {
+    if plan.keys().triggers.is_empty() {
+        return None;
+    }
+    Some(
+        plan.injections
+            .iter()
+            .map(|injection| injection.id)
+            .collect(),
+    )
 }
 
 /// A lab whose nodes are processes on this machine.

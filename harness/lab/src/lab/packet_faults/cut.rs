@@ -35,41 +35,16 @@ impl<N> PacketCut<N> {
 }
 
 impl<N: PacketNetwork> Injection for PacketCut<N> {
-    /// Cuts the links, and probes them until the network has dropped a packet on each. Fails if any
-    /// passes one.
+    /// Cuts the network links, and verifies with test packets that each of them drops traffic.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
             let net = &self.network.net;
             let links = &self.fault.links;
             self.network.faults.add(&self.fault);
             net.cut(links).await.map_err(error_text)?;
+
             let counts_at_cut = net.counts().await.map_err(error_text)?;
-
-            let mut link_by_probe = BTreeMap::new();
-            let mut unverified: Vec<&Link> = links.iter().collect();
-            loop {
-                let probe_ids = try_join_all(unverified.iter().map(|link| net.probe(link))).await;
-                link_by_probe.extend(probe_ids.map_err(error_text)?.into_iter().zip(unverified));
-
-                let counts = net.counts().await.map_err(error_text)?;
-                if let Some((_, link)) = link_by_probe
-                    .iter()
-                    .find(|(probe, _)| net.has_arrived(**probe))
-                {
-                    return Err(format!("{link} passed a packet while it was cut"));
-                }
-                check_nothing_passed(&counts_at_cut, &counts, links)?;
-
-                // Another injection may lose a probe before it reaches the cut.
-                unverified = links
-                    .iter()
-                    .filter(|link| dropped(&counts, link) == 0)
-                    .collect();
-                if unverified.is_empty() {
-                    break;
-                }
-                sleep(POLL_INTERVAL).await;
-            }
+            probe_until_all_drop(net, links, &counts_at_cut).await?;
 
             self.counts_at_cut = Some(counts_at_cut);
             Ok(Some(format!("{} links seen to drop packets", links.len())))
@@ -95,6 +70,47 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
             Ok(Some(format!("{lost} packets had been dropped")))
         })
     }
+}
+
+/// Sends probes over the cut links until each has dropped a packet. Fails if any passes one.
+async fn probe_until_all_drop(
+    net: &impl PacketNetwork,
+    links: &BTreeSet<Link>,
+    counts_at_cut: &LinkCounts,
+) -> Result<(), String> {
+    let mut link_by_probe = BTreeMap::new();
+    let mut unverified: Vec<&Link> = links.iter().collect();
+    loop {
+        let probe_ids = try_join_all(unverified.iter().map(|link| net.probe(link))).await;
+        link_by_probe.extend(probe_ids.map_err(error_text)?.into_iter().zip(unverified));
+
+        let counts = net.counts().await.map_err(error_text)?;
+        check_no_probe_arrived(net, &link_by_probe)?;
+        check_nothing_passed(counts_at_cut, &counts, links)?;
+
+        // Retry where nothing was dropped, because another fault may have lost the probe first.
+        unverified = links
+            .iter()
+            .filter(|link| dropped(&counts, link) == 0)
+            .collect();
+        if unverified.is_empty() {
+            return Ok(());
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Fails if one of the probes has crossed its link.
+fn check_no_probe_arrived(
+    net: &impl PacketNetwork,
+    link_by_probe: &BTreeMap<u64, &Link>,
+) -> Result<(), String> {
+    for (&probe, link) in link_by_probe {
+        if net.has_arrived(probe) {
+            return Err(format!("{link} passed a packet while it was cut"));
+        }
+    }
+    Ok(())
 }
 
 async fn passes(net: &impl PacketNetwork, link: &Link) -> Result<(), String> {

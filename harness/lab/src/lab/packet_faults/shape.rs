@@ -74,53 +74,51 @@ impl<N: PacketNetwork> PacketShape<N> {
         }
     }
 
-    /// Sends batches of probes until every part of the fault has hit a packet of the link, or the
-    /// link is cut. Fails if a probe arrives sooner than the fault allows.
+    /// Sends test packets until the link's counters show every effect of the fault, such as delay
+    /// or loss. Fails if a packet arrives sooner than the fault allows.
     async fn verify_fault(&self, link: &Link) -> Result<(), String> {
         let PacketLinks { net, faults } = &*self.network;
         let expected = treatment(self.fault.effect);
         let counts_before = self.before[link];
         let min_delay = min_delay(expected);
-        // Wait for probes that should be late, but soon resend those that may be lost.
-        let slack = if min_delay.is_zero() {
-            PROBE_INTERVAL
-        } else {
-            LATE_SLACK
-        };
 
         loop {
-            let sent_at = Instant::now();
-            let mut last_probe = 0;
-            for _ in 0..PROBES_PER_BATCH {
-                last_probe = net.probe(link).await.map_err(prefix_error(link))?;
-            }
-
-            // More probes while these wait would do nothing but fill the queue of a slow link.
-            let max_queue_time = expected.bytes_per_second.map_or(Duration::ZERO, wait_max);
-            let probe_timeout = min_delay + expected.jitter + slack + max_queue_time;
-            while !net.has_arrived(last_probe) && sent_at.elapsed() < probe_timeout {
-                sleep(POLL_INTERVAL).await;
-            }
-
-            let took = sent_at.elapsed();
-            let has_arrived = net.has_arrived(last_probe);
-            if has_arrived && took < min_delay {
-                let took = took.as_millis();
-                let min_delay = min_delay.as_millis();
-                return Err(format!(
-                    "{link} passed packets in {took} ms, not {min_delay}"
-                ));
+            let delay = self.measure_delay(link, probe_timeout(expected)).await?;
+            if let Some(delay) = delay {
+                check_min_delay(link, delay, min_delay)?;
             }
 
             let counts_now = net.treated(link).await.map_err(prefix_error(link))?;
-            // Only a probe that has arrived can show a delay.
-            let is_measured = has_arrived || min_delay.is_zero();
-            if (is_measured && has_taken_effect(expected, counts_before, counts_now))
-                || faults.is_cut(link)
-            {
+            let is_delay_verified = delay.is_some() || min_delay.is_zero();
+            if is_delay_verified && has_taken_effect(expected, counts_before, counts_now) {
+                return Ok(());
+            }
+            // Stop if another fault has cut the link, because no packet can cross it any more.
+            if faults.is_cut(link) {
                 return Ok(());
             }
         }
+    }
+
+    /// Sends a batch of probes, and measures how long the last takes to arrive. Returns `None` if
+    /// it is still missing after `timeout`.
+    async fn measure_delay(
+        &self,
+        link: &Link,
+        timeout: Duration,
+    ) -> Result<Option<Duration>, String> {
+        let net = &self.network.net;
+        let sent_at = Instant::now();
+        for _ in 1..PROBES_PER_BATCH {
+            net.probe(link).await.map_err(prefix_error(link))?;
+        }
+        let last_probe = net.probe(link).await.map_err(prefix_error(link))?;
+
+        while !net.has_arrived(last_probe) && sent_at.elapsed() < timeout {
+            sleep(POLL_INTERVAL).await;
+        }
+        let delay = sent_at.elapsed();
+        Ok(net.has_arrived(last_probe).then_some(delay))
     }
 
     async fn verify_heal(&self, link: &Link) -> Result<(), String> {
@@ -159,6 +157,32 @@ impl<N: PacketNetwork> PacketShape<N> {
             .zip(counts.map_err(error_text)?)
             .collect())
     }
+}
+
+/// How long to wait for a batch of probes before the next is sent.
+fn probe_timeout(expected: Treatment) -> Duration {
+    let min_delay = min_delay(expected);
+    // Wait for probes that should be late, but soon resend those that may be lost.
+    let slack = if min_delay.is_zero() {
+        PROBE_INTERVAL
+    } else {
+        LATE_SLACK
+    };
+    // More probes while these wait would do nothing but fill the queue of a slow link.
+    let max_queue_time = expected.bytes_per_second.map_or(Duration::ZERO, wait_max);
+    min_delay + expected.jitter + slack + max_queue_time
+}
+
+/// Fails if packets have crossed the link faster than its fault allows.
+fn check_min_delay(link: &Link, delay: Duration, min_delay: Duration) -> Result<(), String> {
+    if delay < min_delay {
+        return Err(format!(
+            "{link} passed packets in {} ms, not {}",
+            delay.as_millis(),
+            min_delay.as_millis()
+        ));
+    }
+    Ok(())
 }
 
 fn treatment(effect: Effect) -> Treatment {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -15,8 +16,8 @@ use super::client_port::ClientPort;
 use super::commands::LOG;
 use super::container::{Container, ContainerContext, PortMapping};
 use super::engine::DOCKER;
-use super::project::Project;
 use super::project::model::{escaped, sidecar_of};
+use super::project::{Project, Service};
 use super::sidecars::Sidecars;
 use crate::lab::packet_faults::PacketLinks;
 use crate::lab::sightings::Sightings;
@@ -42,8 +43,8 @@ pub(super) struct ContainerCluster {
 }
 
 impl ContainerCluster {
-    /// Describes a container for each replica of each service, and reserves the ports through which
-    /// clients reach the nodes. Nothing runs yet.
+    /// Describes the containers of a Docker Compose project, without starting them. Some of its
+    /// services are nodes of the system under test, and the others only support those.
     pub(super) fn new(
         plan: &RunSpec,
         target: Arc<dyn Target>,
@@ -51,36 +52,15 @@ impl ContainerCluster {
         context: Arc<ContainerContext>,
         folder: &Folder,
     ) -> io::Result<Self> {
-        let node_names = plan.node_names();
-        let faultable_services = plan.service_names();
-
-        // The project lists the nodes' services first, in the order of the nodes.
         let mut containers = Vec::new();
         let mut nodes = Vec::new();
-        for (index, service) in project.services.iter().enumerate() {
-            let node = node_names.get(index);
-            for replica in 1..=service.replicas {
-                let output_folder = match (node, replica) {
-                    (Some(node), _) => folder.node(node),
-                    (None, 1) => folder.file(&format!("services/{}", service.name)),
-                    (None, _) => folder.file(&format!("services/{}.{replica}", service.name)),
-                };
-                let name = project.container(&service.name, replica);
-                let mut container = Container::new(&context, name, service.clone(), output_folder);
-                let faultable_service = faultable_services
-                    .iter()
-                    .find(|name| name.as_str() == service.name);
-                container.name_in_links = node.or(faultable_service).cloned();
-
-                if let Some(node) = node {
-                    let inner = service.client_port;
-                    let port = ClientPort::new()?;
-                    nodes.push(cluster_node(node, port.address(), folder));
-                    container.node = Some(node.clone());
-                    container.port = inner.map(|inner| PortMapping { inner, port });
-                }
-                containers.push(Arc::new(container));
+        for mut container in describe_containers(plan, &project, &context, folder) {
+            // Clients run outside the containers, so each node needs a port on this machine.
+            if let Some(node_name) = container.node.clone() {
+                let address = reserve_client_port(&mut container)?;
+                nodes.push(cluster_node(&node_name, address, folder));
             }
+            containers.push(Arc::new(container));
         }
 
         configure_output(&mut project, &containers, &context)?;
@@ -261,6 +241,60 @@ impl ContainerCluster {
         let upgrading = self.upgrading.lock();
         upgrading.unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Describes a container for each replica of each service.
+fn describe_containers(
+    plan: &RunSpec,
+    project: &Project,
+    context: &Arc<ContainerContext>,
+    folder: &Folder,
+) -> Vec<Container> {
+    let node_names = plan.node_names();
+    let faultable_services = plan.service_names();
+
+    let mut containers = Vec::new();
+    for (index, service) in project.services.iter().enumerate() {
+        // The project lists the nodes' services first, in the order of the nodes.
+        let node = node_names.get(index);
+        let faultable_service = faultable_services
+            .iter()
+            .find(|name| name.as_str() == service.name);
+
+        for replica in 1..=service.replicas {
+            let name = project.container(&service.name, replica);
+            let output = output_folder(folder, node, service, replica);
+            let mut container = Container::new(context, name, service.clone(), output);
+            container.node = node.cloned();
+            container.name_in_links = node.or(faultable_service).cloned();
+            containers.push(container);
+        }
+    }
+    containers
+}
+
+/// Where a container's output goes: its node's folder, or one such as `services/cache.2`.
+fn output_folder(
+    folder: &Folder,
+    node: Option<&NodeName>,
+    service: &Service,
+    replica: u64,
+) -> PathBuf {
+    match node {
+        Some(node) => folder.node(node),
+        None if replica == 1 => folder.file(&format!("services/{}", service.name)),
+        None => folder.file(&format!("services/{}.{replica}", service.name)),
+    }
+}
+
+/// Picks a node's address on this machine. It stays reserved if the node serves clients.
+fn reserve_client_port(container: &mut Container) -> io::Result<SocketAddr> {
+    let port = ClientPort::new()?;
+    let address = port.address();
+    if let Some(inner) = container.service.client_port {
+        container.port = Some(PortMapping { inner, port });
+    }
+    Ok(address)
 }
 
 fn took_too_long(deadline: Duration) -> String {

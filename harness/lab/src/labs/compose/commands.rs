@@ -98,32 +98,37 @@ impl Commands {
         container: &str,
         target: &str,
     ) -> Result<(), String> {
-        // The folder keeps its own owner and mode only if it is copied as a whole into the target's
-        // parent. A temporary symlink gives it the target's name for that.
-        let target_path = Path::new(target);
-        let parent = target_path.parent().unwrap_or(Path::new("/"));
-        let scratch = self.log.with_file_name(".copying");
-        let link = scratch.join(target_path.file_name().unwrap_or_default());
-
-        let from = link.to_string_lossy();
-        let to = format!("{container}:{}", parent.display());
-        let symlink_result = fs::create_dir_all(&scratch).and_then(|()| symlink(source, &link));
-        let is_copied = symlink_result.is_ok()
-            && self
-                .run(&[DOCKER, "cp", "-L", &from, &to], &[])
-                .await
-                .is_ok();
-        // If the removal fails, the folder is hidden, so no pack will include it.
-        let _ = fs::remove_dir_all(&scratch);
-        if is_copied {
+        // Try the folder as a whole first, because only then does it keep its own owner and mode.
+        if self
+            .try_copy_whole_folder(source, container, Path::new(target))
+            .await
+        {
             return Ok(());
         }
 
-        // A container with a read-only root refuses a copy to the parent folder, so copy the
-        // content into the volume itself.
+        // A container with a read-only root refuses that, so copy only the folder's content.
         let from = format!("{}/.", source.display());
         let to = format!("{container}:{target}");
         self.run(&[DOCKER, "cp", &from, &to], &[]).await
+    }
+
+    /// Copies the folder `source` into the parent of `target` in a container, under the name of
+    /// `target`. Returns whether that worked.
+    async fn try_copy_whole_folder(&self, source: &Path, container: &str, target: &Path) -> bool {
+        // `docker cp` keeps the folder's name, so rename it by means of a temporary symlink.
+        let scratch = self.log.with_file_name(".copying");
+        let link = scratch.join(target.file_name().unwrap_or_default());
+        let is_linked = fs::create_dir_all(&scratch).is_ok() && symlink(source, &link).is_ok();
+
+        let parent = target.parent().unwrap_or(Path::new("/"));
+        let from = link.to_string_lossy();
+        let to = format!("{container}:{}", parent.display());
+        let copy_command = [DOCKER, "cp", "-L", &from, &to];
+        let is_copied = is_linked && self.run(&copy_command, &[]).await.is_ok();
+
+        // If the removal fails, the folder is hidden, so no pack will include it.
+        let _ = fs::remove_dir_all(&scratch);
+        is_copied
     }
 
     /// Starts a program whose standard input and output are pipes to the lab.

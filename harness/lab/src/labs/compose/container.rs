@@ -294,36 +294,47 @@ impl Container {
         awaits_health: bool,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            // `docker wait` prints the exit code when the container has ended.
-            let wait = ["wait", &self.name];
-            let wait_output = tokio::select! {
-                wait_output = docker(&wait) => wait_output,
+            let exit_code = tokio::select! {
+                exit_code = self.wait_for_exit_code() => exit_code,
                 Err(why) = self.watch_service(awaits_health) => Err(why),
             };
             self.close_port().await;
-            let code = match wait_output.and_then(|code| code.trim().parse().map_err(error_text)) {
+            let code = match exit_code {
                 Ok(code) => code,
                 Err(why) => return self.abort_run(format!("cannot watch {}: {why}", self.name)),
             };
 
-            // The exit is published only after the engine has had time to hand over the last lines.
+            // Wait for the last lines first, so that the output is complete once the exit is known.
             let _ = timeout(OUTPUT_TIMEOUT, log_follower.ended()).await;
             log_follower.destroy();
-            let mut requested_shutdown = None;
-            self.life.send_modify(|life| {
-                life.process = None;
-                life.exit_code = code;
-                requested_shutdown = life.requested_shutdown;
-            });
+            let was_requested = self.publish_exit(code);
 
-            // After a kill, an exit code other than `KILLED` shows that the container exited by
-            // itself first.
-            let was_requested =
-                requested_shutdown.is_some_and(|how| how == Shutdown::Graceful || code == KILLED);
             if !was_requested && !self.context.commands.is_over() {
                 self.handle_unexpected_exit(code).await;
             }
         })
+    }
+
+    /// Runs `docker wait`, which prints the exit code when the container has ended.
+    async fn wait_for_exit_code(&self) -> Result<i32, String> {
+        let output = docker(&["wait", &self.name]).await?;
+        output.trim().parse().map_err(error_text)
+    }
+
+    /// Tells waiting tasks that the container has exited. Returns whether the lab caused the exit.
+    fn publish_exit(&self, code: i32) -> bool {
+        let mut requested_shutdown = None;
+        self.life.send_modify(|life| {
+            life.process = None;
+            life.exit_code = code;
+            requested_shutdown = life.requested_shutdown;
+        });
+        match requested_shutdown {
+            None => false,
+            Some(Shutdown::Graceful) => true,
+            // Any other code shows that the container exited by itself before the kill.
+            Some(Shutdown::Kill) => code == KILLED,
+        }
     }
 
     /// Polls the container, to open or close its client port and to record why it does not serve.
@@ -378,38 +389,55 @@ impl Container {
         }))
     }
 
-    /// Handles an exit that the lab did not ask for. Once the cluster has served, a node's exit
-    /// goes to the monitor, whatever its restart policy. Before that the policy is followed,
-    /// because many files rely on it to wait for another service.
+    /// Handles an exit that the lab did not ask for: restarts the container, reports a node's
+    /// death, or aborts the run because a supporting service has failed.
     async fn handle_unexpected_exit(self: Arc<Self>, code: i32) {
         let wants_restart = match self.service.restart {
             RestartPolicy::Never => false,
             RestartPolicy::OnFailure => code != 0,
             RestartPolicy::Always => true,
         };
-        let may_restart = if self.context.has_served.load(Ordering::SeqCst) {
-            self.node.is_none() && code != KILLED
-        } else {
-            self.early_restarts.fetch_add(1, Ordering::SeqCst) < EARLY_RESTARTS_MAX
-        };
+        let may_restart = self.request_restart(code);
+
         if wants_restart && may_restart {
-            let name = &self.service.name;
-            tracing::warn!("`{name}` ended with exit code {code}, and its policy restarts it");
-            sleep(RESTART_PAUSE).await;
-            if let Err(why) = Arc::clone(&self).start().await {
-                self.abort_run(format!("cannot restart the service `{name}`: {why}"));
-            }
+            self.restart_after_pause(code).await;
         } else if let Some(node) = self.node.clone() {
-            let stderr = tail(&self.folder.join("stderr")).unwrap_or_default();
-            let exit = exit(code);
-            let _ = self
-                .context
-                .channels
-                .deaths
-                .send(Death { node, exit, stderr });
+            self.report_death(node, code);
         } else if code != 0 {
             self.abort_run(format!("the service {}", self.describe_exit(code)));
         }
+    }
+
+    /// Returns whether the restart policy may apply to this exit. During start-up, each request
+    /// counts against a limit.
+    fn request_restart(&self, code: i32) -> bool {
+        if self.context.has_served.load(Ordering::SeqCst) {
+            // Once the cluster has served, a node's exit goes to the monitor, whatever its policy.
+            self.node.is_none() && code != KILLED
+        } else {
+            // Follow the policy, because many files rely on it to wait for another service.
+            self.early_restarts.fetch_add(1, Ordering::SeqCst) < EARLY_RESTARTS_MAX
+        }
+    }
+
+    /// Restarts the container, which has exited with `code`. Aborts the run if that fails.
+    async fn restart_after_pause(self: &Arc<Self>, code: i32) {
+        let name = &self.service.name;
+        tracing::warn!("`{name}` ended with exit code {code}, and its policy restarts it");
+        sleep(RESTART_PAUSE).await;
+        if let Err(why) = Arc::clone(self).start().await {
+            self.abort_run(format!("cannot restart the service `{name}`: {why}"));
+        }
+    }
+
+    /// Tells the monitor that a node has exited, with the end of its stderr.
+    fn report_death(&self, node: NodeName, code: i32) {
+        let death = Death {
+            node,
+            exit: exit(code),
+            stderr: tail(&self.folder.join("stderr")).unwrap_or_default(),
+        };
+        let _ = self.context.channels.deaths.send(death);
     }
 
     fn describe_exit(&self, code: i32) -> String {

@@ -65,39 +65,40 @@ pub(super) enum CallError {
 }
 
 impl Engine {
-    /// The engine that `docker` talks to. The error says what to do about it.
+    /// Finds the container engine behind the `docker` command, and checks that it runs Linux
+    /// containers on this machine. The error tells the user what to change.
     pub(super) fn find() -> Result<Self, String> {
-        // A local Podman has no server.
-        let answer = match Self::ask_version("{{json .Server}}") {
-            Ok(None) => Self::ask_version("{{json .Client}}"),
-            answer => answer,
-        };
-        let Some(mut engine) = answer.map_err(|error| unreachable_engine(&error))? else {
-            let error = CallError::Failed("it names no version".into());
-            return Err(unreachable_engine(&error));
-        };
-
-        // Podman reports the system and the architecture in one field.
-        if let Some((os, arch)) = engine.os_arch.split_once('/') {
-            engine.os = os.to_owned();
-            engine.arch = arch.to_owned();
-        }
+        let engine = Self::identify().map_err(|error| unreachable_engine(&error))?;
         if engine.os != "linux" {
             let os = engine.os;
             return Err(format!(
                 "the engine runs containers of {os}; switch it to Linux containers"
             ));
         }
-
-        let format = "{{.Endpoints.docker.Host}}";
-        let endpoint = call(&[DOCKER, "context", "inspect", "--format", format], &[]);
-        if endpoint.is_ok_and(|endpoint| is_remote(endpoint.trim())) {
+        if docker_context_is_remote() {
             return Err(
                 "the engine is on another machine, where clients cannot reach the ports that the \
                  lab publishes on loopback; run Testimony there, or change DOCKER_HOST or the \
                  context"
                     .to_owned(),
             );
+        }
+        Ok(engine)
+    }
+
+    /// Asks Docker or Podman for its version, operating system and architecture.
+    fn identify() -> Result<Self, CallError> {
+        let mut engine = match Self::ask_version("{{json .Server}}")? {
+            Some(server) => server,
+            // A local Podman has no server, so ask about its client.
+            None => Self::ask_version("{{json .Client}}")?
+                .ok_or_else(|| CallError::Failed("it names no version".into()))?,
+        };
+
+        // Podman reports the system and the architecture in one field.
+        if let Some((os, arch)) = engine.os_arch.split_once('/') {
+            engine.os = os.to_owned();
+            engine.arch = arch.to_owned();
         }
         Ok(engine)
     }
@@ -117,6 +118,13 @@ impl Engine {
         };
         cfg!(target_os = "linux") && self.arch == own
     }
+}
+
+/// Whether `docker` is known to talk to an engine on another machine.
+fn docker_context_is_remote() -> bool {
+    let format = "{{.Endpoints.docker.Host}}";
+    let endpoint = call(&[DOCKER, "context", "inspect", "--format", format], &[]);
+    endpoint.is_ok_and(|endpoint| is_remote(endpoint.trim()))
 }
 
 impl ComposeProgram {

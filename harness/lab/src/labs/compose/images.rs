@@ -55,14 +55,47 @@ impl SidecarSource {
     }
 }
 
-/// Builds or pulls every service's image, and names the volumes that the nodes' images declare.
-/// `upgrade` is the image that nodes may get later. Fails if a node would lose its data then.
+/// Builds or pulls every Docker image that the project needs, so that none is fetched mid-test.
+///
+/// `nodes` are the services under test, and `upgrade_image` is the image that they may get later.
 pub(super) async fn provide(
     commands: &Commands,
     project: &mut Project,
     nodes: &[String],
-    upgrade: Option<&str>,
+    upgrade_image: Option<&str>,
 ) -> Result<(), String> {
+    build_images_if_any(commands, project).await?;
+
+    let services = service_names(project);
+    let mut images = FetchedImages::default();
+    for service in &services {
+        let declared_volumes = images.fetch_once(commands, project, service).await?;
+
+        // An upgrade replaces a node's container, so keep its data in named volumes.
+        if nodes.contains(service) {
+            let has_volume = project.name_volumes(service, declared_volumes);
+            if upgrade_image.is_some() && !has_volume {
+                check_exempt_from_upgrade(project, service, nodes)?;
+            }
+        }
+    }
+
+    if let Some(image) = upgrade_image {
+        // All upgraded nodes get the same image, so pull it with the first one's settings.
+        fetch(commands, image, project.service(&nodes[0]))
+            .await
+            .map_err(|why| format!("[system.upgrade]: {why}"))?;
+    }
+
+    // Docker has every image now, so Compose need not pull any.
+    for service in &services {
+        project.service(service)["pull_policy"] = "never".into();
+    }
+    Ok(())
+}
+
+/// Runs `docker compose build` if any service has a `build` section.
+async fn build_images_if_any(commands: &Commands, project: &Project) -> Result<(), String> {
     let needs_build =
         entries(&project.model["services"]).any(|(_, service)| !service["build"].is_null());
     if needs_build {
@@ -71,47 +104,57 @@ pub(super) async fn provide(
             .await
             .map_err(|why| format!("the images cannot be built: {why}; {LOG} has the rest"))?;
     }
+    Ok(())
+}
 
-    let names: Vec<String> = project
+/// The names of the user's services, without the sidecars.
+fn service_names(project: &Project) -> Vec<String> {
+    project
         .services
         .iter()
         .map(|service| service.name.clone())
-        .collect();
-    let mut volumes_by_image = BTreeMap::new();
-    for name in &names {
-        let image = project.image(name);
-        if !volumes_by_image.contains_key(&image) {
-            let volumes = fetch(commands, &image, project.service(name))
-                .await
-                .map_err(|why| format!("service `{name}`: {why}"))?;
-            volumes_by_image.insert(image.clone(), volumes);
-        }
-        if !nodes.contains(name) {
-            continue;
-        }
+        .collect()
+}
 
-        // An upgrade replaces only the nodes that have the first node's image.
-        let may_be_upgraded = upgrade.is_some() && image == project.image(&nodes[0]);
-        let has_volume = project.name_volumes(name, &volumes_by_image[&image]);
-        if may_be_upgraded && !has_volume {
-            return Err(format!(
-                "service `{name}` has no volume, so it would lose its data in an upgrade, which \
-                 replaces its container: give it one"
-            ));
-        }
-    }
-
-    if let Some(image) = upgrade {
-        fetch(commands, image, project.service(&nodes[0]))
-            .await
-            .map_err(|why| format!("[system.upgrade]: {why}"))?;
-    }
-
-    // The engine has every image now, so Compose need not pull any.
-    for name in &names {
-        project.service(name)["pull_policy"] = "never".into();
+/// Fails if an upgrade would replace the container of `node`, which has no volume for its data.
+fn check_exempt_from_upgrade(
+    project: &Project,
+    node: &str,
+    nodes: &[String],
+) -> Result<(), String> {
+    // An upgrade replaces only the nodes that have the first node's image.
+    if project.image(node) == project.image(&nodes[0]) {
+        return Err(format!(
+            "service `{node}` has no volume, so it would lose its data in an upgrade, which \
+             replaces its container: give it one"
+        ));
     }
     Ok(())
+}
+
+/// The images that the engine is known to have, with the volumes that each declares.
+#[derive(Default)]
+struct FetchedImages {
+    volumes_by_image: BTreeMap<String, Vec<String>>,
+}
+
+impl FetchedImages {
+    /// Fetches a service's image unless that was done before. Returns the volumes that it declares.
+    async fn fetch_once(
+        &mut self,
+        commands: &Commands,
+        project: &mut Project,
+        service: &str,
+    ) -> Result<&[String], String> {
+        let image = project.image(service);
+        if !self.volumes_by_image.contains_key(&image) {
+            let volumes = fetch(commands, &image, project.service(service))
+                .await
+                .map_err(|why| format!("service `{service}`: {why}"))?;
+            self.volumes_by_image.insert(image.clone(), volumes);
+        }
+        Ok(self.volumes_by_image[&image].as_slice())
+    }
 }
 
 /// Pulls the image if the engine lacks it. Returns the volumes that it declares.
@@ -164,7 +207,7 @@ pub(super) fn exposed_ports(service: &Value) -> Vec<u16> {
 }
 
 /// Gives the sidecars their image. Unless `source` names one, it is built from `program`, which is
-/// the running executable, and its shared libraries.
+/// the running executable.
 pub(super) async fn provide_for_sidecars(
     commands: &Commands,
     project: &mut Project,
@@ -172,27 +215,33 @@ pub(super) async fn provide_for_sidecars(
     source: &SidecarSource,
     program: &Path,
 ) -> Result<(), String> {
-    if let SidecarSource::Image(image) = source {
-        for node in nodes {
-            project.service(&sidecar_of(node))["image"] = escaped(image);
+    match source {
+        SidecarSource::ThisProgram => build_sidecar_image(commands, &project.name, program).await,
+        SidecarSource::Image(image) => {
+            for node in nodes {
+                project.service(&sidecar_of(node))["image"] = escaped(image);
+            }
+            Ok(())
         }
-        return Ok(());
     }
+}
 
-    let ldd_output = call(&["ldd", &program.to_string_lossy()], &[]);
-    // A program that is linked statically has no libraries, and `ldd` may fail on it.
-    let mut files = libraries(&ldd_output.unwrap_or_default());
-    let entrypoint = if files.contains_key(LOADER) {
-        format!(r#"ENTRYPOINT ["/{LOADER}", "--library-path", "/", "/testimony"]"#)
-    } else {
-        r#"ENTRYPOINT ["/testimony"]"#.to_owned()
-    };
+/// Builds a minimal Docker image that holds only `program` and its shared libraries.
+async fn build_sidecar_image(
+    commands: &Commands,
+    project_name: &str,
+    program: &Path,
+) -> Result<(), String> {
+    // Ignore a failure of `ldd`, because it may fail on a statically linked program.
+    let ldd_output = call(&["ldd", &program.to_string_lossy()], &[]).unwrap_or_default();
+    let mut files = libraries(&ldd_output);
+    let entrypoint = entrypoint_instruction(&files);
     files.insert("testimony".to_owned(), program.to_owned());
-
     let archive = tar_archive(files)?;
 
-    let label = format!("LABEL {LABEL}={}", project.name);
-    let image = sidecar_image(&project.name);
+    // Pipe the archive into `docker import`. Label the image, so that the clean-up finds it.
+    let label = format!("LABEL {LABEL}={project_name}");
+    let image = sidecar_image(project_name);
     let import = [
         DOCKER,
         "import",
@@ -207,6 +256,15 @@ pub(super) async fn provide_for_sidecars(
         .run(&import, &archive)
         .await
         .map_err(|why| format!("the sidecars' image cannot be made: {why}"))
+}
+
+/// The Dockerfile line that runs `/testimony`, through the dynamic loader if it needs one.
+fn entrypoint_instruction(libraries: &BTreeMap<String, PathBuf>) -> String {
+    if libraries.contains_key(LOADER) {
+        format!(r#"ENTRYPOINT ["/{LOADER}", "--library-path", "/", "/testimony"]"#)
+    } else {
+        r#"ENTRYPOINT ["/testimony"]"#.to_owned()
+    }
 }
 
 /// Packs each file into a tar archive under its given name. An archive ends with two empty blocks.

@@ -40,45 +40,44 @@ pub struct ResolvedFile {
 }
 
 impl ResolvedFile {
-    /// Has Compose resolve the plan's file, with the plan's variables in its environment.
+    /// Loads the Docker Compose file that a test plan names, and prepares it for one isolated run.
     ///
     /// # Errors
     /// If the engine or Compose is missing, or the file cannot run apart from the machine's other
     /// containers and files.
     pub fn of(plan: &RunSpec) -> Result<Self, PreflightError> {
-        let (Some(settings), Some(system)) = (&plan.keys().compose, plan.description()) else {
-            let why = "the plan lacks [compose] or [system]";
-            return Err(PreflightError::File(why.to_owned()));
-        };
+        let settings = plan.keys().compose.as_ref().ok_or_else(missing_section)?;
+        let system = plan.description().ok_or_else(missing_section)?;
         let secrets = secrets_of(plan).map_err(|error| PreflightError::File(error.to_string()))?;
         let variables = plan.variables_with(&secrets);
 
         let engine = Engine::find().map_err(PreflightError::Machine)?;
         let compose = ComposeProgram::find().map_err(PreflightError::Machine)?;
-        let model = compose
+
+        // Let Compose substitute the variables. Redact errors, because they may quote a secret.
+        let compose_json = compose
             .resolve(&settings.file, &variables)
             .map_err(|why| redacted_error(&why, &secrets))?;
 
-        let name = random_project_name();
+        // Rewrite the file under a random name, so that it cannot clash with other containers.
         let nodes = plan.node_names();
-        let project = Project::new(&name, model, settings, |node_index| {
-            nodes
-                .get(node_index)
-                .is_some_and(|node| system.serves_clients(node))
-        })
+        let serves_clients =
+            |index: usize| index < nodes.len() && system.serves_clients(&nodes[index]);
+        let project = Project::new(
+            &random_project_name(),
+            compose_json,
+            settings,
+            serves_clients,
+        )
         .map_err(|problems| redacted_error(&refusal(&settings.file, &problems), &secrets))?;
 
-        let upgrade = system
-            .upgrade
-            .as_ref()
-            .and_then(|upgrade| upgrade.image.as_ref());
         Ok(ResolvedFile {
             compose,
             sidecar: SidecarSource::choose(&engine).map_err(PreflightError::Machine)?,
             project,
             nodes: settings.nodes.clone(),
             linked: settings.linked(),
-            upgrade: upgrade.map(|image| image.filled_text(&variables, |_| String::new())),
+            upgrade: upgrade_image(plan, &variables),
         })
     }
 
@@ -104,6 +103,18 @@ impl ResolvedFile {
         }
         notes
     }
+}
+
+/// The error for a plan that lacks a section that this lab needs.
+fn missing_section() -> PreflightError {
+    PreflightError::File("the plan lacks [compose] or [system]".to_owned())
+}
+
+/// The image of `[system.upgrade]` with its variables substituted, if the plan has one.
+fn upgrade_image(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Option<String> {
+    let system = plan.description()?;
+    let image = system.upgrade.as_ref()?.image.as_ref()?;
+    Some(image.filled_text(variables, |_| String::new()))
 }
 
 /// An error about the compose file, whose text may quote the value of a secret.

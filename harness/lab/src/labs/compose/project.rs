@@ -82,28 +82,7 @@ impl Project {
         has_client_port: impl Fn(usize) -> bool,
     ) -> Result<Self, Vec<String>> {
         let mut problems = refusals::find_all(&model, compose);
-
-        // The nodes come first, so that a node's index is also that of its service.
-        let other_services = entries(&model["services"])
-            .map(|(name, _)| name)
-            .filter(|name| !compose.nodes.contains(name));
-        let services = compose
-            .nodes
-            .iter()
-            .chain(other_services)
-            .map(|name| Service::of(name, &model["services"][name]))
-            .collect();
-        let file = std::path::absolute(&compose.file[0]).unwrap_or_default();
-        let mut project = Project {
-            name: name.to_owned(),
-            services,
-            folder: file.parent().map(PathBuf::from).unwrap_or_default(),
-            model,
-            copies: Vec::new(),
-            copied_files: BTreeSet::new(),
-            notes: Vec::new(),
-        };
-
+        let mut project = Project::unmodified(name, model, compose);
         problems.extend(project.replace_bind_mounts());
         if !problems.is_empty() {
             return Err(problems);
@@ -115,20 +94,48 @@ impl Project {
         project.isolate_networks_and_volumes();
         project.share_builds();
         project.isolate_services();
-
-        // Faults of links need a sidecar beside each node, and beside each service that they hit.
-        for (index, node) in compose.nodes.iter().enumerate() {
-            let port = has_client_port(index).then(|| compose.port_of(index));
-            project.services[index].client_port = port;
-            project.add_sidecar(node, port, &compose.linked());
-        }
-        for service in &compose.services {
-            project.add_sidecar(service, None, &compose.linked());
-            project.start_before(service, &compose.nodes);
-        }
-
+        project.add_sidecars(compose, has_client_port);
         project.model["name"] = name.into();
         Ok(project)
+    }
+
+    /// Wraps the compose file as the user wrote it.
+    fn unmodified(name: &str, model: Value, compose: &Compose) -> Self {
+        // The nodes come first, so that a node's index is also that of its service.
+        let other_services = entries(&model["services"])
+            .map(|(name, _)| name)
+            .filter(|name| !compose.nodes.contains(name));
+        let services = compose
+            .nodes
+            .iter()
+            .chain(other_services)
+            .map(|name| Service::of(name, &model["services"][name]))
+            .collect();
+
+        let file = std::path::absolute(&compose.file[0]).unwrap_or_default();
+        Project {
+            name: name.to_owned(),
+            services,
+            folder: file.parent().map(PathBuf::from).unwrap_or_default(),
+            model,
+            copies: Vec::new(),
+            copied_files: BTreeSet::new(),
+            notes: Vec::new(),
+        }
+    }
+
+    /// Adds a sidecar, which injects network faults, to each node and each service that faults hit.
+    fn add_sidecars(&mut self, compose: &Compose, has_client_port: impl Fn(usize) -> bool) {
+        let services_with_sidecars = compose.linked();
+        for (index, node) in compose.nodes.iter().enumerate() {
+            let port = has_client_port(index).then(|| compose.port_of(index));
+            self.services[index].client_port = port;
+            self.add_sidecar(node, port, &services_with_sidecars);
+        }
+        for service in &compose.services {
+            self.add_sidecar(service, None, &services_with_sidecars);
+            self.start_before(service, &compose.nodes);
+        }
     }
 
     /// The name that Compose gives to a service's container, counted from 1.
@@ -311,8 +318,32 @@ impl Project {
 
     /// Adds a sidecar service that takes over the node's network settings and publishes `port`. The
     /// node then shares the sidecar's network namespace.
-    fn add_sidecar(&mut self, node: &str, port: Option<u16>, nodes: &[String]) {
-        let mut sidecar = json!({
+    fn add_sidecar(&mut self, node: &str, port: Option<u16>, services_with_sidecars: &[String]) {
+        let mut sidecar = self.sidecar_template();
+        let service = self.service(node);
+        move_network_settings(service, &mut sidecar);
+        // A peer's packets arrive on another device than the route to it uses, so reverse-path
+        // filtering has to be loose.
+        sidecar["sysctls"]["net.ipv4.conf.all.rp_filter"] = "2".into();
+
+        // Only the owner of a network namespace can publish ports.
+        take(service, "ports");
+        take(service, "expose");
+        if let Some(port) = port {
+            sidecar["ports"] = json!([{ "target": port, "host_ip": "127.0.0.1" }]);
+        }
+
+        service["network_mode"] = format!("service:{}", sidecar_of(node)).into();
+        for other in services_with_sidecars {
+            service["depends_on"][sidecar_of(other)] = json!({ "condition": "service_started" });
+        }
+        *self.service(&sidecar_of(node)) = sidecar;
+        self.redirect_shared_networks_to_sidecar(node);
+    }
+
+    /// The settings that all sidecars have. Their only privileges concern the network.
+    fn sidecar_template(&self) -> Value {
+        json!({
             "image": sidecar_image(&self.name),
             "pull_policy": "never",
             "command": [SIDECAR_SUBCOMMAND],
@@ -323,27 +354,11 @@ impl Project {
             "cap_drop": ["ALL"],
             "cap_add": ["NET_ADMIN", "NET_RAW"],
             "logging": { "driver": "none" },
-        });
+        })
+    }
 
-        let service = self.service(node);
-        move_network_settings(service, &mut sidecar);
-        // A peer's packets arrive on another device than the route to it uses, so reverse-path
-        // filtering has to be loose.
-        sidecar["sysctls"]["net.ipv4.conf.all.rp_filter"] = "2".into();
-
-        take(service, "ports");
-        take(service, "expose");
-        if let Some(port) = port {
-            sidecar["ports"] = json!([{ "target": port, "host_ip": "127.0.0.1" }]);
-        }
-
-        service["network_mode"] = format!("service:{}", sidecar_of(node)).into();
-        for other in nodes {
-            service["depends_on"][sidecar_of(other)] = json!({ "condition": "service_started" });
-        }
-        *self.service(&sidecar_of(node)) = sidecar;
-
-        // Every service that has shared the node's network now shares the sidecar's.
+    /// Makes every service that shared the node's network namespace share its sidecar's instead.
+    fn redirect_shared_networks_to_sidecar(&mut self, node: &str) {
         for (_, service) in entries_mut(&mut self.model["services"]) {
             if service["network_mode"] == format!("service:{node}") {
                 service["network_mode"] = format!("service:{}", sidecar_of(node)).into();

@@ -60,8 +60,10 @@ struct ReportListener {
 }
 
 impl Sidecars {
-    /// Attaches to the running sidecar `containers`, which from then on carry the packets between
-    /// nodes. The first `node_count` of them belong to nodes, and the others to services.
+    /// Connects to the running sidecars: the helper containers that inject network faults.
+    ///
+    /// `containers` pairs each service with its sidecar's container. The first `node_count`
+    /// services are the nodes of the system under test.
     pub(super) async fn connect(
         commands: &Arc<Commands>,
         containers: &[(NodeName, String)],
@@ -69,44 +71,31 @@ impl Sidecars {
         seed: u64,
         fatal_errors: &mpsc::UnboundedSender<LabError>,
     ) -> io::Result<Self> {
+        // Ask Docker for the IP addresses first, because sidecars report packets by address.
         let inspections = try_join_all(containers.iter().map(|(_, container)| inspect(container)))
             .await
             .map_err(io::Error::other)?;
+        let listener = Arc::new(report_listener(containers, &inspections));
 
-        // A sidecar's reports name a receiver by its address.
-        let mut node_by_address = BTreeMap::new();
-        for ((node, _), inspection) in containers.iter().zip(&inspections) {
-            for interface in interfaces(inspection).into_values() {
-                node_by_address.insert(interface.address, node.clone());
-            }
+        let mut handles = BTreeMap::new();
+        for ((name, container), inspection) in containers.iter().zip(&inspections) {
+            let orders = attach(commands, name, container, &listener, fatal_errors).await?;
+            handles.insert(name.clone(), SidecarHandle::new(orders, inspection));
         }
-        let listener = Arc::new(ReportListener {
-            node_by_address,
-            arrived_probes: Mutex::default(),
-            sink: OnceLock::new(),
-        });
 
-        let mut by_node = BTreeMap::new();
-        for ((node, container), inspection) in containers.iter().zip(&inspections) {
-            let end = SidecarHandle {
-                orders: attach(commands, node, container, &listener, fatal_errors).await?,
-                interfaces: interfaces(inspection),
-                published: published(inspection),
-                probe_port: 0,
-            };
-            by_node.insert(node.clone(), end);
-        }
+        let node_names = containers[..node_count]
+            .iter()
+            .map(|(name, _)| name.clone())
+            .collect();
         let mut sidecars = Sidecars {
-            by_node,
-            probes: AtomicU64::new(0),
-            nodes: containers[..node_count]
-                .iter()
-                .map(|(name, _)| name.clone())
-                .collect(),
-            probes_of_nodes: AtomicU64::new(0),
+            by_node: handles,
+            nodes: node_names,
             listener,
+            probes: AtomicU64::new(0),
+            probes_of_nodes: AtomicU64::new(0),
         };
 
+        // Tell each sidecar about the others, so that it can forward packets to them.
         sidecars.introduce_peers(containers, seed).await?;
         Ok(sidecars)
     }
@@ -242,6 +231,36 @@ impl Sidecars {
     }
 }
 
+impl SidecarHandle {
+    /// A handle for a sidecar that has yet to report its probe port.
+    fn new(orders: mpsc::UnboundedSender<(Order, Answer)>, inspection: &Inspection) -> Self {
+        SidecarHandle {
+            orders,
+            interfaces: interfaces(inspection),
+            published: published(inspection),
+            probe_port: 0,
+        }
+    }
+}
+
+/// Creates a listener that knows to which node each of the sidecars' IP addresses belongs.
+fn report_listener(
+    containers: &[(NodeName, String)],
+    inspections: &[Inspection],
+) -> ReportListener {
+    let mut node_by_address = BTreeMap::new();
+    for ((node, _), inspection) in containers.iter().zip(inspections) {
+        for interface in interfaces(inspection).into_values() {
+            node_by_address.insert(interface.address, node.clone());
+        }
+    }
+    ReportListener {
+        node_by_address,
+        arrived_probes: Mutex::default(),
+        sink: OnceLock::new(),
+    }
+}
+
 impl PacketNetwork for Sidecars {
     async fn cut(&self, links: &BTreeSet<Link>) -> io::Result<()> {
         self.set_cut(links, true).await
@@ -354,8 +373,8 @@ impl ReportListener {
     }
 }
 
-/// Attaches to a sidecar's standard streams, and returns a channel for orders to it. If the sidecar
-/// exits, the run aborts.
+/// Connects to the stdin and stdout of a node's sidecar container, and returns a channel for
+/// sending it requests. A background task serves the connection.
 async fn attach(
     commands: &Arc<Commands>,
     node: &NodeName,
@@ -364,39 +383,47 @@ async fn attach(
     fatal_errors: &mpsc::UnboundedSender<LabError>,
 ) -> io::Result<mpsc::UnboundedSender<(Order, Answer)>> {
     let args = ["attach", "--sig-proxy=false", container].map(str::to_owned);
-    let (child, pipes) = commands.talk(DOCKER, &args).await?;
-    let mut input = pipe::Sender::from_owned_fd(pipes.stdin)?;
-    let output = pipe::Receiver::from_owned_fd(pipes.stdout)?;
+    let (attach_process, pipes) = commands.talk(DOCKER, &args).await?;
+    let mut stdin = pipe::Sender::from_owned_fd(pipes.stdin)?;
+    let stdout = pipe::Receiver::from_owned_fd(pipes.stdout)?;
+    let (request_sender, mut requests) = mpsc::unbounded_channel();
 
-    let (order_sender, mut order_receiver) = mpsc::unbounded_channel::<(Order, Answer)>();
     let commands = Arc::clone(commands);
     let listener = Arc::clone(listener);
     let node = node.clone();
     let fatal_errors = fatal_errors.clone();
     tokio::spawn(async move {
-        // The sidecar answers in order, so each answer goes to the oldest waiting request.
+        // Write requests and read answers until either direction closes. The sidecar answers in
+        // order, so a queue is enough to match them up.
         let pending_answers = Mutex::new(VecDeque::new());
-        let send_orders = async {
-            loop {
-                let (order, answer) = order_receiver.recv().await?;
-                let line = serde_json::to_string(&order).ok()? + "\n";
-                locked(&pending_answers).push_back(answer);
-                input.write_all(line.as_bytes()).await.ok()?;
-            }
-        };
-        // Both futures run until a pipe or the channel fails, and then return `None`.
-        let _: Option<()> = tokio::select! {
-            ended = send_orders => ended,
-            ended = listener.listen(&node, output, &pending_answers) => ended,
-        };
+        tokio::select! {
+            _ = write_requests(&mut requests, &mut stdin, &pending_answers) => {}
+            _ = listener.listen(&node, stdout, &pending_answers) => {}
+        }
+        drop(attach_process);
 
-        drop(child);
+        // The test cannot go on without the sidecar, so abort it unless it has finished anyway.
         if !commands.is_over() {
             let why = format!("the sidecar of {node} has ended, or the engine has; see {LOG}");
             let _ = fatal_errors.send(LabError::Containers(why));
         }
     });
-    Ok(order_sender)
+    Ok(request_sender)
+}
+
+/// Writes each request to a sidecar as a line of JSON, and queues the channel for its answer.
+/// Returns `None` once the pipe or `requests` is closed.
+async fn write_requests(
+    requests: &mut mpsc::UnboundedReceiver<(Order, Answer)>,
+    stdin: &mut pipe::Sender,
+    pending_answers: &Mutex<VecDeque<Answer>>,
+) -> Option<()> {
+    loop {
+        let (order, answer) = requests.recv().await?;
+        let line = serde_json::to_string(&order).ok()? + "\n";
+        locked(pending_answers).push_back(answer);
+        stdin.write_all(line.as_bytes()).await.ok()?;
+    }
 }
 
 fn interfaces(container: &Inspection) -> BTreeMap<String, Interface> {

@@ -15,6 +15,7 @@ use crate::os::process::assertion_files;
 /// The most bytes of a writable mount that the lab copies for each run. A larger folder is refused.
 const COPY_BYTES_MAX: u64 = 512 << 20;
 const COPY_FILES_MAX: u64 = 20_000;
+const COPY_ADVICE: &str = "add `:ro` to the mount, or use a named volume";
 const ASSERTIONS: &str = "/testimony-assertions";
 const SOCKET: &str = "a socket or a device through which it could change this machine";
 
@@ -28,54 +29,50 @@ pub(crate) struct FolderCopy {
 }
 
 impl Project {
-    /// Keeps containers from changing the user's files through bind mounts. A writable folder
-    /// becomes a volume with a copy of it. A small writable file is noted for
-    /// [`copy_files`](Self::copy_files), and a large one becomes read-only. Returns a sentence for
-    /// each mount that has to be refused.
+    /// Rewrites the bind mounts of a compose file, so that containers cannot change the user's
+    /// files. Returns an error message for each mount that cannot be made safe.
     pub(super) fn replace_bind_mounts(&mut self) -> Vec<String> {
         let writable_sources = self.writable_bind_sources();
         let mut problems = self.check_nested_mounts(&writable_sources);
 
-        let mut volume_indexes = Vec::new();
+        let mut new_volumes = Vec::new();
         for (name, service) in entries_mut(&mut self.model["services"]) {
-            let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
-            for mount in mounts.filter(|mount| mount["type"] == "bind") {
+            for mount in mounts_of_type(service, "bind") {
                 let source = PathBuf::from(plain(&mount["source"]));
-                let path = source.display();
                 if !writable_sources.contains(&source) {
+                    // No container writes here, so the mount can stay.
                     problems.extend(check_read_only_source(name, &source));
                 } else if is_small_file(&source) {
-                    self.notes
-                        .push(format!("containers write to a copy of {path}"));
+                    // A small file is cheap to copy, so a copy will be mounted in its place.
+                    self.notes.push(copy_note(&source));
                     self.copied_files.insert(source);
                 } else if source.is_file() {
+                    // This file is too large to copy, or unreadable, so forbid writes instead.
                     mount["read_only"] = true.into();
-                    self.notes.push(format!("{path} is mounted read-only"));
+                    self.notes
+                        .push(format!("{} is mounted read-only", source.display()));
                 } else {
+                    // A folder becomes a Docker volume that starts with a copy of its content.
                     if let Err(why) = plan_folder_copy(&mut self.copies, name, &source, mount) {
                         problems.push(refusal(name, &source, &why));
                     }
-
-                    // All mounts of one folder share a volume, named after the folder's index.
-                    let index = writable_sources
-                        .iter()
-                        .take_while(|other| **other != source)
-                        .count();
-                    *mount = as_volume(mount, index);
-                    volume_indexes.push(index);
+                    new_volumes.push(convert_to_volume(mount, &source, &writable_sources));
                 }
             }
         }
 
-        for copy in &self.copies {
-            let path = copy.source.display();
-            self.notes
-                .push(format!("containers write to a copy of {path}"));
-        }
-        for index in volume_indexes {
-            self.model["volumes"][volume_name(index)] = json!({});
-        }
+        self.declare_folder_volumes(new_volumes);
         problems
+    }
+
+    /// Declares the volumes that replace mounted folders, and notes which folders are copied.
+    fn declare_folder_volumes(&mut self, volumes: Vec<String>) {
+        for copy in &self.copies {
+            self.notes.push(copy_note(&copy.source));
+        }
+        for volume in volumes {
+            self.model["volumes"][volume] = json!({});
+        }
     }
 
     /// The paths of this machine that any service mounts writable.
@@ -165,35 +162,68 @@ impl Project {
         let service = self.service(node);
 
         // With `volumes_from`, another service may provide the declared volumes.
-        let has_volumes_from = items(&service["volumes_from"]).next().is_some();
-        if !has_volumes_from {
-            for target in declared {
-                if !has_mount_at(service, target) {
-                    let mount = json!({ "type": "volume", "target": escaped(target) });
-                    push(&mut service["volumes"], mount);
-                }
-            }
+        let inherits_volumes = items(&service["volumes_from"]).next().is_some();
+        if !inherits_volumes {
+            mount_missing_volumes(service, declared);
         }
+        let has_writable_volume =
+            mounts_of_type(service, "volume").any(|mount| mount["read_only"] != true);
 
-        let mut names = Vec::new();
-        let mut has_writable = has_volumes_from;
-        let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
-        for mount in mounts.filter(|mount| mount["type"] == "volume") {
-            has_writable |= mount["read_only"] != true;
-            if plain(&mount["source"]).is_empty() {
-                let name = format!("testimony-{node}-{}", names.len() + 1);
-                mount["source"] = name.clone().into();
-                names.push(name);
-            }
-        }
-
-        for name in names {
+        for name in name_anonymous_volumes(service, node) {
             let volume =
                 json!({ "name": format!("{project}_{name}"), "labels": { LABEL: project } });
             self.model["volumes"][name] = volume;
         }
-        has_writable
+        inherits_volumes || has_writable_volume
     }
+}
+
+/// A service's mounts of one type, such as `bind` or `volume`.
+fn mounts_of_type<'a>(
+    service: &'a mut Value,
+    mount_type: &'static str,
+) -> impl Iterator<Item = &'a mut Value> {
+    let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
+    mounts.filter(move |mount| mount["type"] == mount_type)
+}
+
+/// The note that tells the user that containers get a copy of `source`.
+fn copy_note(source: &Path) -> String {
+    format!("containers write to a copy of {}", source.display())
+}
+
+/// Turns a bind mount of the folder `source` into a volume mount, and returns the volume's name.
+fn convert_to_volume(mount: &mut Value, source: &Path, all_sources: &BTreeSet<PathBuf>) -> String {
+    // Name the volume after the folder's index, so that all mounts of one folder share it.
+    let index = all_sources
+        .iter()
+        .take_while(|other| other.as_path() != source)
+        .count();
+    *mount = as_volume(mount, index);
+    volume_name(index)
+}
+
+/// Mounts an anonymous volume at each of the `paths` at which the service has no mount yet.
+fn mount_missing_volumes(service: &mut Value, paths: &[String]) {
+    for path in paths {
+        if !has_mount_at(service, path) {
+            let mount = json!({ "type": "volume", "target": escaped(path) });
+            push(&mut service["volumes"], mount);
+        }
+    }
+}
+
+/// Names a service's anonymous volumes `testimony-NODE-1` and so on, and returns those names.
+fn name_anonymous_volumes(service: &mut Value, node: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    for mount in mounts_of_type(service, "volume") {
+        if plain(&mount["source"]).is_empty() {
+            let name = format!("testimony-{node}-{}", names.len() + 1);
+            mount["source"] = name.clone().into();
+            names.push(name);
+        }
+    }
+    names
 }
 
 fn refusal(service: &str, source: &Path, why: &str) -> String {
@@ -237,41 +267,52 @@ fn as_volume(mount: &Value, index: usize) -> Value {
     })
 }
 
-/// Whether there is anything to copy, or why the path cannot be copied.
+/// Whether the folder `source` holds anything to copy. The error says why it cannot be copied.
 fn has_content(source: &Path) -> Result<bool, String> {
-    const ADVICE: &str = "add `:ro` to the mount, or use a named volume";
-
     if source.try_exists().is_ok_and(|exists| !exists) {
         return Ok(false);
     }
-    let unreadable = |error| format!("which is writable and cannot be copied ({error}): {ADVICE}");
-    if !fs::metadata(source).map_err(unreadable)?.is_dir() {
+    if !fs::metadata(source).map_err(unreadable_error)?.is_dir() {
         return Err(SOCKET.to_owned());
     }
+    Ok(count_entries_to_copy(source)? > 0)
+}
 
-    let mut folders = vec![source.to_owned()];
-    let mut files = 0;
+/// Counts the files and folders below `root`. Fails as soon as they exceed the limits of a copy.
+fn count_entries_to_copy(root: &Path) -> Result<u64, String> {
+    let mut unvisited = vec![root.to_owned()];
+    let mut count = 0;
     let mut bytes = 0;
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).map_err(unreadable)? {
-            let entry = entry.map_err(unreadable)?;
-            let status = entry.metadata().map_err(unreadable)?;
-            if status.is_dir() {
-                folders.push(entry.path());
+    while let Some(folder) = unvisited.pop() {
+        for entry in fs::read_dir(folder).map_err(unreadable_error)? {
+            let entry = entry.map_err(unreadable_error)?;
+            let metadata = entry.metadata().map_err(unreadable_error)?;
+            if metadata.is_dir() {
+                unvisited.push(entry.path());
             }
 
-            files += 1;
-            bytes += status.len();
-            if files > COPY_FILES_MAX || bytes > COPY_BYTES_MAX {
-                return Err(format!(
-                    "which is writable and too large to copy (more than {COPY_FILES_MAX} files or \
-                     {} MiB): {ADVICE}",
-                    COPY_BYTES_MAX >> 20
-                ));
+            count += 1;
+            bytes += metadata.len();
+            if count > COPY_FILES_MAX || bytes > COPY_BYTES_MAX {
+                return Err(too_large_error());
             }
         }
     }
-    Ok(files > 0)
+    Ok(count)
+}
+
+/// The reason to refuse a folder that cannot be read, as a clause to follow its path.
+fn unreadable_error(error: impl std::fmt::Display) -> String {
+    format!("which is writable and cannot be copied ({error}): {COPY_ADVICE}")
+}
+
+/// The reason to refuse a folder that is too large, as a clause to follow its path.
+fn too_large_error() -> String {
+    format!(
+        "which is writable and too large to copy (more than {COPY_FILES_MAX} files or {} MiB): \
+         {COPY_ADVICE}",
+        COPY_BYTES_MAX >> 20
+    )
 }
 
 /// Returns a sentence for each reason why a service cannot mount `source` even read-only.

@@ -9,44 +9,49 @@ use super::model::{entries, is_set, items, plain, replicas, sidecar_of};
 /// Keys with which a service uses or makes something outside its project.
 const OUTWARD_KEYS: [&str; 4] = ["external_links", "provider", "models", "use_api_socket"];
 
-/// A sentence for each setting that keeps the compose file from running.
-pub(super) fn find_all(model: &Value, compose: &Compose) -> Vec<String> {
-    let linked = compose.linked();
-    let services = &model["services"];
-    let mut found = Vec::new();
+/// Validates a Docker Compose file, given as JSON, against the test's `settings`. Returns an error
+/// message for each service, volume or network setting that keeps it from running.
+pub(super) fn find_all(model: &Value, settings: &Compose) -> Vec<String> {
+    let fault_targets = settings.linked();
+    let mut errors = check_services_exist(&model["services"], &fault_targets);
 
-    for node in linked.iter().filter(|node| services[node].is_null()) {
-        let known = entries(services)
-            .map(|(name, _)| name.as_str())
-            .collect::<Vec<_>>()
-            .join(", ");
-        found.push(format!(
-            "there is no service `{node}`, which [compose] lists; the file has {known}. A service \
-             with `profiles` needs COMPOSE_PROFILES in [variables]"
-        ));
-    }
-
-    for (name, service) in entries(services) {
+    for (name, service) in entries(&model["services"]) {
         let mut problems = check_service(service);
-        if linked.contains(name) && problems.is_empty() {
-            problems.extend(check_linked(model, name, &compose.nodes));
+        // A service that gets network faults has to meet further requirements.
+        if fault_targets.contains(name) && problems.is_empty() {
+            problems.extend(check_fault_target(model, name, &settings.nodes));
         }
         for problem in problems {
-            found.push(format!("service `{name}` {problem}"));
+            errors.push(format!("service `{name}` {problem}"));
         }
     }
-
     for (name, volume) in entries(&model["volumes"]) {
         if let Some(problem) = check_volume(volume) {
-            found.push(format!("volume `{name}` {problem}"));
+            errors.push(format!("volume `{name}` {problem}"));
         }
     }
     for (name, network) in entries(&model["networks"]) {
         if let Some(problem) = check_network(network) {
-            found.push(format!("network `{name}` {problem}"));
+            errors.push(format!("network `{name}` {problem}"));
         }
     }
-    found
+    errors
+}
+
+/// Returns an error message for each of the `required` names that is missing from `services`.
+fn check_services_exist(services: &Value, required: &[String]) -> Vec<String> {
+    let mut errors = Vec::new();
+    for missing in required.iter().filter(|name| services[name].is_null()) {
+        let known = entries(services)
+            .map(|(name, _)| name.as_str())
+            .collect::<Vec<_>>()
+            .join(", ");
+        errors.push(format!(
+            "there is no service `{missing}`, which [compose] lists; the file has {known}. A \
+             service with `profiles` needs COMPOSE_PROFILES in [variables]"
+        ));
+    }
+    errors
 }
 
 fn check_service(service: &Value) -> Vec<String> {
@@ -71,9 +76,12 @@ fn check_service(service: &Value) -> Vec<String> {
     found
 }
 
-/// Checks that the lab can inject network faults at the service `name`. Returns the first problem
-/// as a phrase to follow that name, or `None` if there is none.
-fn check_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
+/// Checks that network faults can be injected at the service `name` of a Docker Compose file.
+/// `nodes` are the services under test.
+///
+/// Returns the first problem, such as "has 2 replicas, ...", or `None` if there is none.
+fn check_fault_target(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
+    let service = &model["services"][name];
     let is_node = nodes.iter().any(|node| node == name);
     let role = if is_node {
         "a node"
@@ -81,30 +89,47 @@ fn check_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
         "a service that faults hit"
     };
 
-    let service = &model["services"][name];
     if let Some(mode) = service["network_mode"].as_str() {
         return Some(format!(
             "has `network_mode: {mode}`, and {role} needs a network of the file"
         ));
     }
+
     let count = replicas(service);
     if count != 1 {
         return Some(format!(
             "has {count} replicas, and {role} is one container: write a service for each"
         ));
     }
-    if is_node && networks(service).all(|network| model["networks"][network]["internal"] == true) {
+
+    // Clients run outside Docker, so they need a published port to reach a node.
+    if is_node && has_only_internal_networks(model, service) {
         return Some(
             "is only in networks with `internal: true`, where no port can be published".to_owned(),
         );
     }
+
+    // An added sidecar container injects the faults, so its name must still be free.
     let sidecar = sidecar_of(name);
-    if !model["services"][&sidecar].is_null() {
+    let is_name_taken = !model["services"][&sidecar].is_null();
+    if is_name_taken {
         return Some(format!("needs the name `{sidecar}` for its sidecar"));
     }
 
+    check_shares_network_with_nodes(model, name, nodes)
+}
+
+/// Whether every network of the service has `internal: true`.
+fn has_only_internal_networks(model: &Value, service: &Value) -> bool {
+    networks(service).all(|network| model["networks"][network]["internal"] == true)
+}
+
+/// Describes the first node with which the service `name` shares no network, if there is one.
+fn check_shares_network_with_nodes(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
+    let service = &model["services"][name];
+    let is_node = nodes.iter().any(|node| node == name);
     for other in nodes {
-        // A pair of nodes is reported only once.
+        // Check a pair of nodes in one order only, so that it is reported once.
         if is_node && other.as_str() <= name {
             continue;
         }
