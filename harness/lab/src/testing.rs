@@ -202,37 +202,12 @@ impl Target for Fake {
     /// Returns how to start a node: as the test's own program if it has one, and otherwise as this
     /// test executable in the role of a fake node.
     fn node(&self, cluster: &Cluster, node: &NodeName) -> NodeSpec {
-        // Tests find the nodes of their run by this folder in the command line.
-        let data = cluster.node(node).unwrap().data.to_str().unwrap();
-        if let Some((program, args)) = self.program {
-            let args = args
-                .iter()
-                .chain([&data])
-                .map(|arg| (*arg).to_owned())
-                .collect();
-            let program = program.into();
-            return NodeSpec::of(Program {
-                program,
-                args,
-                ..Program::default()
-            });
-        }
-
-        let ClusterNode {
-            peer_listen,
-            client_listen,
-            routes,
-            ..
-        } = cluster.node(node).unwrap();
-        let addresses = [peer_listen, client_listen]
-            .into_iter()
-            .chain(routes.values());
-        let (program, mut args) = this_executable(&[NODE, data]);
-        args.extend(addresses.map(ToString::to_string));
-        NodeSpec::of(Program {
-            program,
-            args,
-            ..Program::default()
+        let config = cluster.node(node).unwrap();
+        // Pass the data folder to either program, because tests find their nodes' processes by it.
+        let data_folder = config.data.to_str().unwrap();
+        NodeSpec::of(match self.program {
+            Some((program, args)) => custom_node_program(program, args, data_folder),
+            None => fake_node_program(config, data_folder),
         })
     }
 
@@ -296,6 +271,30 @@ impl Target for Fake {
     }
 }
 
+/// The command line `program args... data_folder`.
+fn custom_node_program(program: &str, args: &[&str], data_folder: &str) -> Program {
+    let all_args = args.iter().copied().chain([data_folder]);
+    Program {
+        program: program.into(),
+        args: all_args.map(str::to_owned).collect(),
+        ..Program::default()
+    }
+}
+
+/// The command line that runs this executable as a fake node, with its own and its peers'
+/// addresses.
+fn fake_node_program(node: &ClusterNode, data_folder: &str) -> Program {
+    let (program, mut args) = this_executable(&[NODE, data_folder]);
+    args.push(node.peer_listen.to_string());
+    args.push(node.client_listen.to_string());
+    args.extend(node.routes.values().map(ToString::to_string));
+    Program {
+        program,
+        args,
+        ..Program::default()
+    }
+}
+
 struct FakeClient {
     state: Arc<Mutex<State>>,
     cluster: Cluster,
@@ -354,8 +353,6 @@ const INSIDE: &str = "TESTIMONY_TEST_INSIDE";
 /// Returns whether this process already runs in private namespaces. If not, runs `test` again in
 /// new ones, asserts that it passes there, and returns false. Skips the test with a message if this
 /// machine does not allow that.
-///
-/// This uses unshare(1), because the lab's own `enter` needs a process with one thread.
 pub(crate) fn is_inside(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
@@ -364,43 +361,43 @@ pub(crate) fn is_inside(test: &str) -> bool {
         return false;
     }
 
-    let namespace_flags = [
-        "--user",
-        "--map-root-user",
-        "--net",
-        "--mount",
-        "--pid",
-        "--fork",
-    ];
-    let unshare = |program: &std::ffi::OsStr, args: &[&str]| {
-        #[expect(clippy::disallowed_methods, reason = "the test starts itself")]
-        let mut command = std::process::Command::new("unshare");
-        command
-            .args(namespace_flags)
-            .args(["--kill-child", "--mount-proc", "--"]);
-        command.arg(program).args(args).env(INSIDE, "1").output()
-    };
-
-    if !unshare("true".as_ref(), &[]).is_ok_and(|output| output.status.success()) {
+    if !succeeds_in_namespaces("true", &[]) {
         prerequisites::skip_without("namespaces", "this machine allows no user namespaces");
-        return false;
-    }
-    if !unshare("nft".as_ref(), &["list", "tables"]).is_ok_and(|output| output.status.success()) {
+    } else if succeeds_in_namespaces("nft", &["list", "tables"]) {
+        assert_passes_in_namespaces(test);
+    } else {
         prerequisites::skip_without("namespaces", "the package nftables is not installed");
-        return false;
     }
+    false
+}
 
-    let test_executable = std::env::current_exe().unwrap();
-    let output = unshare(test_executable.as_ref(), &["--exact", test, "--nocapture"]).unwrap();
-    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+/// Runs one test of this executable in new namespaces, and asserts that it passes.
+fn assert_passes_in_namespaces(test: &str) {
+    let executable = std::env::current_exe().unwrap();
+    let output = run_in_namespaces(&executable, &["--exact", test, "--nocapture"]).unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{stderr}\n{stdout}");
     // A name that matches no test would pass too.
     assert!(
         stdout.contains("1 passed"),
         "{test} is not the name: {stdout}"
     );
-    false
+}
+
+/// Whether a program starts in new namespaces and exits with success.
+fn succeeds_in_namespaces(program: &str, args: &[&str]) -> bool {
+    run_in_namespaces(Path::new(program), args).is_ok_and(|output| output.status.success())
+}
+
+/// Runs a program in new namespaces. This uses unshare(1), because the lab's own `enter` needs a
+/// process with one thread.
+fn run_in_namespaces(program: &Path, args: &[&str]) -> io::Result<std::process::Output> {
+    #[expect(clippy::disallowed_methods, reason = "the test starts itself")]
+    let mut command = std::process::Command::new("unshare");
+    command.args(["--user", "--map-root-user", "--net", "--mount", "--pid"]);
+    command.args(["--fork", "--kill-child", "--mount-proc", "--"]);
+    command.arg(program).args(args).env(INSIDE, "1").output()
 }
 
 /// Waits until the condition holds, and panics after [`DEADLINE`].

@@ -222,43 +222,57 @@ pub(crate) fn is_native(call: &StoppedCall) -> bool {
     Some(call.machine) == MACHINE
 }
 
-/// Builds the seccomp filter that stops a node's syncs for the supervisor, and the further calls
-/// that its `request` asks for. `machine` identifies the architecture.
-fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
-    let allow = return_verdict(libc::SECCOMP_RET_ALLOW);
-    let stop = return_verdict(libc::SECCOMP_RET_USER_NOTIF);
-
+/// Builds the seccomp filter that hands a node's `fsync` and similar calls to the supervisor, along
+/// with the further calls that its `request` asks for. All other system calls are allowed.
+fn program(architecture: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
+    // Check the architecture first, because the numbers of system calls depend on it.
     let mut program = vec![
         load(MACHINE_AT),
-        skip_if(EQUALS, machine, 1),
-        // Calls of another architecture have other numbers. Stop them if power losses are
-        // simulated, so that the lab reports that it cannot see their syncs.
-        if request == WANTS_SHADOW { stop } else { allow },
+        skip_if(EQUALS, architecture, 1),
+        verdict_on_foreign_call(request),
         load(NUMBER_AT),
     ];
 
-    // Each rule compares the call's number, and skips its body for any other call.
+    // Each rule becomes `if number == call { body }`.
     for (call, rule) in rules(request) {
-        let body = match rule {
-            Rule::Stop => vec![stop],
-            Rule::Refuse => vec![return_verdict(
-                libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(),
-            )],
-            Rule::StopIf(argument, bits) => vec![
-                load(ARGUMENTS_AT + 8 * argument),
-                skip_unless(HAS_ANY_BIT, bits.cast_unsigned(), 1),
-                stop,
-                allow,
-            ],
-        };
-        let length = u8::try_from(body.len()).map_err(io::Error::other)?;
-        let call = u32::try_from(call).map_err(io::Error::other)?;
-        program.push(skip_unless(EQUALS, call, length));
+        let body = compile_rule(rule);
+        let body_length = u8::try_from(body.len()).map_err(io::Error::other)?;
+        let call_number = u32::try_from(call).map_err(io::Error::other)?;
+        program.push(skip_unless(EQUALS, call_number, body_length));
         program.extend(body);
     }
 
-    program.push(allow);
+    program.push(return_verdict(libc::SECCOMP_RET_ALLOW));
     Ok(program)
+}
+
+/// The instruction for calls of another architecture. It stops them if power losses are simulated,
+/// so that the lab reports that it cannot see their syncs.
+fn verdict_on_foreign_call(request: [u8; 1]) -> sock_filter {
+    if request == WANTS_SHADOW {
+        return_verdict(libc::SECCOMP_RET_USER_NOTIF)
+    } else {
+        return_verdict(libc::SECCOMP_RET_ALLOW)
+    }
+}
+
+/// Translates a rule into filter instructions that always return a verdict.
+fn compile_rule(rule: Rule) -> Vec<sock_filter> {
+    const BYTES_PER_ARGUMENT: u32 = 8;
+
+    let stop = return_verdict(libc::SECCOMP_RET_USER_NOTIF);
+    match rule {
+        Rule::Stop => vec![stop],
+        Rule::Refuse => vec![return_verdict(
+            libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(),
+        )],
+        Rule::StopIf(argument, bits) => vec![
+            load(ARGUMENTS_AT + BYTES_PER_ARGUMENT * argument),
+            skip_unless(HAS_ANY_BIT, bits.cast_unsigned(), 1),
+            stop,
+            return_verdict(libc::SECCOMP_RET_ALLOW),
+        ],
+    }
 }
 
 /// Loads the word at this offset of `struct seccomp_data`.

@@ -60,65 +60,40 @@ pub(super) struct NodeWatch {
 }
 
 impl NodeWatch {
-    /// Prepares to watch the nodes' logs, replicas and processes for the findings that the plan
-    /// asks for.
+    /// Creates the watcher that looks for trouble in the cluster's nodes during a test run: in
+    /// their logs, their replicated data and their processes. `plan` selects the checks.
     pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
         let nodes = &plan.node_names();
-        let rules = &plan.keys().findings;
         let is_virtual = plan.lab_kind().row().repeatable;
-
-        let mut logs = LogFollower::new(folder, nodes);
-        if plan.searches_node_output() {
-            logs.chunk_max = SEARCHED_CHUNK_MAX;
-        }
-
-        let mut nodes_that_must_agree = Vec::new();
-        if !rules.agree.is_empty()
-            && let Some(system) = plan.description()
-        {
-            nodes_that_must_agree.extend(
-                nodes
-                    .iter()
-                    .filter(|node| system.serves_clients(node))
-                    .cloned(),
-            );
-        }
-        let nodes_with_log_patterns = if rules.log.is_empty() {
-            Vec::new()
-        } else {
-            nodes.clone()
-        };
-
-        // Only the nodes that promise to converge have their replicas compared.
-        let mut replicas = BTreeMap::new();
-        for node in nodes {
-            if let Some((target, _)) = lab.target()
-                && let Some(convergence) = target.convergence(node)
-            {
-                replicas.insert(node.clone(), convergence);
-            }
-        }
+        let has_services = !plan.service_names().is_empty();
 
         NodeWatch {
             lab: Arc::clone(lab),
-            logs,
-            assertions: AssertionWatch::new(plan, folder),
-            nodes_that_must_agree,
-            nodes_with_log_patterns,
             is_virtual,
+
+            // What to watch.
+            logs: follow_logs(plan, folder, nodes),
+            nodes_that_must_agree: nodes_that_must_agree(plan, nodes),
+            nodes_with_log_patterns: nodes_with_log_patterns(plan, nodes),
+            replicas: promised_convergence(lab.as_ref(), nodes),
+            assertions: AssertionWatch::new(plan, folder),
+            // A simulated run must not depend on the real machine's free memory and disk space.
             machine: (!is_virtual).then(|| MachineWatch::new(folder.nodes())),
             members: MemberRequests::default(),
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             scheduling: SchedulingWatch::default(),
-            replicas,
-            services: (!plan.service_names().is_empty()).then(ServiceWatch::default),
+            services: has_services.then(ServiceWatch::default),
+
+            // What to record, and where.
             records_sightings: plan.behaviours().records_everything,
+            path: folder.file(Finding::FILE),
+
+            // Nothing has happened yet.
             program: None,
             reader: None,
             is_settling: false,
             is_finished: false,
             restarts: JoinSet::new(),
-            path: folder.file(Finding::FILE),
             written: Vec::new(),
         }
     }
@@ -183,44 +158,57 @@ impl NodeWatch {
         self.is_settling
     }
 
-    /// Passes new log lines, status `answers` and replicas to the monitor, restarts the nodes that
-    /// it asks for, and writes its findings. It is called ten times a second.
+    /// Runs the periodic health checks of the cluster's nodes. It is called ten times a second.
     pub(super) fn poll(
         &mut self,
         now: Nanos,
         conductor: &mut Conductor,
-        answers: &[(NodeName, NodeStatus)],
+        statuses: &[(NodeName, NodeStatus)],
     ) -> Result<(), LabError> {
+        // Pass all news to the monitor, which decides what counts as a problem.
         conductor.monitor().tick(now);
         self.read_logs(now, conductor, None);
         self.collect_sightings(now, conductor);
         self.check_scheduling(now, conductor);
+        self.poll_services_and_members(now, conductor);
+        self.check_leaders(now, conductor, statuses);
+        self.compare_replicas(now, conductor.monitor());
+
+        // Act on its conclusions.
+        if let Some(notice) = conductor.monitor().take_notice() {
+            tracing::warn!("{notice}");
+        }
+        self.restart_nodes(now, conductor);
+        self.write_findings(conductor)
+    }
+
+    /// Tells the monitor about the services that the nodes use, and about the cluster's members.
+    fn poll_services_and_members(&mut self, now: Nanos, conductor: &mut Conductor) {
         if let Some(services) = &mut self.services {
             services.poll(now, conductor.monitor(), &self.lab);
         }
-
-        let is_running = conductor.phase() != Phase::Starting;
         if let Some(time_limits) = conductor.stretch() {
             let limit = time_limits.verify_timeout;
             self.members
                 .poll(now, conductor.monitor(), &self.lab, limit);
         }
+    }
 
-        let monitor = conductor.monitor();
-        let target = self.lab.target();
-        if is_running && target.is_some_and(|(target, _)| target.has_one_leader_per_term()) {
-            for (node, status) in answers {
-                monitor.answered(now, node, status);
+    /// Passes the statuses of a started cluster to the monitor, if it promises one leader per term.
+    fn check_leaders(
+        &self,
+        now: Nanos,
+        conductor: &mut Conductor,
+        statuses: &[(NodeName, NodeStatus)],
+    ) {
+        let Some((target, _)) = self.lab.target() else {
+            return;
+        };
+        if conductor.phase() != Phase::Starting && target.has_one_leader_per_term() {
+            for (node, status) in statuses {
+                conductor.monitor().answered(now, node, status);
             }
         }
-
-        self.compare_replicas(now, monitor);
-
-        if let Some(notice) = monitor.take_notice() {
-            tracing::warn!("{notice}");
-        }
-        self.restart_nodes(now, conductor);
-        self.write_findings(conductor)
     }
 
     /// Passes the latest states of the replicas to the monitor. Once the clients have stopped, the
@@ -400,4 +388,50 @@ impl NodeWatch {
         }
         Ok(())
     }
+}
+
+/// Prepares to read the nodes' logs, in chunks of the size that suits the plan.
+fn follow_logs(plan: &RunSpec, folder: &Folder, nodes: &[NodeName]) -> LogFollower {
+    let mut logs = LogFollower::new(folder, nodes);
+    if plan.searches_node_output() {
+        logs.chunk_max = SEARCHED_CHUNK_MAX;
+    }
+    logs
+}
+
+/// The nodes that serve clients, if the plan names status fields on which they have to agree.
+fn nodes_that_must_agree(plan: &RunSpec, nodes: &[NodeName]) -> Vec<NodeName> {
+    if plan.keys().findings.agree.is_empty() {
+        return Vec::new();
+    }
+    let Some(system) = plan.description() else {
+        return Vec::new();
+    };
+    nodes
+        .iter()
+        .filter(|node| system.serves_clients(node))
+        .cloned()
+        .collect()
+}
+
+/// All nodes if the plan has patterns to search their logs for, and otherwise none.
+fn nodes_with_log_patterns(plan: &RunSpec, nodes: &[NodeName]) -> Vec<NodeName> {
+    if plan.keys().findings.log.is_empty() {
+        Vec::new()
+    } else {
+        nodes.to_vec()
+    }
+}
+
+/// The nodes that promise that their replicas converge, each with its promise.
+fn promised_convergence(lab: &dyn Lab, nodes: &[NodeName]) -> BTreeMap<NodeName, Convergence> {
+    let mut promises = BTreeMap::new();
+    for node in nodes {
+        if let Some((target, _)) = lab.target()
+            && let Some(convergence) = target.convergence(node)
+        {
+            promises.insert(node.clone(), convergence);
+        }
+    }
+    promises
 }

@@ -55,7 +55,7 @@ pub(crate) struct Processes {
 }
 
 impl Processes {
-    /// Prepares to run the plan's client processes. Each is started at its first call, records its
+    /// Creates an empty pool of test clients. Each client is started at its first call, records its
     /// calls with `recorder`, and reports their outcomes to `signals`.
     pub(crate) fn new(
         lab: Arc<dyn Lab>,
@@ -65,16 +65,13 @@ impl Processes {
         events: Option<EventSink>,
     ) -> Result<Self, LabError> {
         let client_threads = lab.client_threads(plan)?;
+        let has_thread_per_node = !client_threads.is_empty();
         let options = ClientOptions {
             timeout: plan.call_timeout,
             model: plan.model(),
-            apart: !client_threads.is_empty(),
+            apart: has_thread_per_node,
         };
         let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
-
-        // The late answer to a dequeue matters only to a promise about the delivery of elements.
-        let counts_deliveries =
-            matches!(plan.property(), Property::Promise(promise) if promise.is_of_delivery());
 
         Ok(Processes {
             lab,
@@ -86,7 +83,7 @@ impl Processes {
             events,
             plan: plan.clone(),
             secrets: Arc::new(secrets),
-            overdue_dequeues: counts_deliveries.then(Arc::default),
+            overdue_dequeues: track_overdue_dequeues_if_needed(plan),
             client_threads,
         })
     }
@@ -139,6 +136,15 @@ impl Processes {
         self.overdue_dequeues.map_or(0, |overdue_dequeues| {
             overdue_dequeues.answered.load(Ordering::Relaxed)
         })
+    }
+}
+
+/// Returns a tracker for late answers to dequeues, if the plan checks the delivery of a queue's
+/// elements. They matter to no other check.
+fn track_overdue_dequeues_if_needed(plan: &RunSpec) -> Option<Arc<OverdueDequeues>> {
+    match plan.property() {
+        Property::Promise(promise) if promise.is_of_delivery() => Some(Arc::default()),
+        _ => None,
     }
 }
 

@@ -61,25 +61,10 @@ impl ReplicaReader {
             loop {
                 let reads = nodes.iter().map(|node| read(&*lab, node, &part));
                 let answers = join_all(reads).await;
-                let fastest_read = answers.iter().flatten().map(|answer| answer.took).min();
-
-                let mut states = States::new();
-                for (node, answer) in nodes.iter().zip(answers) {
-                    if let Some(answer) = answer {
-                        states.insert(node.clone(), answer.state);
-                    }
-                }
-                if sender.send(states).is_err() {
+                let pause = pause_after_round(&part, &answers);
+                if sender.send(states_by_node(&nodes, answers)).is_err() {
                     return;
                 }
-
-                // While clients call, reading a large state must not become the cluster's main
-                // load.
-                let pause = if part == StatePart::Replica {
-                    PAUSE.max(fastest_read.unwrap_or_default() * PAUSE_PER_READ_TIME)
-                } else {
-                    FINAL_PAUSE
-                };
                 sleep(pause).await;
             }
         });
@@ -94,6 +79,27 @@ impl ReplicaReader {
     pub(super) fn take(&mut self) -> Option<States> {
         self.rounds.try_recv().ok()
     }
+}
+
+/// Pairs each node with the state in its answer, if it gave one.
+fn states_by_node(nodes: &[NodeName], answers: Vec<Option<TimedState>>) -> States {
+    let mut states = States::new();
+    for (node, answer) in nodes.iter().zip(answers) {
+        if let Some(answer) = answer {
+            states.insert(node.clone(), answer.state);
+        }
+    }
+    states
+}
+
+/// How long to wait before the next round of reads. While clients call, slow reads get a longer
+/// pause, so that they do not become the cluster's main load.
+fn pause_after_round(part: &StatePart, answers: &[Option<TimedState>]) -> Duration {
+    if *part != StatePart::Replica {
+        return FINAL_PAUSE;
+    }
+    let fastest_read = answers.iter().flatten().map(|answer| answer.took).min();
+    PAUSE.max(fastest_read.unwrap_or_default() * PAUSE_PER_READ_TIME)
 }
 
 /// Reads a node's state, and measures how long that takes. Its log position is kept only if a

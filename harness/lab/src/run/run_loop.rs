@@ -6,7 +6,7 @@ mod hold_switch;
 mod value_trial;
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,9 +31,8 @@ use super::injections::Injections;
 use super::logs::LogFollower;
 use super::node_watch::NodeWatch;
 use super::observer::{self, Observer};
-use super::options::{BuildLab, BuiltLab, Ended, LabOptions};
+use super::options::{BuildLab, BuiltLab, LabOptions};
 use super::own_test::context::TestContext;
-use super::own_test::faults::record_exits;
 use super::own_test::programs::TestPrograms;
 use super::processes::Processes;
 use super::progress::{Progress, Tally};
@@ -121,24 +120,21 @@ enum LoopEvent {
 }
 
 impl RunLoop {
-    /// Creates the run's folder, builds the lab, opens the history and the journal of faults, and
-    /// starts the nodes.
+    /// Sets up a test run: creates its output folder and files, builds the lab (the environment in
+    /// which the cluster runs), and starts the cluster's nodes.
     pub(super) async fn start(
         plan: &RunSpec,
-        build: BuildLab,
+        build_lab: BuildLab,
         mut options: LabOptions,
     ) -> Result<Self, LabError> {
-        // The box sets the limit itself, and a further system call would change its stored runs.
-        if !inside::is_inside() {
-            // If the limit stays too low, `check_resources` notices that.
-            let _ = open_files::raise_limit();
-        }
-
+        raise_open_file_limit();
         let clock = Clock::start();
         let node_names = plan.node_names();
         let data_folder_owners = names_with_data_folders(plan);
         let folder = Folder::create(&options.folder, &data_folder_owners)?;
 
+        // Build the lab, with channels on which it reports crashed nodes and its own errors. The
+        // guard tears it down if a later step fails.
         let (deaths, death_receiver) = mpsc::unbounded_channel();
         let (error_sender, fatal_errors) = mpsc::unbounded_channel();
         let channels = RunChannels {
@@ -147,41 +143,34 @@ impl RunLoop {
             fatal_errors: error_sender,
         };
         let BuiltLab { lab, shell } =
-            build(plan, options.launcher.clone(), &folder, channels).await?;
+            build_lab(plan, options.launcher.clone(), &folder, channels).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
+
+        // Prepare for the user's own test programs, if there are any.
         let test_context =
             TestContext::from_plan(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
-        let shell = shell.or(test_context
-            .as_ref()
-            .map(|test_context| Arc::clone(&test_context.shell)));
+        let test_shell = test_context.as_ref().map(|test| Arc::clone(&test.shell));
+        let shell = shell.or(test_shell);
 
+        // Open the files that record client operations and injected faults.
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
-        let journal_file = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
-        let journal =
-            Journal::new(journal_file, Arc::clone(recording.recorder())).following_exits(plan);
+        let journal = create_fault_journal(&journal_path, &recording, plan)?;
 
-        tokio::select! {
-            started = lab.start() => started?,
-            // Let an interrupt end the start, because a command that prepares a node may never end.
-            Some(()) = options.interrupts.recv() => return Err(LabError::Interrupted),
-        }
+        start_nodes(&*lab, &mut options).await?;
 
-        // The nodes' events, such as log lines, reach the conductor only if it wants them.
+        // The conductor schedules operations and faults. Forward the nodes' events to it only if
+        // they can trigger a fault.
         let (signal_sender, signals) = mpsc::unbounded_channel();
         let recorder = Arc::clone(recording.recorder());
         let conductor = Conductor::of(plan);
         let event_sink = EventSink::new(&node_names, signal_sender.clone());
         let event_sink = conductor.wants_events().then_some(event_sink);
-        let log_reporter = report_events(
-            &*lab,
-            LogFollower::new(&folder, &node_names),
-            event_sink.as_ref(),
-        );
-        let mut ticks = interval(observer::INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let logs = LogFollower::new(&folder, &node_names);
+        let log_reporter = report_events(&*lab, logs, event_sink.as_ref());
 
         Ok(RunLoop {
+            ticks: polling_timer(),
             _guard: guard,
             _log_reporter: log_reporter,
             clock,
@@ -212,94 +201,6 @@ impl RunLoop {
             hold_switch: HoldSwitch::of(plan),
             tally: Tally::default(),
             wake: None,
-            ticks,
-        })
-    }
-
-    /// Carries out the whole run, then stops the clients and the lab, and completes the run's
-    /// files. The cleanup also happens after an error.
-    pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
-        let run_result = self
-            .run_phases()
-            .await
-            .and_then(|()| self.check_resources());
-
-        // Finish watching now, since what nodes log while the lab stops them does not count.
-        self.held_calls = None;
-        while let Ok(death) = self.death_receiver.try_recv() {
-            self.record_death(death);
-        }
-        let ended_at = self.clock.now();
-        let watch_result = self.finish_watching(ended_at).await;
-        let run_result = self.ignore_error_after_violation(run_result);
-        let is_finished = run_result.is_ok() && self.conductor.summary().finished;
-
-        // Stop the clients. A finished run first waits for their late answers, and afterwards finds
-        // out why nodes did not come back.
-        let RunLoop {
-            lab,
-            processes,
-            observer,
-            fault_tasks,
-            ..
-        } = self;
-        if is_finished {
-            until_interrupt(processes.await_late_answers(), &mut self.options).await;
-        }
-        self.conductor.count_late_dequeues(processes.stop().await);
-        let mut summary = self.conductor.summary();
-        drop((fault_tasks, observer));
-        if is_finished {
-            until_interrupt(lab.investigate(), &mut self.options).await;
-        }
-
-        let warnings = stop_lab(&*lab, self.injections, &summary).await;
-        // A run that broke off reports only its error. The warnings may just be effects of that.
-        if run_result.is_ok() {
-            for warning in &warnings {
-                tracing::warn!("{warning}");
-            }
-        }
-
-        lab.put_away(self.options.keep_data);
-        drop(lab);
-        if !self.options.keep_data {
-            self.folder.remove_data(&self.data_folder_owners);
-        }
-
-        // Every file is written even if an earlier one has failed. The first error is kept.
-        let exits = self.journal.settle_exits(&mut summary);
-        let journal = self.journal.finish().and_then(|out| out.sync_all());
-        let mut write_result = journal
-            .map_err(LabError::write(&self.journal_path))
-            .and(self.recording.finish())
-            .and(watch_result);
-
-        // Stored runs of the virtual lab replay only with their own order of these steps.
-        if self.behaviours.closes_assertions_first {
-            write_result = write_result.and(self.watch.close(ended_at, &mut self.conductor));
-            write_result = write_result.and(record_conductor_logs(&self.folder, &self.conductor));
-        } else {
-            write_result = write_result.and(record_conductor_logs(&self.folder, &self.conductor));
-            write_result = write_result.and(self.watch.close(ended_at, &mut self.conductor));
-            self.watch.assertions.close_files();
-        }
-
-        let mut ending = self.conductor.monitor().end_record(ended_at);
-        ending.unstarted = self.shell.and_then(|shell| shell.take_unstarted());
-        if self.behaviours.has_whole_ending {
-            write_result = write_result.and(record_ending(&self.folder, &ending));
-        }
-        write_result = write_result.and(record_exits(&self.folder, &exits));
-        if let Some(programs) = self.programs {
-            write_result = write_result.and(programs.record(&mut summary));
-        }
-
-        run_result.map_err(|error| with_deaths(error, &self.deaths))?;
-        write_result?;
-        Ok(Ended {
-            summary,
-            deaths: self.deaths,
         })
     }
 
@@ -375,7 +276,8 @@ impl RunLoop {
         }
     }
 
-    /// Passes events to the conductor and executes its commands, until it finishes.
+    /// Runs the main loop: passes events to the conductor and executes its commands, until it
+    /// finishes.
     async fn conduct(&mut self) -> Result<(), LabError> {
         // Forget the set-up's failures to start a program, which may not have been ready yet.
         if let Some(shell) = &self.shell {
@@ -394,21 +296,26 @@ impl RunLoop {
                 }
                 self.carry_out(command);
             }
+            let event = self.next_event().await;
+            commands = self.handle_event(event)?;
+        }
+    }
 
-            commands = match self.next_event().await {
-                LoopEvent::Signal(signal) => self.signal(signal),
-                LoopEvent::Work(work) => self.finish_fault_work(work)?,
-                LoopEvent::Tick => {
-                    let status = self.poll()?;
-                    self.signal(Signal::Status(status))
-                }
-                LoopEvent::Interrupt => self.signal(Signal::Interrupted),
-                LoopEvent::Death(death) => {
-                    self.record_death(death);
-                    Vec::new()
-                }
-                LoopEvent::Break(error) => return Err(error),
-            };
+    /// Passes an event to the conductor, and returns the commands with which it responds.
+    fn handle_event(&mut self, event: LoopEvent) -> Result<Vec<Command>, LabError> {
+        match event {
+            LoopEvent::Signal(signal) => Ok(self.signal(signal)),
+            LoopEvent::Work(work) => self.finish_fault_work(work),
+            LoopEvent::Tick => {
+                let status = self.poll()?;
+                Ok(self.signal(Signal::Status(status)))
+            }
+            LoopEvent::Interrupt => Ok(self.signal(Signal::Interrupted)),
+            LoopEvent::Death(death) => {
+                self.record_death(death);
+                Ok(Vec::new())
+            }
+            LoopEvent::Break(error) => Err(error),
         }
     }
 
@@ -425,46 +332,61 @@ impl RunLoop {
         self.deaths.push(death);
     }
 
-    /// Waits until the cluster serves: every node answers, and one leads if the system has a
+    /// Waits until the cluster is ready: every node answers, and one leads if the system has a
     /// leader. Fails if a node dies or the start deadline passes.
     async fn await_service(&mut self) -> Result<(), LabError> {
-        let start_timeout = self.options.start_deadline;
-        let deadline = Instant::now() + start_timeout;
+        let deadline = Instant::now() + self.options.start_deadline;
         let warn_at = Instant::now() + START_WARNING_DELAY;
         let mut may_warn = warn_at < deadline;
 
         loop {
-            match self.next_event().await {
-                LoopEvent::Tick => {}
-                LoopEvent::Signal(_) | LoopEvent::Work(_) => continue,
-                LoopEvent::Death(death) => return Err(LabError::DiedAtStart(Box::new(death))),
-                LoopEvent::Break(error) => return Err(error),
-                LoopEvent::Interrupt => return Err(LabError::Interrupted),
-            }
-
+            self.await_tick_during_start().await?;
             let status = self.poll()?;
             if self.serves(&status) {
-                self.derive_time_limits(self.clock.now().into());
+                let startup_time = self.clock.now().into();
+                self.derive_time_limits(startup_time);
                 return Ok(());
             }
 
             // A mistake in the scenario looks like a slow start, so warn once before the deadline.
             if may_warn && (Instant::now() > warn_at || has_wrong_port(&*self.lab, &status)) {
                 may_warn = false;
-                let seen = describe_status(&*self.lab, &status);
-                let limit = span::format(start_timeout);
-                tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
+                self.warn_of_slow_start(&status);
             }
-
             if Instant::now() > deadline {
-                let nodes = self.folder.nodes();
-                let clue = self.lab.clue().map(|clue| format!("; {clue}"));
-                return Err(LabError::NotServing {
-                    waited: start_timeout,
-                    seen: describe_status(&*self.lab, &status) + &clue.unwrap_or_default(),
-                    nodes,
-                });
+                return Err(self.start_timeout_error(&status));
             }
+        }
+    }
+
+    /// Waits until it is time to poll the starting cluster. Fails if the run cannot go on.
+    async fn await_tick_during_start(&mut self) -> Result<(), LabError> {
+        loop {
+            match self.next_event().await {
+                LoopEvent::Tick => return Ok(()),
+                LoopEvent::Signal(_) | LoopEvent::Work(_) => {}
+                LoopEvent::Death(death) => return Err(LabError::DiedAtStart(Box::new(death))),
+                LoopEvent::Break(error) => return Err(error),
+                LoopEvent::Interrupt => return Err(LabError::Interrupted),
+            }
+        }
+    }
+
+    /// Tells the user that the cluster is not ready yet, and how long it may take.
+    fn warn_of_slow_start(&self, status: &ClusterStatus) {
+        let seen = describe_status(&*self.lab, status);
+        let limit = span::format(self.options.start_deadline);
+        tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
+    }
+
+    /// The error for a cluster that was not ready in time, with the lab's hint at a cause.
+    fn start_timeout_error(&self, status: &ClusterStatus) -> LabError {
+        let nodes = self.folder.nodes();
+        let clue = self.lab.clue().map(|clue| format!("; {clue}"));
+        LabError::NotServing {
+            waited: self.options.start_deadline,
+            seen: describe_status(&*self.lab, status) + &clue.unwrap_or_default(),
+            nodes,
         }
     }
 
@@ -631,6 +553,39 @@ impl RunLoop {
         };
         Ok(self.signal(signal))
     }
+}
+
+/// Tries to raise the limit on open files. If it stays too low, `check_resources` notices that.
+fn raise_open_file_limit() {
+    // The box sets the limit itself, and a further system call would change its stored runs.
+    if !inside::is_inside() {
+        let _ = open_files::raise_limit();
+    }
+}
+
+/// Creates the file at `path` that records each injected fault.
+fn create_fault_journal(
+    path: &Path,
+    recording: &Recording,
+    plan: &RunSpec,
+) -> Result<Journal<File>, LabError> {
+    let file = File::create(path).map_err(LabError::write(path))?;
+    Ok(Journal::new(file, Arc::clone(recording.recorder())).following_exits(plan))
+}
+
+/// Starts the nodes. An interrupt ends this, because a command that prepares a node may never end.
+async fn start_nodes(lab: &dyn Lab, options: &mut LabOptions) -> Result<(), LabError> {
+    tokio::select! {
+        started = lab.start() => started,
+        Some(()) = options.interrupts.recv() => Err(LabError::Interrupted),
+    }
+}
+
+/// The timer for polling the cluster. It does not catch up on missed ticks.
+fn polling_timer() -> Interval {
+    let mut ticks = interval(observer::INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
 }
 
 /// A client program often dies because its node did, so its error names the nodes' exits first.

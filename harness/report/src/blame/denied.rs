@@ -58,42 +58,37 @@ impl Denied {
         // Failed updates are certainly to blame if nothing else explains what an operation saw.
         for (observer, observation) in &observations {
             let culprits = updates.failed_sole_sources(observation, *observer);
-            if culprits.is_empty() {
-                continue;
+            if !culprits.is_empty() {
+                return Some(Denied::certain(&culprits, *observer, history));
             }
-            let count = culprits.len();
-            let latest = &culprits[count.saturating_sub(NAMED_MAX)..];
-            return Some(Denied {
-                updates: latest
-                    .iter()
-                    .map(|&number| history.operation(number))
-                    .collect(),
-                count,
-                how_observed: Some(describe_observation(
-                    history.model(),
-                    &history.call(*observer).f,
-                )),
-            });
         }
 
-        // Where values repeat, another update may be the source. A failed one is then named only if
-        // the counterexample passes with it.
-        let candidates: BTreeSet<usize> = observations
-            .iter()
-            .flat_map(|(observer, observation)| {
-                updates.failed_possible_sources(observation, *observer)
-            })
-            .collect();
-        let update = candidates
-            .into_iter()
-            .rev()
-            .take(RETRIALS_MAX)
-            .find(|&number| retrial::passes_with_update(found, history, number, initial))?;
+        // Otherwise another update may have written the same value, so name a failed one only if
+        // applying it makes the violation disappear.
+        let suspect = latest_suspects(&updates, &observations)
+            .find(|&update| retrial::passes_with_update(found, history, update, initial))?;
         Some(Denied {
-            updates: vec![history.operation(update)],
+            updates: vec![history.operation(suspect)],
             count: 1,
             how_observed: None,
         })
+    }
+
+    /// Blames `culprits`, the only updates that explain what the operation `observer` saw.
+    fn certain(culprits: &[usize], observer: usize, history: &CompactHistory) -> Self {
+        let count = culprits.len();
+        let latest = &culprits[count.saturating_sub(NAMED_MAX)..];
+        Denied {
+            updates: latest
+                .iter()
+                .map(|&number| history.operation(number))
+                .collect(),
+            count,
+            how_observed: Some(describe_observation(
+                history.model(),
+                &history.call(observer).f,
+            )),
+        }
     }
 
     /// Adds to the explanation of `found` that an update recorded as failed would explain it.
@@ -102,44 +97,26 @@ impl Denied {
         let Some(last_update) = self.updates.last() else {
             return;
         };
-
-        let end_index = last_update.end.map(|end| end.index);
-        let error = events
-            .iter()
-            .find(|event| Some(event.index) == end_index)
-            .and_then(|event| event.error.as_ref())
-            .map(|error| phrase::shorten(&phrase::plainly(error), TEXT_MAX));
-        let update = format!(
-            "p{}'s {}",
-            process(last_update, events),
-            describe_update(&last_update.input)
-        );
+        let error = short_error_message(last_update, events);
+        let update = describe_with_process(last_update, events);
         let circumstances = describe_failure(last_update, error.as_deref());
 
-        let explanation = &mut found.explanation;
         if let Some(how_observed) = self.how_observed {
             // Nothing else explains what was seen, so the failed update becomes the headline.
             let headline = self.headline(&update, &circumstances, how_observed, error.is_some());
-            let old_headline = std::mem::replace(&mut explanation.headline, headline);
-            let has_details = explanation.sentences.len() > 1;
-            if !has_details {
-                explanation.sentences.clear();
-            }
-            let opening = format!("{}.", phrase::sentence(&old_headline));
-            explanation.sentences.insert(0, opening);
+            replace_headline(found, headline);
         } else {
-            explanation.sentences.push(format!(
+            found.explanation.sentences.push(format!(
                 "All of this would fit if {update} had been done, which was recorded as failed \
                  ({circumstances})."
             ));
         }
-        explanation.sentences.push(advice(error.as_deref()));
+        found.explanation.sentences.push(advice(error.as_deref()));
 
         // Highlight the failed updates in the table of operations.
-        for update in &self.updates {
-            explanation.marked.push(update.call.index);
-        }
-        explanation.marked.sort_unstable();
+        let highlighted = &mut found.explanation.marked;
+        highlighted.extend(self.updates.iter().map(|failed| failed.call.index));
+        highlighted.sort_unstable();
     }
 
     fn headline(
@@ -163,6 +140,44 @@ impl Denied {
         };
         format!("{failed}: either {doubt}, or the system applied an update that it refused")
     }
+}
+
+/// The error with which an update failed, shortened to fit into a sentence.
+fn short_error_message(update: &Operation<Call, Answer>, events: &[Event]) -> Option<String> {
+    let end_index = update.end?.index;
+    let end = events.iter().find(|event| event.index == end_index)?;
+    let error = end.error.as_ref()?;
+    Some(phrase::shorten(&phrase::plainly(error), TEXT_MAX))
+}
+
+/// Names an update together with the process that called it.
+fn describe_with_process(update: &Operation<Call, Answer>, events: &[Event]) -> String {
+    let caller = process(update, events);
+    format!("p{caller}'s {}", describe_update(&update.input))
+}
+
+/// Gives the explanation a new headline. The old one becomes its first sentence, and takes the
+/// place of a lone sentence.
+fn replace_headline(found: &mut Counterexample, headline: String) {
+    let explanation = &mut found.explanation;
+    let old_headline = std::mem::replace(&mut explanation.headline, headline);
+    if explanation.sentences.len() == 1 {
+        explanation.sentences.clear();
+    }
+    let opening = format!("{}.", phrase::sentence(&old_headline));
+    explanation.sentences.insert(0, opening);
+}
+
+/// The last few failed updates that may explain one of the observations, the latest first.
+fn latest_suspects(
+    updates: &Updates<'_>,
+    observations: &[(usize, Observation)],
+) -> impl Iterator<Item = usize> + use<> {
+    let mut suspects: BTreeSet<usize> = BTreeSet::new();
+    for (observer, observation) in observations {
+        suspects.extend(updates.failed_possible_sources(observation, *observer));
+    }
+    suspects.into_iter().rev().take(RETRIALS_MAX)
 }
 
 /// The observations of an explanation's marked operations, each with its number in the history.

@@ -37,56 +37,73 @@ pub fn explain(
     if outages.is_empty() {
         return;
     }
-
-    let evidence = found.operations.operations();
-    let recorded = operations_before_shrinking(evidence, history);
-    let last_return = recorded.iter().filter_map(return_time).max();
-
-    // Pick an operation that a power loss followed. Prefer an update, then one that is part of the
-    // contradiction, then the latest.
-    let best = recorded
-        .iter()
-        .filter_map(|operation| {
-            let injection = next_power_loss(operation, last_return, events, outages)?;
-            Some((operation, injection))
-        })
-        .max_by_key(|(operation, _)| {
-            let is_marked = found.explanation.marked.contains(&operation.call.index);
-            (
-                is_applied_update(operation),
-                is_marked,
-                operation.call.index,
-            )
-        });
-    let Some((candidate, injection)) = best else {
+    let Some(undone) = find_undone_operation(found, history, events, outages) else {
         return;
     };
 
+    let operation = &undone.operation;
+    let name = name_operation(operation, found.operations.operations(), history, events);
+    let called = operation.call.time.unwrap_or_default();
+    let acknowledged = return_time(operation).unwrap_or_default();
+    let node_outages = outages_of_injection(outages, undone.injection);
+    let sentences = describe_power_loss(&name, called, acknowledged, &node_outages);
+    found.explanation.sentences.extend(sentences);
+}
+
+/// An acknowledged operation, and the injected power loss that may have undone it.
+struct UndoneOperation {
+    operation: Recorded,
+    injection: u64,
+}
+
+/// Finds the operation behind a counterexample that a power loss has most likely undone.
+fn find_undone_operation(
+    found: &Counterexample,
+    history: &CompactHistory,
+    events: &[Event],
+    outages: &[Outage],
+) -> Option<UndoneOperation> {
+    let evidence = found.operations.operations();
+    let recorded = operations_before_shrinking(evidence, history);
+    let last_return = recorded.iter().filter_map(return_time).max();
+    let loss_after =
+        |operation: &Recorded| next_power_loss(operation, last_return, events, outages);
+
+    let mut operation = recorded
+        .into_iter()
+        .filter(|operation| loss_after(operation).is_some())
+        .max_by_key(|operation| relevance(operation, found))?;
+    let injection = loss_after(&operation)?;
+
     // A counterexample of a set or a counter may have a read in place of the updates that it saw.
-    let update = if is_applied_update(candidate) {
-        Some(candidate.clone())
-    } else {
-        update_seen_by(candidate, evidence, history).filter(|update| {
-            next_power_loss(update, last_return, events, outages) == Some(injection)
-        })
-    };
-    let subject = update.as_ref().unwrap_or(candidate);
+    // Name the update instead, if the same power loss followed it.
+    if !is_applied_update(&operation)
+        && let Some(update) = update_seen_by(&operation, evidence, history)
+        && loss_after(&update) == Some(injection)
+    {
+        operation = update;
+    }
+    Some(UndoneOperation {
+        operation,
+        injection,
+    })
+}
 
-    let name = name_operation(subject, evidence, history, events);
+/// A sort key that prefers an update, then a part of the contradiction, then the latest operation.
+fn relevance(operation: &Recorded, found: &Counterexample) -> impl Ord + use<> {
+    let index = operation.call.index;
+    let is_marked = found.explanation.marked.contains(&index);
+    (is_applied_update(operation), is_marked, index)
+}
 
-    let called = subject.call.time.unwrap_or_default();
-    let acknowledged = return_time(subject).unwrap_or_default();
-    let mut node_outages: Vec<&Outage> = outages
+/// The outages that one injected power loss has caused, sorted by node.
+fn outages_of_injection(outages: &[Outage], injection: u64) -> Vec<&Outage> {
+    let mut caused: Vec<&Outage> = outages
         .iter()
         .filter(|outage| outage.injection == injection)
         .collect();
-    node_outages.sort_by_key(|outage| &outage.node);
-    found.explanation.sentences.extend(describe_power_loss(
-        &name,
-        called,
-        acknowledged,
-        &node_outages,
-    ));
+    caused.sort_by_key(|outage| &outage.node);
+    caused
 }
 
 /// Looks up the operations of a counterexample in `history`. That is empty for transactions, which
@@ -188,36 +205,45 @@ fn describe_power_loss(
     acknowledged: u64,
     outages: &[&Outage],
 ) -> [String; 2] {
-    let power_lost_at = outages
-        .iter()
-        .map(|outage| outage.at.0)
-        .max()
-        .unwrap_or_default();
-    let instants = Instants::telling_apart([called, acknowledged, power_lost_at]);
+    let outage_times = outages.iter().map(|outage| outage.at.0);
+    let power_lost_at = outage_times.max().unwrap_or_default();
+    let time_format = Instants::telling_apart([called, acknowledged, power_lost_at]);
     let timing = format!(
         "{update} was called at {} s and acknowledged at {} s; {} lost power at {} s.",
-        instants.say(called),
-        instants.say(acknowledged),
+        time_format.say(called),
+        time_format.say(acknowledged),
         per_node(outages, |outage| outage.node.to_string()),
-        instants.say(power_lost_at),
+        time_format.say(power_lost_at),
     );
 
     // The lab does not see which bytes held the update, so any sync since its call may have saved
-    // it.
-    let may_have_synced = outages.iter().any(|outage| {
-        outage.forgot.writes_through || outage.last_sync.is_some_and(|sync| sync.0 >= called)
-    });
-    if may_have_synced {
-        let forgotten = per_node(outages, Outage::to_string);
-        return [timing, format!("At that loss {forgotten}.")];
-    }
+    // it. In that case, say only what was lost.
+    let effect = if may_have_synced_since(called, outages) {
+        format!("At that loss {}.", per_node(outages, Outage::to_string))
+    } else {
+        describe_missing_syncs(outages, time_format)
+    };
+    [timing, effect]
+}
 
+/// Whether any node may have synced data between `time` and its outage.
+fn may_have_synced_since(time: u64, outages: &[&Outage]) -> bool {
+    outages.iter().any(|outage| {
+        outage.forgot.writes_through || outage.last_sync.is_some_and(|sync| sync.0 >= time)
+    })
+}
+
+/// Says that no node synced in time, and when each last did.
+fn describe_missing_syncs(outages: &[&Outage], time_format: Instants) -> String {
     let syncs = per_node(outages, |outage| match outage.last_sync {
-        Some(sync) => format!("{} last synced at {} s", outage.node, instants.say(sync.0)),
+        Some(sync) => format!(
+            "{} last synced at {} s",
+            outage.node,
+            time_format.say(sync.0)
+        ),
         None => format!("{} never synced", outage.node),
     });
-    let unsynced = "No node that lost power then synced anything between the call and the loss";
-    [timing, format!("{unsynced}: {syncs}.")]
+    format!("No node that lost power then synced anything between the call and the loss: {syncs}.")
 }
 
 /// A phrase for each node that lost power, with commas between them.
@@ -226,54 +252,65 @@ fn per_node(loss: &[&Outage], say: impl Fn(&Outage) -> String) -> String {
     phrases.join(", ")
 }
 
-/// The finding that nodes do not start after a power loss, with the evidence of the first.
+/// Tells the user that nodes failed to restart after a power loss, with details for the first of
+/// them. Returns `None` if no restart failed.
 pub fn unavailable(failed: &[FailedRestart], outages: &[Outage]) -> Option<String> {
     let (first, others) = failed.split_first()?;
-    let FailedRestart {
-        injection,
-        node,
-        failure,
-        last_lines,
-    } = first;
+    let node = &first.node;
 
-    let mut text = format!(
-        "After a power loss (injection {injection}), {node} does not start from what it had \
-         synced: it {failure}. It does start from its folder as it was before the loss."
-    );
+    let mut sentences = vec![format!(
+        "After a power loss (injection {}), {node} does not start from what it had synced: it {}. \
+         It does start from its folder as it was before the loss.",
+        first.injection, first.failure
+    )];
     if !others.is_empty() {
-        let mut names: Vec<&str> = others.iter().map(|restart| restart.node.as_str()).collect();
-        names.sort_unstable();
-        names.dedup();
-        text += &format!(" The same holds for {}.", names.join(", "));
+        sentences.push(format!("The same holds for {}.", list_nodes(others)));
     }
+    sentences.extend(describe_lost_data(first, outages));
+    sentences.push(format!(
+        "Both folders are kept: nodes/{node}/{} and nodes/{node}/{}.",
+        FailedRestart::BEFORE,
+        FailedRestart::AFTER
+    ));
+    sentences.push(quote_last_lines(&first.last_lines));
+    Some(phrase::printable(&sentences.join(" ")))
+}
 
+/// Lists the nodes that failed to restart, sorted and once each: "n2, n3".
+fn list_nodes(restarts: &[FailedRestart]) -> String {
+    let mut names: Vec<&str> = restarts
+        .iter()
+        .map(|restart| restart.node.as_str())
+        .collect();
+    names.sort_unstable();
+    names.dedup();
+    names.join(", ")
+}
+
+/// Says what a node lost in the outage before its failed restart, if that was recorded.
+fn describe_lost_data(restart: &FailedRestart, outages: &[Outage]) -> Option<String> {
     let outage = outages
         .iter()
-        .find(|outage| outage.injection == *injection && outage.node == *node);
-    if let Some(outage) = outage {
-        let files = outage.forgot.files.join(", ");
-        if files.is_empty() {
-            text += &format!(" At the loss {outage}.");
-        } else {
-            text += &format!(" At the loss {outage}, most of the bytes in {files}.");
-        }
-    }
-
-    let before = FailedRestart::BEFORE;
-    let after = FailedRestart::AFTER;
-    text += &format!(" Both folders are kept: nodes/{node}/{before} and nodes/{node}/{after}.");
-
-    let last = &last_lines[last_lines.len().saturating_sub(LINES_MAX)..];
-    if last.is_empty() {
-        text += " It printed nothing.";
+        .find(|outage| outage.injection == restart.injection && outage.node == restart.node)?;
+    let files = outage.forgot.files.join(", ");
+    Some(if files.is_empty() {
+        format!("At the loss {outage}.")
     } else {
-        let lines: Vec<_> = last
-            .iter()
-            .map(|line| phrase::shorten(line, LINE_MAX))
-            .collect();
-        text += &format!(" Its last lines: {}", lines.join(" / "));
+        format!("At the loss {outage}, most of the bytes in {files}.")
+    })
+}
+
+/// Quotes the end of a node's output, or says that there was none.
+fn quote_last_lines(output: &[String]) -> String {
+    if output.is_empty() {
+        return "It printed nothing.".to_owned();
     }
-    Some(phrase::printable(&text))
+    let last = &output[output.len().saturating_sub(LINES_MAX)..];
+    let lines: Vec<_> = last
+        .iter()
+        .map(|line| phrase::shorten(line, LINE_MAX))
+        .collect();
+    format!("Its last lines: {}", lines.join(" / "))
 }
 
 /// Which rules of a stricter disk a finding may have needed. A rule that changed nothing was not

@@ -11,7 +11,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, Once, PoisonError, mpsc};
 use std::thread;
 
@@ -30,7 +30,8 @@ use super::system::interface::Handle;
 
 /// Environment variables that make Python and Perl flush each line even to a pipe. Perl has no
 /// variable for that, but runs the text of an option `-M` as the rest of a `use` statement.
-const SWITCHES: [(&str, &str); 2] = [("PYTHONUNBUFFERED", "1"), ("PERL5OPT", "-M5;$|=1")];
+const UNBUFFERING_VARIABLES: [(&str, &str); 2] =
+    [("PYTHONUNBUFFERED", "1"), ("PERL5OPT", "-M5;$|=1")];
 
 /// A command line that starts the program whose `__exec` subcommand calls
 /// [`Entrance::become_node`](crate::Entrance::become_node); normally the path of the harness alone.
@@ -114,8 +115,9 @@ impl Spawner {
         })
     }
 
-    /// Starts the thread that spawns the lab's child processes. Each child gets `variables` in its
-    /// environment, and has `secrets` redacted from its logs.
+    /// Starts the thread that spawns all child processes, and returns a handle for sending it
+    /// requests. Each child gets the environment `variables`, and has `secrets` redacted from its
+    /// logs.
     pub(super) fn with(
         launcher: Launcher,
         variables: BTreeMap<String, String>,
@@ -126,23 +128,15 @@ impl Spawner {
         let (requests, inbox) = mpsc::channel::<Request>();
         let guard = Arc::new(Guard::new()?);
 
-        let builder = thread::Builder::new().name("spawner".to_owned());
-        builder.spawn(move || {
-            for (mut start, answer) in inbox {
-                // The program's own variables come later, and so win.
-                let common = variables
-                    .iter()
-                    .map(|(name, value)| (name.into(), value.into()));
-                start.env.splice(..0, common);
-                let started = start.run(&launcher, &guard, &thread_secrets);
-
-                // If the caller no longer waits, the run is over. Kill and reap the child here,
-                // since nothing else would.
-                if let Err(Ok(unwanted)) = answer.send(started) {
-                    unwanted.discard();
+        thread::Builder::new()
+            .name("spawner".to_owned())
+            .spawn(move || {
+                for (mut start, caller) in inbox {
+                    start.add_default_variables(&variables);
+                    let started = start.run(&launcher, &guard, &thread_secrets);
+                    send_or_kill(started, caller);
                 }
-            }
-        })?;
+            })?;
 
         Ok(Spawner {
             requests,
@@ -188,6 +182,14 @@ impl Spawner {
         let gone = || io::Error::other("the thread that starts nodes has ended");
         self.requests.send((start, answer)).map_err(|_| gone())?;
         answered.await.map_err(|_| gone())?
+    }
+}
+
+/// Hands a new child to the caller that requested it. If the caller no longer waits, kills and
+/// reaps the child, since nothing else would.
+fn send_or_kill(started: io::Result<Started>, caller: oneshot::Sender<io::Result<Started>>) {
+    if let Err(Ok(unwanted)) = caller.send(started) {
+        unwanted.discard();
     }
 }
 
@@ -243,44 +245,40 @@ impl Start {
         command
     }
 
-    /// Has a program whose output is searched write line by line, and returns the terminal for it.
-    fn unbuffer(&self, command: &mut Command) -> Option<Terminal> {
-        static WARNING: Once = Once::new();
+    /// Adds environment variables in front of the program's own, which therefore override them.
+    fn add_default_variables(&mut self, variables: &BTreeMap<String, String>) {
+        let defaults = variables
+            .iter()
+            .map(|(name, value)| (name.into(), value.into()));
+        self.env.splice(..0, defaults);
+    }
 
+    /// Makes the program flush its output after each line, if that was requested. Most programs do
+    /// so at a terminal, so this returns a pseudo-terminal to use as the standard output.
+    fn unbuffer(&self, command: &mut Command) -> Option<Terminal> {
         if !self.unbuffered {
             return None;
         }
 
-        for (name, value) in SWITCHES {
+        for (name, value) in UNBUFFERING_VARIABLES {
             if std::env::var_os(name).is_none() {
                 command.env(name, value);
             }
         }
 
-        // The virtual lab uses no terminal, which passes bytes in real time and would make runs
-        // nondeterministic.
+        // Use no terminal in the deterministic sandbox, because it passes bytes in real time.
         if testimony_box::inside::is_inside() {
             return None;
         }
-        match Terminal::open() {
-            Ok(terminal) => {
-                command.envs(terminal::VARIABLES);
-                Some(terminal)
-            }
-            Err(error) => {
-                WARNING.call_once(|| {
-                    tracing::warn!(
-                        "no pseudo-terminal can be opened ({error}), so this run misses the lines \
-                         that a program keeps in its buffer: mount /dev/pts, or flush each line"
-                    );
-                });
-                None
-            }
-        }
+        let terminal = Terminal::open()
+            .inspect_err(warn_once_of_missing_terminal)
+            .ok()?;
+        command.envs(terminal::VARIABLES);
+        Some(terminal)
     }
 
-    /// Spawns the program. Its output goes to its log files, but one that `talks` with the lab gets
-    /// pipes for its standard input and output.
+    /// Spawns the program with its output redirected to its log files. An interactive program gets
+    /// pipes for its standard input and output instead.
     fn run(
         self,
         launcher: &Launcher,
@@ -288,81 +286,129 @@ impl Start {
         secrets: &Arc<Secrets>,
     ) -> io::Result<Started> {
         let mut command = self.launcher_command(launcher);
-        let mut terminal = self.unbuffer(&mut command);
+        let terminal = self.unbuffer(&mut command);
         command.arg(&self.program).args(&self.args).envs(self.env);
 
-        // A stream goes straight to its file, unless it passes a terminal or has secrets to redact.
-        let mut outputs = Vec::new();
-        let mut open_log = |path: &Path| -> io::Result<OwnedFd> {
-            let file = append(path)?;
-            // No runtime buffers standard error, and many loggers change their format at a
-            // terminal.
-            let terminal = terminal.take_if(|_| path == self.stdout);
-            if terminal.is_none() && secrets.is_empty() {
-                return Ok(file.into());
-            }
-            let (output, writer) = OutputCopy::start(terminal, file, path, secrets)?;
-            outputs.push(output);
-            Ok(writer)
-        };
+        let mut logs = LogOpener::new(&self.stdout, terminal, secrets);
+        let stderr = logs.open(&self.stderr)?;
 
-        let stderr = open_log(&self.stderr)?;
-        if self.talks {
+        let is_interactive = self.talks;
+        if is_interactive {
             command.stdin(Stdio::piped()).stdout(Stdio::piped());
         } else {
-            // The launcher expects the socket to the supervisor of syncs as its input.
-            command.stdin(self.saves.map_or_else(Stdio::null, Stdio::from));
-            // Two pipes to one file would lose the order of the lines.
-            if self.stdout == self.stderr {
-                command.stdout(stderr.try_clone()?);
-            } else {
-                command.stdout(open_log(&self.stdout)?);
-            }
+            // If `fsync` calls are intercepted, the launcher expects the socket for that as stdin.
+            let interceptor_socket = self.saves;
+            command.stdin(interceptor_socket.map_or_else(Stdio::null, Stdio::from));
+            command.stdout(logs.open_stdout(&self.stderr, &stderr)?);
         }
         command.stderr(stderr);
 
-        spawn_guarded(&mut command, guard, outputs)
+        spawn_guarded(&mut command, guard, logs.copies)
     }
+}
+
+/// Opens the log files of one child process.
+struct LogOpener<'a> {
+    stdout_path: &'a Path,
+    /// The streams that reach their files through a pipe or the terminal.
+    copies: Vec<Arc<OutputCopy>>,
+    /// The terminal for the standard output, until that is opened.
+    terminal: Option<Terminal>,
+    secrets: &'a Arc<Secrets>,
+}
+
+impl<'a> LogOpener<'a> {
+    fn new(stdout_path: &'a Path, terminal: Option<Terminal>, secrets: &'a Arc<Secrets>) -> Self {
+        LogOpener {
+            stdout_path,
+            copies: Vec::new(),
+            terminal,
+            secrets,
+        }
+    }
+
+    /// Returns a descriptor that appends to the log at `path`. It leads straight to the file,
+    /// unless the output passes a terminal or has secrets to redact.
+    fn open(&mut self, path: &Path) -> io::Result<OwnedFd> {
+        let file = append(path)?;
+        // Give the terminal only to the standard output: no runtime buffers standard error, and
+        // many loggers change their format at a terminal.
+        let terminal = self.terminal.take_if(|_| path == self.stdout_path);
+        if terminal.is_none() && self.secrets.is_empty() {
+            return Ok(file.into());
+        }
+        let (copy, writer) = OutputCopy::start(terminal, file, path, self.secrets)?;
+        self.copies.push(copy);
+        Ok(writer)
+    }
+
+    /// Returns the descriptor for the standard output. It duplicates `stderr` if both have the same
+    /// log, because two pipes to one file would lose the order of the lines.
+    fn open_stdout(&mut self, stderr_path: &Path, stderr: &OwnedFd) -> io::Result<OwnedFd> {
+        if self.stdout_path == stderr_path {
+            stderr.try_clone()
+        } else {
+            self.open(self.stdout_path)
+        }
+    }
+}
+
+/// Warns that no pseudo-terminal can be opened. Later calls do nothing.
+fn warn_once_of_missing_terminal(error: &io::Error) {
+    static WARNING: Once = Once::new();
+    WARNING.call_once(|| {
+        tracing::warn!(
+            "no pseudo-terminal can be opened ({error}), so this run misses the lines that a \
+             program keeps in its buffer: mount /dev/pts, or flush each line"
+        );
+    });
 }
 
 fn append(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
-/// Spawns a command, and registers the child with the `guard`, which kills it if the harness
-/// cannot.
+/// Spawns a command, and registers the child with `guard`, which kills it if this process cannot.
 fn spawn_guarded(
     command: &mut Command,
     guard: &Arc<Guard>,
     outputs: Vec<Arc<OutputCopy>>,
 ) -> io::Result<Started> {
-    // The child gets its own process group, so that Ctrl-C reaches only the harness, which
-    // still has work to do.
+    // Give the child its own process group, so that Ctrl-C reaches only this process, which still
+    // has work to do.
     command.process_group(0);
     let mut child = command.spawn()?;
-    guard.watch(child.id());
+    let pid = child.id();
+    guard.watch(pid);
+    let pipes = take_pipes(&mut child);
 
-    let pipes = match (child.stdin.take(), child.stdout.take()) {
-        (Some(stdin), Some(stdout)) => Some(Pipes {
-            stdin: stdin.into(),
-            stdout: stdout.into(),
-        }),
-        _ => None,
-    };
-    match system::current().handle(child.id()) {
-        Ok(handle) => Ok(Started {
-            pid: child.id(),
-            handle,
-            guard: Arc::clone(guard),
-            outputs,
-            pipes,
-        }),
-        Err(error) => {
-            // Without a handle, the lab could not end the child later.
-            let _ = child.kill();
-            let _ = child.wait();
-            guard.forget(child.id());
-            Err(error)
-        }
-    }
+    // Without a handle the child could not be ended later, so end it now if there is none.
+    let handle = system::current()
+        .handle(pid)
+        .inspect_err(|_| kill_and_unregister(&mut child, guard))?;
+
+    Ok(Started {
+        pid,
+        handle,
+        guard: Arc::clone(guard),
+        outputs,
+        pipes,
+    })
+}
+
+/// Takes the child's standard input and output, if both are pipes.
+fn take_pipes(child: &mut Child) -> Option<Pipes> {
+    let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
+    Some(Pipes {
+        stdin: stdin?.into(),
+        stdout: stdout?.into(),
+    })
+}
+
+/// Kills and reaps a child, and tells `guard` that it is gone.
+fn kill_and_unregister(child: &mut Child, guard: &Guard) {
+    let _ = child.kill();
+    let _ = child.wait();
+    guard.forget(child.id());
 }

@@ -41,43 +41,59 @@ impl CpuTimes {
     /// `before`. A node that computes all the time on an idle machine is not starved: it may be in
     /// an endless loop.
     pub(crate) fn show_starvation(&self, before: Option<&CpuTimes>, span: Duration) -> bool {
-        // The node is starved if a thread waits for a disk (state D or U), or something other than
-        // the lab has stopped it (state T).
-        if self
-            .states
-            .iter()
-            .any(|state| matches!(state, 'D' | 'U' | 'T'))
-        {
+        if self.has_blocked_thread() {
             return true;
         }
         let Some(before) = before else {
             return false;
         };
 
-        let mut run_time = Duration::ZERO;
-        let mut wait_time = Duration::ZERO;
-        for (thread, now) in &self.threads {
-            let earlier = before.threads.get(thread).copied().unwrap_or_default();
-            run_time += now.ran.saturating_sub(earlier.ran);
-            wait_time += now.waited.saturating_sub(earlier.waited);
-        }
-
-        // If the node has run this much, its threads have only waited for each other.
+        // If the node has run for half of the time, its threads have only waited for each other.
+        let run_time = self.run_time_since(before);
         if run_time >= span / 2 {
             return false;
-        }
-
-        // If the system reports only its load and no waiting times, assume that each thread which
-        // wants the same core has had it for as long as the node.
-        if let Some(load) = self.load_per_core {
-            wait_time = run_time.mul_f64((load - 1.0).max(0.0));
         }
 
         // The kernel counts a wait for a processor only when it ends, so also look for a runnable
         // thread that has not run.
         let still_waits = run_time.is_zero() && self.states.contains(&'R');
-        let has_waited_too_long = wait_time * WAIT_SHARE_DIVISOR > span;
+        let has_waited_too_long =
+            self.wait_time_since(before, run_time) * WAIT_SHARE_DIVISOR > span;
         still_waits || has_waited_too_long
+    }
+
+    /// Whether a thread waits for a disk (state D or U), or something other than the lab has
+    /// stopped it (state T).
+    fn has_blocked_thread(&self) -> bool {
+        self.states
+            .iter()
+            .any(|state| matches!(state, 'D' | 'U' | 'T'))
+    }
+
+    /// How long all threads together have run since the sample `before`.
+    fn run_time_since(&self, before: &CpuTimes) -> Duration {
+        let mut total = Duration::ZERO;
+        for (thread, now) in &self.threads {
+            let earlier = before.threads.get(thread).copied().unwrap_or_default();
+            total += now.ran.saturating_sub(earlier.ran);
+        }
+        total
+    }
+
+    /// How long all threads together have waited for a processor since the sample `before`.
+    fn wait_time_since(&self, before: &CpuTimes, run_time: Duration) -> Duration {
+        // If the system reports only its load and no waiting times, assume that each thread which
+        // wants the same core has had it for as long as the node.
+        if let Some(load) = self.load_per_core {
+            return run_time.mul_f64((load - 1.0).max(0.0));
+        }
+
+        let mut total = Duration::ZERO;
+        for (thread, now) in &self.threads {
+            let earlier = before.threads.get(thread).copied().unwrap_or_default();
+            total += now.waited.saturating_sub(earlier.waited);
+        }
+        total
     }
 }
 

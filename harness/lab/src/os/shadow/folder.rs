@@ -106,17 +106,7 @@ impl Shadow {
     fn sharing(folder: &Path, rules: DiskRules, image: &Image) -> io::Result<Self> {
         let mut journal = FileSystemJournal::new(folder)?;
         journal.commit()?;
-
-        for (path, id) in journal.paths(Names::Committed) {
-            if let Some(inode) = journal.inodes.get_mut(&id) {
-                let entry = image.entries.get(&path);
-                inode.content.durable = entry.map(|entry| entry.pages.clone()).unwrap_or_default();
-                // The zeros in a file that existed before tracking began may be preallocated space,
-                // so assume that they are.
-                inode.content.status.is_preallocated =
-                    entry.is_none_or(|entry| entry.is_preallocated);
-            }
-        }
+        share_file_contents(&mut journal, image);
 
         let mut shadow = Shadow {
             folder: folder.to_owned(),
@@ -245,29 +235,20 @@ impl Shadow {
         Ok(())
     }
 
-    /// Computes the result of a power loss in which `written_back` percent of the unsynced pages
-    /// survive. No program may use the folder any more. The folder is unchanged until
-    /// [`Self::put_back`].
-    pub(crate) fn lose(&mut self, written_back: u32, chance: &mut Chance) -> io::Result<Loss> {
-        // The lab does not see single writes to `O_SYNC` and `O_DSYNC` files, so all of them count
-        // as synced.
+    /// Simulates a power loss, and returns snapshots of the folder before and after it. Synced data
+    /// survives, and so do a random `surviving_percent` of the unsynced pages.
+    ///
+    /// No program may use the folder any more. It is unchanged until [`Self::put_back`].
+    pub(crate) fn lose(&mut self, surviving_percent: u32, rng: &mut Chance) -> io::Result<Loss> {
         self.track_new_write_through_files()?;
         let writes_through = !self.write_through.is_empty();
-        self.sync_write_through(|_, _| true)?;
-        // Pages that were written back may have made a file longer, which takes a commit.
-        if written_back > 0 {
-            self.commit()?;
-        }
-        self.update_all(Content::finish_last_sync)?;
+        self.finish_syncs_before_loss(surviving_percent)?;
+        let mut after = self.durable_image(surviving_percent)?;
 
-        let mut after = self.durable_image(written_back)?;
-
-        // Count everything as synced, so that the next image shows the folder as it was before the
-        // power loss.
-        self.sync_all()?;
-        let before = self.image(Names::Committed)?;
-        if written_back > 0 {
-            after.write_back(&before, written_back, chance);
+        // The kernel may have flushed some unsynced pages by itself, so let those survive too.
+        let before = self.image_with_unsynced_changes()?;
+        if surviving_percent > 0 {
+            after.write_back(&before, surviving_percent, rng);
         }
 
         let forgotten = Forgotten {
@@ -280,6 +261,26 @@ impl Shadow {
             after,
             forgotten,
         })
+    }
+
+    /// Brings the durable state up to date for a power loss that spares `surviving_percent` of the
+    /// unsynced pages.
+    fn finish_syncs_before_loss(&mut self, surviving_percent: u32) -> io::Result<()> {
+        // The lab does not see single writes to `O_SYNC` and `O_DSYNC` files, so all of them count
+        // as synced.
+        self.sync_write_through(|_, _| true)?;
+        // Pages that were written back may have made a file longer, which takes a commit.
+        if surviving_percent > 0 {
+            self.commit()?;
+        }
+        self.update_all(Content::finish_last_sync)?;
+        Ok(())
+    }
+
+    /// Takes an image of the folder as programs see it. Afterwards everything counts as synced.
+    fn image_with_unsynced_changes(&mut self) -> io::Result<Image> {
+        self.sync_all()?;
+        self.image(Names::Committed)
     }
 
     /// Takes an image of the durable state. The stricter disk rules apply on top of what ext4 would
@@ -629,6 +630,19 @@ impl Shadow {
             .take(NAMED_MAX)
             .map(|path| path.display().to_string())
             .collect()
+    }
+}
+
+/// Sets the durable content of each file in `journal` to that of the same path in `image`.
+fn share_file_contents(journal: &mut FileSystemJournal, image: &Image) {
+    for (path, id) in journal.paths(Names::Committed) {
+        if let Some(inode) = journal.inodes.get_mut(&id) {
+            let entry = image.entries.get(&path);
+            inode.content.durable = entry.map(|entry| entry.pages.clone()).unwrap_or_default();
+            // The zeros in a file that existed before tracking began may be preallocated space, so
+            // assume that they are.
+            inode.content.status.is_preallocated = entry.is_none_or(|entry| entry.is_preallocated);
+        }
     }
 }
 

@@ -59,36 +59,53 @@ impl Image {
 
     /// Turns a folder that holds `present` into this image, and touches only the differences.
     pub(super) fn write_over(&self, present: &Image, folder: &Path) -> io::Result<()> {
-        // Where each inode is in the folder, so that its further names become hard links.
-        let mut placed = BTreeMap::new();
+        let kept_files = self.update_or_remove_entries(present, folder)?;
+        self.create_missing_entries(folder, kept_files)
+    }
 
-        // First update or remove the present entries, children before their folders.
-        for (path, old) in present.entries.iter().rev() {
-            let place = folder.join(path);
-            match self.entries.get(path) {
+    /// Updates the `present` entries of `folder` that this image also has, and removes the others.
+    /// Returns a path for each inode that was kept, except for folders.
+    fn update_or_remove_entries(
+        &self,
+        present: &Image,
+        folder: &Path,
+    ) -> io::Result<BTreeMap<Id, PathBuf>> {
+        let mut kept_files = BTreeMap::new();
+        // Go backwards, so that children come before their folders.
+        for (relative_path, old) in present.entries.iter().rev() {
+            let path = folder.join(relative_path);
+            match self.entries.get(relative_path) {
                 Some(new) if new.metadata.is_dir() && old.metadata.is_dir() => {}
                 Some(new) if new.id() == old.id() => {
                     if new.pages != old.pages {
-                        let file = File::options().write(true).open(&place)?;
+                        let file = File::options().write(true).open(&path)?;
                         new.pages.write_over(&old.pages, &file)?;
                     }
-                    placed.insert(new.id(), place);
+                    kept_files.insert(new.id(), path);
                 }
-                _ => remove(&place)?,
+                _ => remove(&path)?,
             }
         }
+        Ok(kept_files)
+    }
 
-        // Then create the missing entries, folders before their children.
-        for (path, entry) in &self.entries {
-            let place = folder.join(path);
-            if place.symlink_metadata().is_ok() {
+    /// Creates the entries that `folder` lacks, folders before their children. A further name of an
+    /// inode in `path_by_inode` becomes a hard link.
+    fn create_missing_entries(
+        &self,
+        folder: &Path,
+        mut path_by_inode: BTreeMap<Id, PathBuf>,
+    ) -> io::Result<()> {
+        for (relative_path, entry) in &self.entries {
+            let path = folder.join(relative_path);
+            if path.symlink_metadata().is_ok() {
                 continue;
             }
-            match placed.get(&entry.id()) {
-                Some(other) => fs::hard_link(other, &place)?,
-                None => entry.create(&place)?,
+            match path_by_inode.get(&entry.id()) {
+                Some(original) => fs::hard_link(original, &path)?,
+                None => entry.create(&path)?,
             }
-            placed.insert(entry.id(), place);
+            path_by_inode.insert(entry.id(), path);
         }
         Ok(())
     }

@@ -204,36 +204,22 @@ impl FileSystemJournal {
             return Ok(id(path_metadata));
         }
 
-        let access = if path_metadata.is_symlink() {
-            OFlags::PATH | OFlags::NOFOLLOW
-        } else {
-            OFlags::RDONLY | OFlags::NONBLOCK
-        };
-        let file = File::from(open(path, access | OFlags::CLOEXEC, Mode::empty())?);
+        // Read the metadata again, because the path may lead to another inode by now.
+        let file = open_inode(path, path_metadata)?;
         let metadata = file.metadata()?;
-        // Read-ahead would fill preallocated space with cached zeros, which count as data.
-        let _ = fadvise(&file, 0, None, Advice::Random);
-
         let inode_id = id(&metadata);
-        self.inodes.entry(inode_id).or_insert(Inode {
-            file,
-            is_file: metadata.is_file(),
-            content: Content::default(),
-            is_named: false,
-            entries: Vec::new(),
-            synced_entries: Vec::new(),
-        });
+
+        // Turn read-ahead off: it fills preallocated space with cached zeros, which count as data.
+        let _ = fadvise(&file, 0, None, Advice::Random);
+        self.inodes
+            .entry(inode_id)
+            .or_insert(Inode::new(file, &metadata));
 
         if metadata.is_dir() {
-            self.watch(
-                inode_id,
-                WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVE,
-            )?;
+            let entry_changes = WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVE;
+            self.watch(inode_id, entry_changes)?;
             self.dirty.insert(inode_id);
-        } else if metadata.is_file()
-            && metadata.ctime().saturating_sub(metadata.mtime()) > WRITE_BACK_AGE_SECONDS
-        {
-            // The kernel has already written back content that is this old.
+        } else if metadata.is_file() && is_already_written_back(&metadata) {
             self.durable_at_next_commit.insert(inode_id);
         }
         Ok(inode_id)
@@ -335,7 +321,34 @@ impl FileSystemJournal {
     }
 }
 
+/// Opens a file or a folder for reading, or a symbolic link without following it.
+fn open_inode(path: &Path, metadata: &Metadata) -> io::Result<File> {
+    let access = if metadata.is_symlink() {
+        OFlags::PATH | OFlags::NOFOLLOW
+    } else {
+        OFlags::RDONLY | OFlags::NONBLOCK
+    };
+    Ok(open(path, access | OFlags::CLOEXEC, Mode::empty())?.into())
+}
+
+/// Whether a newly found file's content is so old that the kernel has written it to disk.
+fn is_already_written_back(metadata: &Metadata) -> bool {
+    metadata.ctime().saturating_sub(metadata.mtime()) > WRITE_BACK_AGE_SECONDS
+}
+
 impl Inode {
+    /// An inode of which nothing is durable yet.
+    fn new(file: File, metadata: &Metadata) -> Self {
+        Inode {
+            file,
+            is_file: metadata.is_file(),
+            content: Content::default(),
+            is_named: false,
+            entries: Vec::new(),
+            synced_entries: Vec::new(),
+        }
+    }
+
     /// A path in `/proc` that leads to this inode, whatever its name is now.
     pub(super) fn path(&self) -> PathBuf {
         format!("/proc/self/fd/{}", self.file.as_raw_fd()).into()

@@ -88,30 +88,23 @@ impl Pages {
         Ok(changed)
     }
 
-    /// Updates this in-memory copy from `file`, for the first [`CHUNK`] page numbers of `range`.
-    /// Returns the pages that have changed. This usually takes one system call.
+    /// Updates this in-memory copy from `file`, for the first [`CHUNK`] of `page_numbers`. Returns
+    /// the pages that have changed. This usually takes one system call.
     pub(super) fn read_chunk(
         &mut self,
         file: &File,
-        range: Range<u64>,
+        page_numbers: Range<u64>,
     ) -> io::Result<Vec<ChangedPage>> {
         check_memory_limit(self.pages_in_memory())?;
 
         let mut buffer = [0; CHUNK_LEN];
-        let wanted = self.bytes_from_page(range.start, CHUNK_LEN);
-        let mut filled = 0;
-        while filled < wanted {
-            let offset = range.start * PAGE + filled as u64;
-            match file.read_at(&mut buffer[filled..wanted], offset)? {
-                0 => break,
-                count => filled += count,
-            }
-        }
+        let wanted = self.bytes_from_page(page_numbers.start, CHUNK_LEN);
+        let bytes_read = fill_buffer(file, page_numbers.start * PAGE, &mut buffer[..wanted])?;
 
-        // Another thread may have truncated the file just now: pages past its end stay as they are.
-        let pages_read = buffer.chunks(PAGE_LEN).take(filled.div_ceil(PAGE_LEN));
+        // Compare only what was read, because another thread may have truncated the file just now.
+        let pages_read = buffer.chunks(PAGE_LEN).take(bytes_read.div_ceil(PAGE_LEN));
         let mut changed = Vec::new();
-        for (number, page) in range.zip(pages_read) {
+        for (number, page) in page_numbers.zip(pages_read) {
             if self.page(number) != page {
                 let was_zeros = !self.pages.contains_key(&number);
                 self.set(number, page);
@@ -206,6 +199,18 @@ impl Pages {
         let left = self.size.saturating_sub(number * PAGE);
         usize::try_from(left).map_or(most, |left| left.min(most))
     }
+}
+
+/// Reads from `offset` until `buffer` is full or the file ends. Returns the number of bytes read.
+fn fill_buffer(file: &File, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
+    let mut filled = 0;
+    while filled < buffer.len() {
+        match file.read_at(&mut buffer[filled..], offset + filled as u64)? {
+            0 => break,
+            count => filled += count,
+        }
+    }
+    Ok(filled)
 }
 
 /// Fails if a folder has more pages than the lab keeps in memory.

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,45 +38,36 @@ struct ClientOutput {
 }
 
 impl ClientProcess {
-    /// Starts a client program, in the network namespace `net` if there is one. `folder` gets a
-    /// copy of each of its three streams.
+    /// Starts a client program as a child process, with pipes for exchanging lines with it. Its
+    /// stdin, stdout and stderr are each logged to a file in `log_folder`.
     pub(super) async fn start(
         spawner: &Spawner,
         command: &[String],
-        net: Option<PathBuf>,
-        folder: PathBuf,
+        network_namespace: Option<PathBuf>,
+        log_folder: PathBuf,
     ) -> io::Result<Self> {
         let (program, args) = command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-        fs::create_dir_all(&folder)?;
-        let sent = File::create(folder.join("stdin"))?;
-        let received = File::create(folder.join("stdout"))?;
 
-        let start = Start {
-            net,
-            talks: true,
-            ..Start::plain(program, args, folder.join("stderr"))
-        };
-        let mut started = spawner.start_asserting(start).await?;
-        let pipes = started.pipes.take();
-        let child = Arc::new(Child::new(started)?);
+        fs::create_dir_all(&log_folder)?;
+        let stdin_log = File::create(log_folder.join("stdin"))?;
+        let stdout_log = File::create(log_folder.join("stdout"))?;
 
-        let pipes = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
-        let output = BufReader::new(pipe::Receiver::from_owned_fd(pipes.stdout)?);
-        let (input, lines) = mpsc::unbounded_channel();
-        tokio::spawn(feed(lines, pipe::Sender::from_owned_fd(pipes.stdin)?, sent));
+        let mut request = Start::plain(program, args, log_folder.join("stderr"));
+        request.net = network_namespace;
+        let process = spawn_with_pipes(spawner, request).await?;
 
-        // Reaping a program kills its children, which would hold the pipe open and hide its death.
-        let reaped = Arc::clone(&child);
-        tokio::spawn(async move { reaped.ended().await });
+        let stdout = BufReader::new(pipe::Receiver::from_owned_fd(process.stdout)?);
+        let input = spawn_line_writer(process.stdin, stdin_log)?;
+        reap_in_background(Arc::clone(&process.child));
 
         Ok(ClientProcess {
-            child,
-            folder,
+            child: process.child,
+            folder: log_folder,
             secrets: Arc::clone(spawner.secrets()),
             input,
             output: Mutex::new(ClientOutput {
-                output,
-                copy: received,
+                output: stdout,
+                copy: stdout_log,
             }),
         })
     }
@@ -92,6 +84,40 @@ impl ClientProcess {
         let stderr = tail(&self.folder.join("stderr")).unwrap_or_default();
         format!("{how}; {}", quote_stderr(&stderr))
     }
+}
+
+/// A child process, with the lab's ends of its pipes.
+struct PipedChild {
+    stdin: OwnedFd,
+    stdout: OwnedFd,
+    child: Arc<Child>,
+}
+
+/// Starts a program with pipes as its standard input and output.
+async fn spawn_with_pipes(spawner: &Spawner, mut request: Start) -> io::Result<PipedChild> {
+    request.talks = true;
+    let mut started = spawner.start_asserting(request).await?;
+    let pipes = started.pipes.take();
+    let child = Arc::new(Child::new(started)?);
+    let pipes = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
+    Ok(PipedChild {
+        stdin: pipes.stdin,
+        stdout: pipes.stdout,
+        child,
+    })
+}
+
+/// Starts a task that writes each line from the returned channel to `stdin` and to `log`.
+fn spawn_line_writer(stdin: OwnedFd, log: File) -> io::Result<mpsc::UnboundedSender<String>> {
+    let (sender, lines) = mpsc::unbounded_channel();
+    tokio::spawn(feed(lines, pipe::Sender::from_owned_fd(stdin)?, log));
+    Ok(sender)
+}
+
+/// Reaps a program as soon as it exits. That kills its children, which would hold its pipes open
+/// and hide its death.
+fn reap_in_background(child: Arc<Child>) {
+    tokio::spawn(async move { child.ended().await });
 }
 
 impl Conversation for ClientProcess {

@@ -87,32 +87,18 @@ impl AssertionWatch {
         read_new_lines: fn(&mut AssertingProgram) -> Result<String, String>,
     ) {
         for program in &mut self.writers {
-            let lines = read_new_lines(program);
-            let name = program.name.as_str();
-            let text = match lines {
-                Ok(text) => text,
-                Err(why) => {
-                    monitor.report(unreadable(name, &why, now));
-                    String::new()
-                }
-            };
-            if !text.is_empty() {
-                self.has_sdk = true;
-            }
+            let text = read_new_lines(program).unwrap_or_else(|why| {
+                monitor.report(unreadable(&program.name, &why, now));
+                String::new()
+            });
+            self.has_sdk |= !text.is_empty();
 
             let hits_before = self.seen.hits();
             for line in self.secrets.redact(&text).lines() {
-                match self.seen.read(now, (name, program.node.as_ref()), line) {
-                    Ok(findings) => {
-                        for finding in findings {
-                            monitor.report(finding);
-                        }
-                    }
-                    Err(why) => monitor.report(unreadable(name, &why, now)),
-                }
+                record_assertion(line, program, now, &mut self.seen, monitor);
             }
 
-            // An assertion that a node meets does not show that the workload works.
+            // Count only test programs: a node's assertion does not show that the workload works.
             if program.is_of_test && self.seen.hits() > hits_before {
                 self.last_met_by_test = Some(now);
             }
@@ -139,6 +125,25 @@ impl AssertionWatch {
 
     pub(in crate::run) fn close_files(&mut self) {
         self.writers.clear();
+    }
+}
+
+/// Adds the assertion in `line` to those `seen`, and reports it if it failed or cannot be parsed.
+fn record_assertion(
+    line: &str,
+    program: &AssertingProgram,
+    now: Nanos,
+    seen: &mut Assertions,
+    monitor: &mut Monitor,
+) {
+    let name = program.name.as_str();
+    match seen.read(now, (name, program.node.as_ref()), line) {
+        Ok(findings) => {
+            for finding in findings {
+                monitor.report(finding);
+            }
+        }
+        Err(why) => monitor.report(unreadable(name, &why, now)),
     }
 }
 

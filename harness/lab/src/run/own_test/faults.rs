@@ -143,18 +143,16 @@ impl DeclaredInjection {
     async fn apply(&mut self) -> Seen {
         self.timeout_reason = "`inject` did not end".to_owned();
         let injected = self.run(&self.fault.inject).await;
-        // If the fault may end the node, a failed `inject` step is no error yet: the node may have
-        // exited before it answered.
+        // Tolerate an error only if the fault may end the node, which then cannot answer.
         if injected.is_err() && !self.fault.exits {
             return injected;
         }
 
         self.timeout_reason = "`verify` did not end".to_owned();
         while !self.has_exited() {
-            let verified = if injected.is_ok() {
-                self.verify().await
-            } else {
-                injected.clone()
+            let verified = match &injected {
+                Ok(_) => self.verify().await,
+                Err(why) => Err(why.clone()),
             };
             match verified {
                 Ok(note) => return Ok(note),
@@ -162,21 +160,27 @@ impl DeclaredInjection {
             }
             sleep(RETRY_INTERVAL).await;
         }
+        self.await_restart().await
+    }
 
-        // Wait until the node has restarted, so that the next fault does not find it down.
+    /// Waits until the exited node has restarted, so that the next fault does not find it down.
+    async fn await_restart(&mut self) -> Seen {
+        // Store the note first, so that the fault counts as injected even if the wait times out.
         self.exit_note = Some(format!("{} exited", self.node));
-        while !self
-            .context
-            .lab
-            .status(&self.node)
-            .await
-            .is_some_and(|status| status.alive)
-        {
+        while !self.is_node_alive().await {
             sleep(RETRY_INTERVAL).await;
         }
         Ok(self.exit_note.take())
     }
 
+    /// Asks the node for its status, and returns whether it is alive.
+    async fn is_node_alive(&self) -> bool {
+        let status = self.context.lab.status(&self.node).await;
+        status.is_some_and(|status| status.alive)
+    }
+
+    /// Runs the `heal` step of a user's fault, and waits until the fault is gone. The caller
+    /// cancels this at its time limit, and then reports `self.timeout_reason`.
     async fn undo(&mut self) -> Seen {
         self.timeout_reason = "`heal` did not end".to_owned();
         while let Some(heal) = &self.fault.heal
@@ -190,23 +194,26 @@ impl DeclaredInjection {
             self.timeout_reason = why;
             sleep(RETRY_INTERVAL).await;
         }
+
         self.timeout_reason = "its verification did not end".to_owned();
-        loop {
-            let timeout_reason = match (&self.fault.verify_heal, &self.fault.verify) {
-                (Some(step), _) => self.run(step).await.err(),
-                (None, Some(step)) => self
-                    .run(step)
-                    .await
-                    .ok()
-                    .map(|_| "`verify` still succeeds".to_owned()),
-                (None, None) => None,
-            };
-            let Some(why) = timeout_reason else {
-                return Ok(None);
-            };
+        while let Err(why) = self.verify_healed().await {
             self.timeout_reason = why;
             sleep(RETRY_INTERVAL).await;
         }
+        Ok(None)
+    }
+
+    /// Checks that the fault is gone: `verify_heal` succeeds or, without that step, `verify` fails.
+    async fn verify_healed(&self) -> Result<(), String> {
+        if let Some(step) = &self.fault.verify_heal {
+            return self.run(step).await.map(drop);
+        }
+        if let Some(step) = &self.fault.verify
+            && self.run(step).await.is_ok()
+        {
+            return Err("`verify` still succeeds".to_owned());
+        }
+        Ok(())
     }
 
     /// The timeout of an injection or a heal. It is a little below the run's limit, whose message

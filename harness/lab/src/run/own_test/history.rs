@@ -12,7 +12,7 @@ use chrono::{DateTime, Utc};
 use testimony_engine::Nanos;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_history::format::{EventWriter, is_plain, plain};
-use testimony_history::{Event, EventReader, Format, Header, Model, ReadOptions, read};
+use testimony_history::{Event, EventReader, Format, Header, Model, ReadOptions, Recording, read};
 
 use super::context::TestContext;
 use super::program::HISTORY;
@@ -274,58 +274,96 @@ pub(super) fn check_program(
     Ok(reader)
 }
 
-/// Merges the events that the workload program has recorded into the run's history at `path`, in
-/// the order of their times. Calls `on_program_event` for each of them.
+/// Merges two event logs by time: the injected faults in the file at `path`, and the operations
+/// that the user's workload program has recorded. The result replaces the file.
+///
+/// Calls `on_program_event` for each of the program's events.
 pub(super) fn merge(
     path: &Path,
     mut program_history: HistoryReader,
     mut on_program_event: impl FnMut(&Event),
 ) -> io::Result<()> {
+    let fault_history = read_json_lines(path)?;
+    let mut faults = fault_history.events.into_iter().peekable();
+    let end_time = program_history.clock.known_time;
+
+    // Read the first event now, because the program's header is only parsed on the way to it.
+    let mut next_event = read_next_event(&mut program_history, end_time)?;
+    let header = merge_headers(fault_history.header, &program_history);
+
+    // Write to a temporary file, so that an error leaves the original intact.
+    let temporary_path = path.with_file_name(".history.jsonl");
+    let mut file = BufWriter::new(File::create(&temporary_path)?);
+    let mut merged = RenumberingWriter::new(EventWriter::new(&header, &mut file));
+
+    // Both logs are sorted already, so put the earlier faults in front of each event.
+    while let Some(event) = next_event {
+        while let Some(earlier_fault) = faults.next_if(|fault| fault.time < event.time) {
+            merged.append(earlier_fault)?;
+        }
+        on_program_event(&event);
+        merged.append(event)?;
+        next_event = read_next_event(&mut program_history, end_time)?;
+    }
+    for remaining_fault in faults {
+        merged.append(remaining_fault)?;
+    }
+
+    merged.writer.finish()?;
+    file.flush()?;
+    fs::rename(temporary_path, path)
+}
+
+/// Reads a whole history in the JSON Lines format.
+fn read_json_lines(path: &Path) -> io::Result<Recording> {
     let options = ReadOptions {
         format: Some(Format::JsonLines),
         ..ReadOptions::default()
     };
-    // The lab ran no clients, so its own history holds only the faults.
-    let lab_history = read(&fs::read(path)?, &options).map_err(io::Error::other)?;
-    let mut faults = lab_history.events.into_iter().peekable();
-    let end_time = program_history.clock.known_time;
-    let unreadable = |why| io::Error::other(format!("{HISTORY} cannot be read again: {why}"));
+    read(&fs::read(path)?, &options).map_err(io::Error::other)
+}
 
-    // The header is read on the way to the first event.
-    let mut next = program_history.next_event(end_time).map_err(unreadable)?;
+/// Reads the next event of a history that has been read once before.
+fn read_next_event(history: &mut HistoryReader, end_time: Nanos) -> io::Result<Option<Event>> {
+    history
+        .next_event(end_time)
+        .map_err(|why| io::Error::other(format!("{HISTORY} cannot be read again: {why}")))
+}
+
+/// Gives the run's `header` the initial value and the extra fields of the program's header.
+fn merge_headers(mut header: Header, program_history: &HistoryReader) -> Header {
     let program_header = program_history
         .pass
         .lines
         .header()
         .cloned()
         .unwrap_or_default();
-    let mut header = lab_history.header;
     header.initial = program_header.initial;
     for (key, value) in program_header.extra {
         header.set(&key, value);
     }
+    header
+}
 
-    let temporary_path = path.with_file_name(".history.jsonl");
-    let mut out = BufWriter::new(File::create(&temporary_path)?);
-    let mut writer = EventWriter::new(&header, &mut out);
-    let mut index = 0;
-    let mut append = |mut event: Event| {
-        event.index = index;
-        index += 1;
-        writer.write(&event)
-    };
-    while let Some(event) = next {
-        while let Some(fault) = faults.next_if(|fault| fault.time < event.time) {
-            append(fault)?;
+/// Writes events with consecutive indices from zero.
+struct RenumberingWriter<'a> {
+    writer: EventWriter<'a>,
+    next_index: u64,
+}
+
+impl<'a> RenumberingWriter<'a> {
+    fn new(writer: EventWriter<'a>) -> Self {
+        RenumberingWriter {
+            writer,
+            next_index: 0,
         }
-        on_program_event(&event);
-        append(event)?;
-        next = program_history.next_event(end_time).map_err(unreadable)?;
     }
-    faults.try_for_each(append)?;
-    writer.finish()?;
-    out.flush()?;
-    fs::rename(temporary_path, path)
+
+    fn append(&mut self, mut event: Event) -> io::Result<()> {
+        event.index = self.next_index;
+        self.next_index += 1;
+        self.writer.write(&event)
+    }
 }
 
 #[cfg(test)]

@@ -31,6 +31,14 @@ const EVENTS_AT_ONCE: usize = 20_000;
 const NO_SIGN_OF_WORK: &str = "No operation completed, and the workload program met no assertion: \
      let it record a history, or set `completed` in [system.workload] to a pattern for the lines \
      that it prints after a success.";
+const ENDED_EARLY: &str = "ended before half of the time of faults: let it work until the file \
+     $TESTIMONY_STOP exists, set `repeat = true`, or shorten `time`";
+const IDLE_AFTER_HEAL: &str = "The workload program showed no operation after the last heal: let \
+     it work until the file $TESTIMONY_STOP exists, and then complete one or meet an assertion.";
+const HISTORY_WITHOUT_MODEL: &str = "The workload program has recorded a history, which nothing \
+     judges: add `model` or `model_program` to [system.workload].";
+const NO_COMPLETED_LINE: &str =
+    "No line in workload/output matches `completed`, or none since the faults began.";
 
 /// The workload program and the check of a run. At most one of them runs at a time.
 pub(in crate::run) struct TestPrograms {
@@ -109,16 +117,15 @@ impl TestPrograms {
         Some(self.context.program_process.load(Ordering::Relaxed))
     }
 
-    /// Returns whether the user's workload program has to keep running, because it has not yet
-    /// completed an operation since the last heal and still has time for one. Only that operation
-    /// shows that the cluster serves again.
+    /// Returns whether to keep the user's workload program running after the last fault is healed.
+    /// It gets a limited time to complete one more operation, to show that the cluster works again.
     pub(in crate::run) fn awaits_service(
         &mut self,
         now: Nanos,
         assertions: &AssertionWatch,
         conductor: &mut Conductor,
     ) -> bool {
-        if self.running.is_none() || !conductor.has_recovered() {
+        if !self.can_still_show_recovery(conductor) {
             return false;
         }
         let Some(time_limits) = conductor.stretch() else {
@@ -128,25 +135,24 @@ impl TestPrograms {
         let Some(healed_at) = monitor.healed_at() else {
             return false;
         };
-        if monitor.is_decided() {
-            return false;
-        }
 
         let activity = self.activity(now, healed_at, assertions);
         if activity == Activity::Served {
-            return false;
-        }
-
-        // If a stall would be reported as a finding, wait for the monitor's whole time limit.
-        let stalled_in_earlier_run = monitor.rules().recurred.contains(&Proof::Service);
-        let is_reportable_stall = activity == Activity::Stalled && monitor.rules().stall;
-        if is_reportable_stall || stalled_in_earlier_run {
+            // An operation has completed, so there is nothing left to wait for.
+            false
+        } else if would_report_stall(activity, monitor) {
+            // Giving up would accuse the cluster of hanging, so allow it the full time limit.
             let has_time_left = monitor.is_patient_after_heal(now);
             self.has_recovery_timed_out = !has_time_left;
-            return has_time_left;
+            has_time_left
+        } else {
+            self.is_in_grace_period(now, healed_at, &time_limits, monitor)
         }
+    }
 
-        self.is_in_grace_period(now, healed_at, &time_limits, monitor)
+    /// Whether the program runs against a recovered cluster, and the run has no verdict yet.
+    fn can_still_show_recovery(&self, conductor: &mut Conductor) -> bool {
+        self.is_running() && conductor.has_recovered() && !conductor.monitor().is_decided()
     }
 
     /// Whether the workload program still gets time for an operation, when a stall would be no
@@ -274,33 +280,29 @@ impl TestPrograms {
         if conductor.phase() == Phase::Faults {
             self.extend_fault_phase(now);
         }
-        let monitor = conductor.monitor();
-        if self.running.is_some() && monitor.healed_at().is_some() {
+        if self.is_running() && conductor.monitor().healed_at().is_some() {
             self.mark_output_at_heal();
         }
+        self.handle_exit_or_timeout(now, conductor);
+    }
 
+    /// Reports the program's result if it has exited, or kills it if it is past its deadline.
+    fn handle_exit_or_timeout(&mut self, now: Nanos, conductor: &mut Conductor) {
         let Some(running) = &mut self.running else {
             return;
         };
 
-        let Some(task_result) = running.task.try_join_next() else {
-            if running.deadline.is_some_and(|deadline| now >= deadline) {
-                self.time_out(now, monitor);
-            }
-            return;
-        };
-
-        let is_early = self.is_early(now, conductor.phase());
-        let ended = match task_result {
-            Ok(Ok(exit)) if exit.code == Some(0) && is_early => Err(
-                "ended before half of the time of faults: let it work until the file \
-                 $TESTIMONY_STOP exists, set `repeat = true`, or shorten `time`"
-                    .to_owned(),
-            ),
-            Ok(ended) => ended,
-            Err(error) => Err(format!("could not be awaited: {error}")),
-        };
-        self.end(now, ended, conductor.monitor());
+        if let Some(task_result) = running.task.try_join_next() {
+            let is_early = self.is_early(now, conductor.phase());
+            let result = match task_result {
+                Ok(Ok(exit)) if exit.code == Some(0) && is_early => Err(ENDED_EARLY.to_owned()),
+                Ok(result) => result,
+                Err(error) => Err(format!("could not be awaited: {error}")),
+            };
+            self.end(now, result, conductor.monitor());
+        } else if running.deadline.is_some_and(|deadline| now >= deadline) {
+            self.time_out(now, conductor.monitor());
+        }
     }
 
     /// Extends the phase of faults to `now`. At its start, notes the size of the workload program's
@@ -434,8 +436,8 @@ impl TestPrograms {
         }
     }
 
-    /// Reads the operations of the workload program, which has ended, and tells the monitor whether
-    /// they show that it worked, and that the cluster served after the last heal.
+    /// Reads the results of the workload program, which has ended, and tells the monitor whether
+    /// the cluster answered its requests after the last fault was healed.
     pub(in crate::run) fn collect(
         &mut self,
         now: Nanos,
@@ -453,21 +455,13 @@ impl TestPrograms {
             self.service_in_output(assertions, monitor)
         };
 
-        let problem = match service {
-            Ok(ServiceAtEnd::Served) => return monitor.saw(Proof::Service),
-            Ok(_) if !has_recovered => return,
-            Ok(ServiceAtEnd::Refused) => {
-                return monitor.workload_stalled(now, self.has_recovery_timed_out);
-            }
-            Ok(ServiceAtEnd::NotAsked) => {
-                "The workload program showed no operation after the last heal: let it work until \
-                 the file $TESTIMONY_STOP exists, and then complete one or meet an assertion."
-                    .to_owned()
-            }
-            Err(problem) => problem,
-        };
-        if !monitor.is_decided() {
-            monitor.report(Finding::untested(FindingKind::Workload, now, problem));
+        match service {
+            Ok(ServiceAtEnd::Served) => monitor.saw(Proof::Service),
+            // No answers can be expected of a cluster that has not recovered.
+            Ok(_) if !has_recovered => {}
+            Ok(ServiceAtEnd::Refused) => monitor.workload_stalled(now, self.has_recovery_timed_out),
+            Ok(ServiceAtEnd::NotAsked) => report_untested(monitor, now, IDLE_AFTER_HEAL.to_owned()),
+            Err(problem) => report_untested(monitor, now, problem),
         }
     }
 
@@ -503,36 +497,26 @@ impl TestPrograms {
         monitor: &Monitor,
     ) -> Result<ServiceAtEnd, String> {
         if self.context.folder.file(HISTORY).exists() {
-            let problem = "The workload program has recorded a history, which nothing judges: add \
-                           `model` or `model_program` to [system.workload].";
-            return Err(problem.to_owned());
+            return Err(HISTORY_WITHOUT_MODEL.to_owned());
         }
 
-        // Without a `completed` pattern, only an assertion can show that the program worked.
         let last_fault = monitor.last_fault_at();
-        let Some(completed) = self.completed_after_offset(self.output_size_before_faults) else {
-            return service_in_assertions(assertions, last_fault);
-        };
-        if completed == 0 {
-            let problem =
-                "No line in workload/output matches `completed`, or none since the faults began.";
-            return Err(problem.to_owned());
+        match self.completed_after_offset(self.output_size_before_faults) {
+            // Without a `completed` pattern, only an assertion can show that the program worked.
+            None => service_in_assertions(assertions, last_fault),
+            Some(0) => Err(NO_COMPLETED_LINE.to_owned()),
+            Some(_) => Ok(self.service_in_completed_lines(last_fault)),
         }
+    }
 
-        if let Some(completed_since_heal) = self.completed_since_heal() {
-            if completed_since_heal > 0 {
-                return Ok(ServiceAtEnd::Served);
-            }
-            if self.was_told_to_stop {
-                return Ok(ServiceAtEnd::Refused);
-            }
-        }
-
-        // The program has ended by itself, which it may in a run without faults.
-        if last_fault.is_none() {
-            Ok(ServiceAtEnd::Served)
-        } else {
-            Ok(ServiceAtEnd::NotAsked)
+    /// Decides from the lines that match `completed` whether the cluster served after the heal.
+    fn service_in_completed_lines(&self, last_fault: Option<Nanos>) -> ServiceAtEnd {
+        match self.completed_since_heal() {
+            Some(1..) => ServiceAtEnd::Served,
+            Some(0) if self.was_told_to_stop => ServiceAtEnd::Refused,
+            // The program has ended by itself, which it may in a run without faults.
+            _ if last_fault.is_none() => ServiceAtEnd::Served,
+            _ => ServiceAtEnd::NotAsked,
         }
     }
 
@@ -565,6 +549,20 @@ impl TestPrograms {
         })
         .map_err(LabError::write(&path))
     }
+}
+
+/// Reports why the workload program has not tested the cluster, unless the run has a verdict.
+fn report_untested(monitor: &mut Monitor, now: Nanos, problem: String) {
+    if !monitor.is_decided() {
+        monitor.report(Finding::untested(FindingKind::Workload, now, problem));
+    }
+}
+
+/// Whether it would be a finding if the workload program completed no further operation.
+fn would_report_stall(activity: Activity, monitor: &Monitor) -> bool {
+    let rules = monitor.rules();
+    let stalled_in_earlier_run = rules.recurred.contains(&Proof::Service);
+    stalled_in_earlier_run || (activity == Activity::Stalled && rules.stall)
 }
 
 /// Decides whether the cluster served at the end, from when the workload program last met an

@@ -1,8 +1,21 @@
 //! The checks that end every run, after the faults are healed and the final reads are done. The
-//! monitor records each check that completes.
+//! monitor records each check that completes. Then the run is cleaned up, and its files written.
 
-use super::{LoopEvent, RunLoop};
+use std::sync::Arc;
+
+use testimony_engine::plan::virtual_lab::Behaviours;
+use testimony_engine::{Conductor, Nanos};
+
+use super::{
+    LoopEvent, RunLoop, record_conductor_logs, record_ending, stop_lab, until_interrupt,
+    with_deaths,
+};
 use crate::lab::error::LabError;
+use crate::recording::folder::Folder;
+use crate::run::host::command::Shell;
+use crate::run::node_watch::NodeWatch;
+use crate::run::options::Ended;
+use crate::run::own_test::faults::record_exits;
 use crate::run::own_test::programs::TestPrograms;
 
 impl RunLoop {
@@ -78,5 +91,140 @@ impl RunLoop {
             }
         }
         Ok(true)
+    }
+
+    /// Runs the test, then stops the clients and the cluster, and writes the result files. The
+    /// cleanup also happens if the test ends with an error.
+    pub(in crate::run) async fn perform(mut self) -> Result<Ended, LabError> {
+        let run = self.run_and_stop_watching().await;
+        let is_finished = run.result.is_ok() && self.conductor.summary().finished;
+
+        // Stop the clients. Late answers are only worth waiting for if the test ran to its end.
+        let clients = self.processes;
+        if is_finished {
+            until_interrupt(clients.await_late_answers(), &mut self.options).await;
+        }
+        self.conductor.count_late_dequeues(clients.stop().await);
+        let mut summary = self.conductor.summary();
+        drop(self.fault_tasks);
+        drop(self.observer);
+
+        // Stop the cluster, after finding out why any nodes did not restart.
+        if is_finished {
+            until_interrupt(self.lab.investigate(), &mut self.options).await;
+        }
+        let warnings = stop_lab(&*self.lab, self.injections, &summary).await;
+        run.warn_unless_failed(&warnings);
+        self.lab.put_away(self.options.keep_data);
+        drop(self.lab);
+        if !self.options.keep_data {
+            self.folder.remove_data(&self.data_folder_owners);
+        }
+
+        // Write every file before looking at errors, so that one failure does not lose the others.
+        let node_exits = self.journal.settle_exits(&mut summary);
+        let journal_result = self.journal.finish().and_then(|file| file.sync_all());
+        let mut writer = ResultWriter {
+            folder: &self.folder,
+            conductor: &mut self.conductor,
+            behaviours: &self.behaviours,
+            ended_at: run.ended_at,
+        };
+        let write_results = [
+            journal_result.map_err(LabError::write(&self.journal_path)),
+            self.recording.finish(),
+            run.watch_result,
+            writer.write_findings_and_logs(&mut self.watch),
+            writer.write_end_record(self.shell),
+            record_exits(&self.folder, &node_exits),
+            self.programs
+                .map_or(Ok(()), |programs| programs.record(&mut summary)),
+        ];
+
+        // An error of the test itself takes precedence over one in writing its files.
+        run.result
+            .map_err(|error| with_deaths(error, &self.deaths))?;
+        for write_result in write_results {
+            write_result?;
+        }
+        Ok(Ended {
+            summary,
+            deaths: self.deaths,
+        })
+    }
+
+    /// Runs all phases of the test. Then stops watching the nodes, since what they log while the
+    /// lab stops them does not count.
+    async fn run_and_stop_watching(&mut self) -> PhasesOutcome {
+        let result = self
+            .run_phases()
+            .await
+            .and_then(|()| self.check_resources());
+
+        self.held_calls = None;
+        while let Ok(death) = self.death_receiver.try_recv() {
+            self.record_death(death);
+        }
+        let ended_at = self.clock.now();
+        let watch_result = self.finish_watching(ended_at).await;
+        PhasesOutcome {
+            result: self.ignore_error_after_violation(result),
+            watch_result,
+            ended_at,
+        }
+    }
+}
+
+/// How and when the phases of a run have ended, before any cleanup.
+struct PhasesOutcome {
+    result: Result<(), LabError>,
+    /// The result of writing the findings about the nodes.
+    watch_result: Result<(), LabError>,
+    ended_at: Nanos,
+}
+
+impl PhasesOutcome {
+    /// Logs the warnings, unless the run broke off: they may just be effects of its error.
+    fn warn_unless_failed(&self, warnings: &[String]) {
+        if self.result.is_ok() {
+            for warning in warnings {
+                tracing::warn!("{warning}");
+            }
+        }
+    }
+}
+
+/// Writes what the conductor knows at the end of a run to the run's folder.
+struct ResultWriter<'a> {
+    folder: &'a Folder,
+    conductor: &'a mut Conductor,
+    behaviours: &'a Behaviours,
+    ended_at: Nanos,
+}
+
+impl ResultWriter<'_> {
+    /// Writes both the last findings and the conductor's logs, and returns the first error.
+    fn write_findings_and_logs(&mut self, watch: &mut NodeWatch) -> Result<(), LabError> {
+        // Stored runs of the virtual lab replay only with their own order of these steps.
+        if self.behaviours.closes_assertions_first {
+            let findings = watch.close(self.ended_at, self.conductor);
+            let logs = record_conductor_logs(self.folder, self.conductor);
+            findings.and(logs)
+        } else {
+            let logs = record_conductor_logs(self.folder, self.conductor);
+            let findings = watch.close(self.ended_at, self.conductor);
+            watch.assertions.close_files();
+            logs.and(findings)
+        }
+    }
+
+    /// Writes which final checks have completed, except in replays of runs that had no such file.
+    fn write_end_record(&mut self, shell: Option<Arc<Shell>>) -> Result<(), LabError> {
+        let mut record = self.conductor.monitor().end_record(self.ended_at);
+        record.unstarted = shell.and_then(|shell| shell.take_unstarted());
+        if self.behaviours.has_whole_ending {
+            record_ending(self.folder, &record)?;
+        }
+        Ok(())
     }
 }

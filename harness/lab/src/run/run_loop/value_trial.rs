@@ -59,51 +59,65 @@ impl RunLoop {
         let bytes = trial.padding.bytes();
         let time_limit = self.conductor.monitor().limit();
 
-        // Only older stored runs skip the diagnosis. A small write shows that the cluster serves at
-        // all.
-        let diagnoses_failures = self.behaviours.records_everything;
-        if diagnoses_failures {
-            self.await_setup_step(
-                Box::pin(trial.write_small(&*lab, time_limit)),
-                LabError::Form,
-            )
-            .await?;
+        // Write a small value first, so that a later failure can be blamed on the size.
+        if self.diagnoses_failures() {
+            let small_write = Box::pin(trial.write_small(&*lab, time_limit));
+            self.await_setup_step(small_write, LabError::Form).await?;
         }
 
-        let step = async {
-            Ok(trial
-                .write_and_read_back(&*lab, time_limit, diagnoses_failures)
-                .await)
-        };
-        let failure = match self.await_setup_step(Box::pin(step), LabError::Form).await {
-            Ok(TrialOutcome::Stored) => return Ok(()),
-            Ok(TrialOutcome::Changed(read)) => return Err(LabError::ValueChanged { bytes, read }),
-            Ok(TrialOutcome::Refused(_)) if diagnoses_failures && self.has_logged_violation() => {
-                return Ok(());
+        let round_trip = trial.write_and_read_back(&*lab, time_limit, self.diagnoses_failures());
+        let step = Box::pin(async { Ok(round_trip.await) });
+        match self.await_setup_step(step, LabError::Form).await {
+            Ok(outcome) => self.handle_trial_outcome(outcome, bytes),
+            Err(error) => self.handle_trial_error(error, bytes),
+        }
+    }
+
+    /// Whether the run finds out why a padded write failed. Only older stored runs do not.
+    fn diagnoses_failures(&self) -> bool {
+        self.behaviours.records_everything
+    }
+
+    /// Fails if a value of `bytes` was changed or plainly refused, and reports a hang as a finding.
+    fn handle_trial_outcome(
+        &mut self,
+        outcome: TrialOutcome,
+        bytes: usize,
+    ) -> Result<(), LabError> {
+        match outcome {
+            TrialOutcome::Stored => Ok(()),
+            TrialOutcome::Changed(read) => Err(LabError::ValueChanged { bytes, read }),
+            TrialOutcome::Refused(why) => {
+                if self.diagnoses_failures() && self.has_logged_violation() {
+                    return Ok(());
+                }
+                Err(blame_value_size(LabError::Form(why), bytes))
             }
-            Ok(TrialOutcome::Refused(why)) => LabError::Form(why),
-            Ok(TrialOutcome::Hung) => {
+            TrialOutcome::Hung => {
                 self.conductor
                     .monitor()
                     .hung_on_value(self.clock.now(), bytes);
-                return Ok(());
+                Ok(())
             }
-            Err(LabError::DiedAtStart(death)) if diagnoses_failures => {
+        }
+    }
+
+    /// Handles an error that cut the trial short. Returns `Ok` if it is a node's crash that decides
+    /// the run.
+    fn handle_trial_error(&mut self, error: LabError, bytes: usize) -> Result<(), LabError> {
+        match error {
+            LabError::DiedAtStart(death) if self.diagnoses_failures() => {
                 self.report_exit_on_padded_value(&death);
                 if self.conductor.monitor().is_decided() {
                     self.deaths.push(*death);
                     return Ok(());
                 }
-                LabError::DiedAtStart(death)
+                Err(blame_value_size(LabError::DiedAtStart(death), bytes))
             }
             // The user's client may take only numbers.
-            Err(error @ (LabError::Client(_) | LabError::DiedAtStart(_))) => error,
-            Err(error) => return Err(error),
-        };
-        Err(LabError::ValueSize {
-            bytes,
-            failure: Box::new(failure),
-        })
+            LabError::Client(_) | LabError::DiedAtStart(_) => Err(blame_value_size(error, bytes)),
+            _ => Err(error),
+        }
     }
 
     /// Tells the monitor that a node has exited during the test write.
@@ -123,6 +137,14 @@ impl RunLoop {
             .read_logs(self.clock.now(), &mut self.conductor, None);
         let findings = self.conductor.monitor().findings();
         findings.iter().any(Finding::is_violation)
+    }
+}
+
+/// Wraps `failure` in an error that names the size of the value as its likely cause.
+fn blame_value_size(failure: LabError, bytes: usize) -> LabError {
+    LabError::ValueSize {
+        bytes,
+        failure: Box::new(failure),
     }
 }
 

@@ -256,50 +256,61 @@ impl Earlier<'_> {
     /// saw the text `whole`. If it saw "ab" and only "a" was appended, that is a failed append of
     /// "b". Empty if the other updates suffice, or the search would take too long.
     fn failed_sources_of_text(&self, whole: &str) -> Vec<usize> {
+        let Some(text) = self.split_into_updates(whole) else {
+            return Vec::new();
+        };
+        if text.can_be_built() {
+            return Vec::new();
+        }
+
+        let mut culprits = Vec::new();
+        for (number, update) in self.failed {
+            if self.would_complete_text(update, &text) {
+                culprits.push(*number);
+            }
+        }
+        culprits
+    }
+
+    /// Works out which pieces of `whole` can come from updates that did not fail. Returns `None` if
+    /// that would take too long.
+    fn split_into_updates<'t>(&self, whole: &'t str) -> Option<Text<'t>> {
         // A text consists of a start, which is the initial or a written value, and appended parts.
         let mut starts = Vec::new();
         let mut parts = Vec::new();
         if let Value::Str(initial) = self.initial {
             starts.push(initial.clone());
         }
-        for row in self.possibly_applied() {
-            if let Some(Value::Str(text)) = self.written_value(row)
+        for update in self.possibly_applied() {
+            if let Some(Value::Str(text)) = self.written_value(update)
                 && whole.contains(&*text)
             {
-                if row.action == Action::Append {
-                    parts.push(text);
-                } else {
-                    starts.push(text);
+                match update.action {
+                    Action::Append => parts.push(text),
+                    _ => starts.push(text),
                 }
             }
         }
         if whole.len().saturating_mul(parts.len()) > WORK_MAX {
-            return Vec::new();
+            return None;
         }
 
         // An append to an absent key starts from the empty text.
         let starts: Vec<&str> = starts.iter().map(|start| &**start).chain([""]).collect();
         let parts: Vec<&str> = parts.iter().map(|part| &**part).collect();
-        let splits = Text::new(whole, &starts, &parts);
-        if splits.can_be_built() {
-            return Vec::new();
-        }
+        Some(Text::new(whole, &starts, &parts))
+    }
 
-        let mut culprits = Vec::new();
-        for (number, row) in self.failed {
-            let Some(Value::Str(text)) = self.written_value(row) else {
-                continue;
-            };
-            let explains_text = if row.action == Action::Append {
-                splits.can_be_built_with_part(&text)
-            } else {
-                splits.can_be_built_from_start(&text) && self.could_swap(row)
-            };
-            if explains_text {
-                culprits.push(*number);
-            }
+    /// Whether `text` could be built if the failed `update` had taken effect.
+    fn would_complete_text(&self, update: &Row, text: &Text<'_>) -> bool {
+        let Some(Value::Str(written)) = self.written_value(update) else {
+            return false;
+        };
+        if update.action == Action::Append {
+            text.can_be_built_with_part(&written)
+        } else {
+            text.can_be_built_from_start(&written) && self.could_swap(update)
         }
-        culprits
     }
 
     /// The failed additions that would each make a counter's `sum` reachable. Empty if it is
