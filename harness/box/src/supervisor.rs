@@ -16,12 +16,13 @@ use std::sync::Arc;
 
 use crate::clocks::{Clock, NEVER};
 use crate::files::Files;
+use crate::kernel::tracee::Tracee;
 use crate::kernel::{names, setup};
 use crate::machine::Machine;
 use crate::machine::thread::describe;
 use crate::network::Network;
 use crate::races::Races;
-use crate::sandbox;
+use crate::sandbox::{self, Fork};
 use crate::terms::{Ending, Note, Order};
 use crate::waiting::{self, timers};
 use between_calls::Loops;
@@ -42,57 +43,45 @@ struct Supervisor {
     watchdog: Arc<Watchdog>,
 }
 
-/// Reads a run's specification from stdin, runs it in the sandbox, and writes the result to stdout.
+/// Reads a run's configuration from stdin, runs its programs in a sandbox, and writes the result
+/// to stdout.
 pub(crate) fn serve() -> io::Result<()> {
-    let order: Order = serde_json::from_slice(&first_line()?)?;
-    if !sandbox::enter(&order)? {
-        // This is the parent. Its child has done the run, and has ended.
-        return Ok(());
+    let config: Order = serde_json::from_slice(&first_line()?)?;
+
+    // Fork into the sandbox. The child does the work, and the parent only waits for it.
+    match sandbox::enter(&config)? {
+        Fork::ParentAfterChildExited => return Ok(()),
+        Fork::Child => {}
     }
 
-    let clock = Clock::new()?;
-    let first_process = sandbox::first::start(&order, calls::UNTRACED)?;
-    let mut supervisor = Supervisor {
-        machine: Machine::new(&order, clock, first_process)?,
-        files: Files::new(&order),
-        network: Network::new(&order)?,
-        loops: Loops::new(&order),
-        races: Races::new(&order),
-        survey: Survey::new(&order),
-        watchdog: Watchdog::start(order.patience, order.grace)?,
-    };
-
-    // Switching between threads that differ in whether `rdtsc` faults writes a control register,
-    // which takes a tenth of a run's time in a virtual machine. Of the supervisor's threads, only
-    // the watchdog needs `rdtsc`.
-    setup::allow_rdtsc(false)?;
-    let ending = supervisor.run();
-    setup::allow_rdtsc(true)?;
-    let ending = ending?;
+    // Run the programs. A watchdog thread aborts the run if they hang.
+    let mut supervisor = Supervisor::start(&config)?;
+    let outcome = supervisor.run_programs()?;
     supervisor.watchdog.stop_watching();
 
-    // A run that has reached its breakpoint leaves its programs stopped, for a debugger.
-    if supervisor.survey.thread_at_breakpoint.is_some() {
-        Note::Stopped(supervisor.hand_over()?).send();
-        // Sleep forever. The watchdog thread ends this process when the caller closes stdin.
+    // If the run stopped at a breakpoint, keep the programs alive so that a debugger can attach.
+    if supervisor.has_reached_breakpoint() {
+        let debug_info = supervisor.hand_over()?;
+        Note::Stopped(debug_info).send();
+
+        // Sleep forever. The watchdog ends this process when the caller closes stdin.
         loop {
             std::thread::park();
         }
     }
 
-    if !matches!(ending, Ending::Interrupted | Ending::FoundLoop(_)) && !order.survey {
-        sandbox::mounts::save_memory_folders(&order)?;
+    // In-memory folders vanish with the sandbox, so copy them to disk if they are still needed.
+    if should_keep_files(&config, &outcome) {
+        sandbox::mounts::save_memory_folders(&config)?;
     }
 
-    let Machine { journal, clock, .. } = supervisor.machine;
-    let Survey {
-        landmarks, point, ..
-    } = supervisor.survey;
-    let mut result = journal.close(ending, clock.elapsed(), landmarks, point.time);
-    result.holds = supervisor.races.holding.take();
-    result.sample = supervisor.races.take_sample();
-    Note::Ended(result).send();
+    supervisor.write_result_to_stdout(outcome);
     Ok(())
+}
+
+/// Whether a run's files are needed: it was not cut short, and did not just prepare for a debugger.
+fn should_keep_files(order: &Order, ending: &Ending) -> bool {
+    !matches!(ending, Ending::Interrupted | Ending::FoundLoop(_)) && !order.survey
 }
 
 /// Reads the first line of stdin without a buffer, because the watchdog reads what follows.
@@ -106,51 +95,104 @@ fn first_line() -> io::Result<Vec<u8>> {
 }
 
 impl Supervisor {
+    /// Starts the order's command, stopped under ptrace, and the watchdog's thread.
+    fn start(order: &Order) -> io::Result<Self> {
+        let clock = Clock::new()?;
+        let first_process = sandbox::first::start(order, calls::UNTRACED)?;
+        Ok(Supervisor {
+            machine: Machine::new(order, clock, first_process)?,
+            files: Files::new(order),
+            network: Network::new(order)?,
+            loops: Loops::new(order),
+            races: Races::new(order),
+            survey: Survey::new(order),
+            watchdog: Watchdog::start(order.patience, order.grace)?,
+        })
+    }
+
+    /// Runs the programs, with `rdtsc` forbidden to this thread as it is to them.
+    fn run_programs(&mut self) -> io::Result<Ending> {
+        // Switching between threads that differ in whether `rdtsc` faults writes a control
+        // register, which takes a tenth of a run's time in a virtual machine. Of the supervisor's
+        // threads, only the watchdog needs `rdtsc`.
+        setup::allow_rdtsc(false)?;
+        let ending = self.run();
+        setup::allow_rdtsc(true)?;
+        ending
+    }
+
+    /// Whether the run has come to the point at which a debugger is to take over.
+    fn has_reached_breakpoint(&self) -> bool {
+        self.survey.thread_at_breakpoint.is_some()
+    }
+
+    /// Sends the caller all that was recorded about the finished run.
+    fn write_result_to_stdout(mut self, ending: Ending) {
+        let Machine { journal, clock, .. } = self.machine;
+        let Survey {
+            landmarks, point, ..
+        } = self.survey;
+        let mut result = journal.close(ending, clock.elapsed(), landmarks, point.time);
+        result.holds = self.races.holding.take();
+        result.sample = self.races.take_sample();
+        Note::Ended(result).send();
+    }
+
     /// Runs the event loop in virtual time, and returns why the run has ended.
-    ///
-    /// Each round handles the earliest of three events: a poll of the network and descriptors, a
-    /// thread's turn, or a timer's expiry. Ties go in that order. An absent event is due `NEVER`.
     fn run(&mut self) -> io::Result<Ending> {
         let mut next_poll = NEVER;
         loop {
             if let Some(ending) = self.take_reason_to_end() {
                 return Ok(ending);
             }
+            self.forward_interrupt_request()?;
 
-            // The command gets the caller's interrupt, so that it can end by itself.
-            if self.watchdog.take_interrupt_request() {
-                let first = self.machine.first_process;
-                first.kill(libc::SIGINT)?;
-                self.machine.wake_signal_receivers(first);
-            }
-
-            let thread = self.machine.next();
-            let timer = timers::next(&self.machine);
-            let thread_due = thread.map_or(NEVER, |next| next.due);
-            let timer_due = timer.map_or(NEVER, |expiry| expiry.due);
-            let due = thread_due.min(timer_due);
-
-            if next_poll <= due && next_poll != NEVER {
-                self.advance_time_to(next_poll);
-                next_poll = self.poll_network_and_descriptors()?;
-                continue;
-            }
-
-            if due == NEVER {
-                return Ok(Ending::Stalled(self.describe_deadlock()));
-            }
-            self.advance_time_to(due);
-            match (thread, timer) {
-                (Some(next), _) if next.due == due => self.turn(next.thread)?,
+            match self.advance_to_next_event(next_poll) {
+                Some(DueEvent::Poll) => {
+                    next_poll = self.poll_network_and_descriptors()?;
+                    continue;
+                }
+                Some(DueEvent::Turn(thread)) => self.turn(thread)?,
                 // As in Linux, the expiry of a timer whose thread has ended is ignored.
-                (_, Some(expiry)) => {
+                Some(DueEvent::Timer(expiry)) => {
                     let _ = timers::expire(&mut self.machine, expiry.process, expiry.timer_id);
                 }
-                _ => {}
+                None => return Ok(Ending::Stalled(self.describe_deadlock())),
             }
 
-            // The turn or the timer may have sent bytes, or made a descriptor ready.
+            // The thread or the timer may have sent bytes or made a descriptor ready, so poll soon.
             next_poll = next_poll.min(waiting::next_poll(self.machine.moment));
+        }
+    }
+
+    /// Sends `SIGINT` to the command if the caller has asked for it, so that it can end by itself.
+    fn forward_interrupt_request(&mut self) -> io::Result<()> {
+        if self.watchdog.take_interrupt_request() {
+            let first = self.machine.first_process;
+            first.kill(libc::SIGINT)?;
+            self.machine.wake_signal_receivers(first);
+        }
+        Ok(())
+    }
+
+    /// Advances virtual time to the earliest event and returns it, or `None` if none will come.
+    fn advance_to_next_event(&mut self, next_poll: u64) -> Option<DueEvent> {
+        let thread = self.machine.next();
+        let timer = timers::next(&self.machine);
+        let thread_due = thread.map_or(NEVER, |next| next.due);
+        let timer_due = timer.map_or(NEVER, |expiry| expiry.due);
+        let earliest = next_poll.min(thread_due).min(timer_due);
+        if earliest == NEVER {
+            return None;
+        }
+
+        self.advance_time_to(earliest);
+        if next_poll == earliest {
+            Some(DueEvent::Poll)
+        } else if thread_due == earliest {
+            thread.map(|next| DueEvent::Turn(next.thread))
+        } else {
+            timer.map(DueEvent::Timer)
         }
     }
 
@@ -159,7 +201,7 @@ impl Supervisor {
         if let Some(ending) = self.watchdog.ending() {
             return Some(ending);
         }
-        if self.survey.thread_at_breakpoint.is_some() {
+        if self.has_reached_breakpoint() {
             return Some(Ending::Interrupted);
         }
         if let Some(instruction) = self.loops.found.take() {
@@ -201,4 +243,12 @@ impl Supervisor {
         let waits = Vec::from_iter(waits.take(NAMED_MAX)).join("; ");
         format!("every thread waits for ever: {waits}")
     }
+}
+
+/// What the event loop handles next. Events that are due at the same time go in this order.
+enum DueEvent {
+    /// A poll of the network, and of the descriptors that threads wait for.
+    Poll,
+    Turn(Tracee),
+    Timer(timers::Expiry),
 }

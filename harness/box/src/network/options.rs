@@ -115,33 +115,40 @@ impl Network {
             return Ok(Reply::Kernel);
         };
 
-        let [_, _, _, value_at, length_at, _] = call.args;
+        // Like Linux, cut the value down to the size of the caller's buffer.
+        let [_fd, _level, _name, value_at, length_at, _] = call.args;
         let capacity = usize::try_from(call.thread.int(length_at)?).map_err(|_| Errno::INVAL)?;
+        let mut value = self.requested_option_value(machine, call, descriptor, index)?;
+        value.truncate(capacity);
 
+        let length = &value.len().to_le_bytes()[..size_of::<libc::socklen_t>()];
+        call.thread.write(value_at, &value)?;
+        call.thread.write(length_at, length)?;
+        Reply::DONE
+    }
+
+    /// Returns the value that a `getsockopt` call asks for. Reading `SO_ERROR` clears the error.
+    fn requested_option_value(
+        &mut self,
+        machine: &mut Machine,
+        call: &Call,
+        descriptor: &Descriptor,
+        index: usize,
+    ) -> Result<Vec<u8>, Errno> {
         let level = call.int(1);
         let name = call.int(2);
-        let mut value = match (level, name) {
+        match (level, name) {
             (SOL_SOCKET, SO_ERROR) => {
                 self.poll_socket(index, descriptor)?;
-                int_bytes(
-                    self.take_error(index, descriptor)
-                        .map_or(0, Errno::raw_os_error),
-                )
+                let error = self.take_error(index, descriptor);
+                Ok(int_bytes(error.map_or(0, Errno::raw_os_error)))
             }
             (IPPROTO_TCP, libc::TCP_INFO) => {
                 machine.journal.note_difference(Difference::TcpInfo);
-                tcp_info(self.state(index, descriptor)?)
+                Ok(tcp_info(self.state(index, descriptor)?))
             }
-            _ => stored_or_default_value(&self.sockets[index], level, name),
-        };
-
-        value.truncate(capacity);
-        call.thread.write(value_at, &value)?;
-        call.thread.write(
-            length_at,
-            &value.len().to_le_bytes()[..size_of::<libc::socklen_t>()],
-        )?;
-        Reply::DONE
+            _ => Ok(stored_or_default_value(&self.sockets[index], level, name)),
+        }
     }
 }
 

@@ -19,7 +19,7 @@ use rustix::event::{PollFlags, Timespec, epoll};
 use rustix::io::{Errno, Result};
 use rustix::net::{self, AddressFamily, RecvFlags, Shutdown, SocketAddrUnix, SocketType};
 
-use super::links::Departure;
+use super::links::{Departure, Links};
 use super::{Network, buffer};
 use crate::clocks::{MILLISECOND, NEVER};
 use crate::kernel::size;
@@ -124,6 +124,28 @@ impl End {
             has_unread: false,
             is_shut: false,
         }
+    }
+
+    /// Moves bytes from the first queued segment into `socket`, as many as the link's throttle and
+    /// the socket's buffer allow. Returns their number.
+    fn pop_bytes_into(&mut self, socket: &Descriptor, links: &mut Links, now: u64) -> usize {
+        let Some((departure, Segment::Bytes(bytes))) = self.queue.front_mut() else {
+            return 0;
+        };
+        let allowed = bytes.len().min(links.max_bytes_at_once(self.route));
+        // Bytes for a closed receiver are dropped. Its close will reach the sender.
+        let written = buffer::send(socket, &bytes[..allowed]).unwrap_or(allowed);
+        if written == 0 {
+            return 0;
+        }
+
+        links.record_crossing(departure, written, now);
+        self.queued_bytes -= written;
+        bytes.drain(..written);
+        if bytes.is_empty() {
+            self.queue.pop_front();
+        }
+        written
     }
 }
 
@@ -241,46 +263,34 @@ impl Network {
         Ok(())
     }
 
-    /// Forwards the queued segments of one direction of a relayed connection, as far as the delay
-    /// and throttle of its link allow by `now`. `inbound` is the index of the relay's socket that
-    /// has read them. Returns when to try again, or `NEVER` if nothing is left.
+    /// Forwards the data that a proxied TCP connection has queued from the socket `inbound`, as far
+    /// as the simulated network delay allows. Returns when to try again, or `NEVER` if all is sent.
     fn deliver(&mut self, inbound: usize, now: u64) -> u64 {
-        let Some(outbound) = self.relay.ends.get(&inbound).and_then(|end| end.other) else {
+        let Some((outbound, outbound_socket)) = self.opposite_relay_socket(inbound) else {
             return NEVER;
         };
-        let Some(outbound_end) = self.relay.ends.get(&outbound) else {
-            return NEVER;
-        };
-        let outbound_socket = Rc::clone(&outbound_end.file);
 
-        while let Some(end) = self.relay.ends.get_mut(&inbound)
-            && let Some((departure, segment)) = end.queue.front_mut()
+        while let Some(sender) = self.relay.ends.get_mut(&inbound)
+            && let Some((departure, segment)) = sender.queue.front()
         {
-            let due = self.links.due(departure);
-            if due > now {
-                return due;
+            // TCP delivers in order, so stop at the first segment that is still on its way.
+            let arrival_time = self.links.due(departure);
+            if arrival_time > now {
+                return arrival_time;
             }
 
             match segment {
-                Segment::Bytes(bytes) => {
-                    let allowed = bytes.len().min(self.links.max_bytes_at_once(end.route));
-                    // Bytes for a closed receiver are dropped. Its close will reach the sender.
-                    let written =
-                        buffer::send(&outbound_socket, &bytes[..allowed]).unwrap_or(allowed);
+                Segment::Bytes(_) => {
+                    let written = sender.pop_bytes_into(&outbound_socket, &mut self.links, now);
                     if written == 0 {
+                        // The receiver's buffer is full, so give it time to read.
                         return now + RETRY_DELAY;
-                    }
-
-                    self.links.record_crossing(departure, written, now);
-                    end.queued_bytes -= written;
-                    bytes.drain(..written);
-                    if !bytes.is_empty() {
-                        continue;
                     }
                 }
                 Segment::Shutdown => {
                     self.sockets[outbound].shut_write = true;
                     let _ = net::shutdown(&outbound_socket, Shutdown::Write);
+                    sender.queue.pop_front();
                 }
                 Segment::Close | Segment::Reset => {
                     let is_reset = matches!(segment, Segment::Reset);
@@ -288,9 +298,15 @@ impl Network {
                     break;
                 }
             }
-            end.queue.pop_front();
         }
         NEVER
+    }
+
+    /// The index and the descriptor of the relay's other socket in the connection of `index`.
+    fn opposite_relay_socket(&self, index: usize) -> Option<(usize, Rc<Descriptor>)> {
+        let opposite = self.relay.ends.get(&index)?.other?;
+        let socket = &self.relay.ends.get(&opposite)?.file;
+        Some((opposite, Rc::clone(socket)))
     }
 
     /// Closes both ends of a connection.

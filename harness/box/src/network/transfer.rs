@@ -16,8 +16,8 @@ use crate::machine::descriptor::Descriptor;
 use crate::waiting::streams::{self, Outgoing, flags, may_block, wait_for};
 
 impl Network {
-    /// Answers a call of the `read` or `recv` family. A TCP socket is a Unix socket in the box, so
-    /// this adds the errors and the end of the stream that TCP would give.
+    /// Answers a call of the `read` or `recv` family. TCP is emulated with Unix sockets, so this
+    /// adds the errors and the end of the stream that TCP would give.
     pub(crate) fn receive(
         &mut self,
         machine: &mut Machine,
@@ -29,30 +29,43 @@ impl Network {
         };
         self.sockets[index].file = Rc::downgrade(&descriptor);
         if self.sockets[index].handshake == Handshake::Refused {
-            return match self.take_error(index, &descriptor) {
-                Some(error) => Err(error),
-                None => self.end_of_stream(call),
-            };
-        }
-
-        // The peer may have closed its socket, unless the supervisor still holds a copy of it.
-        let peer = self.sockets[index].peer.ok_or(Errno::NOTCONN)?;
-        let may_peer_be_closed = self.sockets[peer].file.strong_count() == 0;
-        if may_peer_be_closed {
-            self.poll_socket(index, &descriptor)?;
+            return self.read_after_refusal(call, &descriptor, index);
         }
 
         // A pending error shows only once all bytes are read.
-        let socket = &self.sockets[index];
-        if socket.error.is_some() && ioctl_fionread(&descriptor)? == 0 {
-            // A FIN that came before the reset still ends the stream in an orderly way.
-            return match socket.error {
-                Some(Errno::PIPE) => self.end_of_stream(call),
-                _ => self.take_error(index, &descriptor).map_or(Reply::DONE, Err),
-            };
+        self.check_for_closed_peer(&descriptor, index)?;
+        if self.sockets[index].error.is_some() && ioctl_fionread(&descriptor)? == 0 {
+            return self.read_after_reset(call, &descriptor, index);
         }
 
         read_without_sender_address(machine, call, descriptor)
+    }
+
+    /// Updates a socket's state if its peer has closed. Fails if it has never had a peer.
+    fn check_for_closed_peer(&mut self, descriptor: &Descriptor, index: usize) -> Result<()> {
+        // The peer may have closed its socket, unless the supervisor still holds a copy of it.
+        let peer = self.sockets[index].peer.ok_or(Errno::NOTCONN)?;
+        if self.sockets[peer].file.strong_count() == 0 {
+            self.poll_socket(index, descriptor)?;
+        }
+        Ok(())
+    }
+
+    /// Answers a read on a refused connection: once with the error, and then with no bytes.
+    fn read_after_refusal(&mut self, call: &Call, descriptor: &Descriptor, index: usize) -> Answer {
+        match self.take_error(index, descriptor) {
+            Some(error) => Err(error),
+            None => self.end_of_stream(call),
+        }
+    }
+
+    /// Answers a read on a reset connection that has no bytes left.
+    fn read_after_reset(&mut self, call: &Call, descriptor: &Descriptor, index: usize) -> Answer {
+        match self.sockets[index].error {
+            // A FIN that came before the reset still ends the stream in an orderly way.
+            Some(Errno::PIPE) => self.end_of_stream(call),
+            _ => self.take_error(index, descriptor).map_or(Reply::DONE, Err),
+        }
     }
 
     /// Answers a read with no bytes, and with no address of a sender.
@@ -65,11 +78,8 @@ impl Network {
         Reply::DONE
     }
 
-    /// Answers a call of the `write` or `send` family. TCP ignores an address and control messages.
-    ///
-    /// The bytes take the first way that is open: into the relay's queue, through the program's own
-    /// call, or through a send by the supervisor. A call that has to wait comes here again, with
-    /// the number of bytes already sent in `call.progress`.
+    /// Answers a call of the `write` or `send` family. Only ordinary data on a TCP socket needs
+    /// emulation here.
     pub(crate) fn send(
         &mut self,
         machine: &mut Machine,
@@ -82,36 +92,47 @@ impl Network {
         let Some(index) = self.tcp_index(&descriptor) else {
             return streams::write(machine, call, descriptor);
         };
-        let Some(peer) = self.sockets[index].peer else {
-            return self.fail_unconnected_send(call, &descriptor, index);
-        };
-
-        let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
-        if self.sockets[index].handshake == Handshake::AwaitsHeal {
-            if may_block(call, &descriptor)? {
-                return wait_for(machine, call, descriptor, PollFlags::OUT);
-            }
-            return Err(Errno::AGAIN);
+        match self.sockets[index].peer {
+            Some(peer) => self.send_to_peer(machine, call, descriptor, index, peer),
+            None => self.fail_unconnected_send(call, &descriptor, index),
         }
+    }
 
-        // Most sends to another host skip the socket, and go straight into the relay's queue.
-        self.sockets[index].file = Rc::downgrade(&descriptor);
-        let can_send_all = bytes.len() == total && !self.sockets[index].shut_write;
+    /// Sends a program's bytes over an emulated TCP connection, in the cheapest way that works.
+    fn send_to_peer(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        descriptor: Rc<Descriptor>,
+        socket: usize,
+        peer: usize,
+    ) -> Answer {
+        let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
+
+        // Nothing can be sent while a network partition holds up the handshake.
+        if self.sockets[socket].handshake == Handshake::AwaitsHeal {
+            return wait_until_writable_or_fail(machine, call, descriptor);
+        }
+        self.sockets[socket].file = Rc::downgrade(&descriptor);
+
+        // First choice: skip the socket, and hand the bytes straight to the proxy between hosts.
+        let can_send_all = bytes.len() == total && !self.sockets[socket].shut_write;
         if can_send_all && self.try_queue_in_relay(peer, &bytes, machine.moment) {
             return Reply::count(total);
         }
 
-        // The kernel is faster at a send that surely succeeds in full. But it must not see an
-        // address or control messages, which a Unix socket would not ignore.
+        // Second choice: let the kernel execute the call. It must not see an address or control
+        // messages, because TCP ignores those, but the Unix socket in its place would not.
         self.expect_unread(peer);
         if !call.has_waited {
-            let surely_succeeds = self.count_send(machine, &descriptor, index, peer, total)?;
+            let surely_succeeds = self.count_send(machine, &descriptor, socket, peer, total)?;
             if surely_succeeds && !may_have_address_or_control(call) {
                 return Ok(Reply::Kernel);
             }
         }
 
-        self.send_through_supervisor(machine, call, descriptor, index, &bytes, total)
+        // Last choice: write the bytes on the program's behalf, which can handle a full buffer.
+        self.send_through_supervisor(machine, call, descriptor, socket, &bytes, total)
     }
 
     /// Fails a send on a TCP socket that has no connection, with the error that Linux gives.
@@ -130,9 +151,8 @@ impl Network {
         broken_pipe(call)
     }
 
-    /// Writes the next `bytes` of a send of `total` bytes to the socket, in the program's place.
-    /// `call.progress` counts the bytes sent so far. If some remain, a blocking call waits for
-    /// room, and any other returns a short count or `EAGAIN`.
+    /// Writes the next `bytes` of a send of `total` bytes to a socket, on a program's behalf. A
+    /// call that has to wait comes here again, with the count sent so far in `call.progress`.
     fn send_through_supervisor(
         &mut self,
         machine: &mut Machine,
@@ -143,33 +163,27 @@ impl Network {
         total: usize,
     ) -> Answer {
         let sent = match buffer::send(&descriptor, bytes) {
+            Ok(sent) => sent,
+            // Like Linux, report an error only if nothing has been sent yet.
             Err(_) if call.progress > 0 => return Reply::count(call.progress),
             Err(Errno::PIPE) => {
                 return self.send_to_closed_peer(machine, call, &descriptor, index, total);
             }
-            sent => sent?,
+            Err(error) => return Err(error),
         };
         call.progress += sent;
 
-        // A partial or retried send goes out later than it was counted, so the count no longer
-        // shows how full the buffer is.
+        // The estimate of free buffer space assumes that each send goes out at once. After a
+        // partial or retried send, stop trusting it.
         if call.progress < total || call.has_waited {
             self.sockets[index].burst.may_be_full = true;
         }
+        // Record a full buffer, because a real TCP socket might have behaved differently.
         if sent < bytes.len() {
             machine.journal.note_difference(Difference::FullSocket);
         }
 
-        if call.progress == total {
-            return Reply::count(total);
-        }
-        if may_block(call, &descriptor)? {
-            return wait_for(machine, call, descriptor, PollFlags::OUT);
-        }
-        if call.progress == 0 {
-            return Err(Errno::AGAIN);
-        }
-        Reply::count(call.progress)
+        finish_send_or_wait(machine, call, descriptor, total)
     }
 
     /// Counts a send. Returns whether it will surely succeed in full, so that the kernel can carry
@@ -260,6 +274,38 @@ impl Network {
         }
         Ok(())
     }
+}
+
+/// Has a blocking call wait until the socket is writable, and fails any other with `EAGAIN`.
+fn wait_until_writable_or_fail(
+    machine: &mut Machine,
+    call: &mut Call,
+    descriptor: Rc<Descriptor>,
+) -> Answer {
+    if may_block(call, &descriptor)? {
+        return wait_for(machine, call, descriptor, PollFlags::OUT);
+    }
+    Err(Errno::AGAIN)
+}
+
+/// Answers a send that has written `call.progress` of its `total` bytes. If some remain, a blocking
+/// call waits for room, and any other returns a short count or `EAGAIN`.
+fn finish_send_or_wait(
+    machine: &mut Machine,
+    call: &mut Call,
+    descriptor: Rc<Descriptor>,
+    total: usize,
+) -> Answer {
+    if call.progress == total {
+        return Reply::count(total);
+    }
+    if may_block(call, &descriptor)? {
+        return wait_for(machine, call, descriptor, PollFlags::OUT);
+    }
+    if call.progress == 0 {
+        return Err(Errno::AGAIN);
+    }
+    Reply::count(call.progress)
 }
 
 fn broken_pipe<T>(call: &Call) -> Result<T> {

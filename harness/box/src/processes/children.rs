@@ -38,21 +38,11 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
     if may_wait || wants_stops_or_continuations {
         let children = matching_children(machine, call)?;
 
-        // The box emulates stops and continuations, so the kernel cannot report them.
-        for &child in &children {
-            let Some(change) = machine.processes.get(&child).and_then(|child| child.change) else {
-                continue;
-            };
-            if options & option_for(change) == 0 {
-                continue;
-            }
-            if options & libc::WNOWAIT == 0 {
-                machine.process(child)?.change = None;
-            }
+        // Stops and continuations are emulated, so the kernel cannot report them.
+        if let Some((child, change)) = take_stop_or_continuation(machine, &children, options) {
             call.thread.write_words(usage_at, &ZERO_RUSAGE)?;
             return report(call, child, change);
         }
-
         if may_wait && would_block(machine, call, &children, options) {
             return Ok(Reply::Wait(Wait::on(Cause::Children)));
         }
@@ -62,6 +52,27 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
     // The kernel measured the child's resource usage in real time, so it is replaced.
     call.thread.write_words(usage_at, &ZERO_RUSAGE)?;
     Ok(Reply::Value(result))
+}
+
+/// Finds the first child with a stop or continuation that the wait's `options` ask for. The change
+/// is consumed, unless they include `WNOWAIT`.
+fn take_stop_or_continuation(
+    machine: &mut Machine,
+    children: &BTreeSet<Tracee>,
+    options: i32,
+) -> Option<(Tracee, Change)> {
+    for &child in children {
+        if let Some(process) = machine.processes.get_mut(&child)
+            && let Some(change) = process.change
+            && options & option_for(change) != 0
+        {
+            if options & libc::WNOWAIT == 0 {
+                process.change = None;
+            }
+            return Some((child, change));
+        }
+    }
+    None
 }
 
 /// Lists the caller's children that the wait is about, also those that have ended.

@@ -26,56 +26,71 @@ pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
     let wall_clock = machine.process(call.process)?.wall_clock;
     let now = machine.clock.read();
     let time_of_day = wall_clock.reading(libc::CLOCK_REALTIME, now);
-    let [process_time, thread_time] = machine.clock.processor_times();
 
-    let [first_arg, second_arg, ..] = call.args;
     match call.number {
-        libc::SYS_clock_gettime => {
-            let reading = match call.int(0) {
-                libc::CLOCK_PROCESS_CPUTIME_ID => process_time,
-                libc::CLOCK_THREAD_CPUTIME_ID => thread_time,
-                // A negative clock names the process or thread whose time it counts.
-                clock @ ..0 => processor_time(machine, call, clock).ok_or(Errno::INVAL)?,
-                clock => wall_clock.reading(clock, now),
-            };
-            call.thread
-                .write_words(second_arg, &encode_duration(reading, NANOSECOND))?;
-            Reply::DONE
-        }
-        libc::SYS_clock_getres => {
-            let resolution = encode_duration(NANOSECOND, NANOSECOND);
-            call.thread.write_words(second_arg, &resolution)?;
-            Reply::DONE
-        }
-        libc::SYS_gettimeofday => {
-            call.thread
-                .write_words(first_arg, &encode_duration(time_of_day, MICROSECOND))?;
-            Reply::DONE
-        }
-        libc::SYS_times => {
-            let user_ticks = process_time / TICK;
-            call.thread.write_words(first_arg, &[user_ticks, 0, 0, 0])?;
-            Ok(Reply::Value((now / TICK).cast_signed()))
-        }
-        libc::SYS_getrusage => {
-            let user_time = match call.int(0) {
-                libc::RUSAGE_SELF => process_time,
-                libc::RUSAGE_THREAD => thread_time,
-                _ => 0,
-            };
-            // A `struct rusage` begins with the user time. All else stays zero.
-            let mut usage = ZERO_RUSAGE;
-            usage[..2].copy_from_slice(&encode_duration(user_time, MICROSECOND));
-            call.thread.write_words(second_arg, &usage)?;
-            Reply::DONE
-        }
+        libc::SYS_clock_gettime => clock_gettime(machine, call, wall_clock, now),
+        libc::SYS_clock_getres => answer_with_timespec(call, NANOSECOND),
+        libc::SYS_gettimeofday => gettimeofday(call, time_of_day),
+        libc::SYS_times => times(machine, call, now),
+        libc::SYS_getrusage => getrusage(machine, call),
         // Only `time` is left, which both stores and returns the seconds.
         _ => {
             let seconds = time_of_day / SECOND;
-            call.thread.write_words(first_arg, &[seconds])?;
+            call.thread.write_words(call.args[0], &[seconds])?;
             Ok(Reply::Value(seconds.cast_signed()))
         }
     }
+}
+
+/// Answers `clock_gettime` with the virtual time of the clock that it names.
+fn clock_gettime(machine: &Machine, call: &Call, wall_clock: WallClock, now: u64) -> Answer {
+    let [process_time, thread_time] = machine.clock.processor_times();
+    let nanos = match call.int(0) {
+        libc::CLOCK_PROCESS_CPUTIME_ID => process_time,
+        libc::CLOCK_THREAD_CPUTIME_ID => thread_time,
+        // A negative clock names the process or thread whose time it counts.
+        clock @ ..0 => processor_time(machine, call, clock).ok_or(Errno::INVAL)?,
+        clock => wall_clock.reading(clock, now),
+    };
+    answer_with_timespec(call, nanos)
+}
+
+/// Stores `nanos` in the `timespec` of a call to `clock_gettime` or `clock_getres`.
+fn answer_with_timespec(call: &Call, nanos: u64) -> Answer {
+    let timespec = encode_duration(nanos, NANOSECOND);
+    call.thread.write_words(call.args[1], &timespec)?;
+    Reply::DONE
+}
+
+/// Answers `gettimeofday` with these nanoseconds since the epoch.
+fn gettimeofday(call: &Call, time_of_day: u64) -> Answer {
+    let timeval = encode_duration(time_of_day, MICROSECOND);
+    call.thread.write_words(call.args[0], &timeval)?;
+    Reply::DONE
+}
+
+/// Answers `times`. All processor time counts as user time.
+fn times(machine: &Machine, call: &Call, now: u64) -> Answer {
+    let [process_time, _] = machine.clock.processor_times();
+    let user_ticks = process_time / TICK;
+    call.thread
+        .write_words(call.args[0], &[user_ticks, 0, 0, 0])?;
+    Ok(Reply::Value((now / TICK).cast_signed()))
+}
+
+/// Answers `getrusage`. All processor time counts as user time.
+fn getrusage(machine: &Machine, call: &Call) -> Answer {
+    let [process_time, thread_time] = machine.clock.processor_times();
+    let user_time = match call.int(0) {
+        libc::RUSAGE_SELF => process_time,
+        libc::RUSAGE_THREAD => thread_time,
+        _ => 0,
+    };
+    // A `struct rusage` begins with the user time. All else stays zero.
+    let mut usage = ZERO_RUSAGE;
+    usage[..2].copy_from_slice(&encode_duration(user_time, MICROSECOND));
+    call.thread.write_words(call.args[1], &usage)?;
+    Reply::DONE
 }
 
 /// Reads a clock from `clock_getcpuclockid` or `pthread_getcpuclockid`. It holds the complement of

@@ -32,25 +32,30 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
 
     for process in receivers {
         match signal {
-            // Each process is reaped before the next is killed, so that sockets close in order.
-            SIGKILL => {
-                let was_killed = process.kill(SIGKILL).is_ok();
-                if was_killed {
-                    machine.reap();
-                }
-            }
+            SIGKILL => kill_and_reap(machine, process),
             SIGSTOP => set_stopped(machine, process, true),
             SIGCONT => resume(machine, process),
-            libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => {
-                if Signals::read(process).has_default_action(signal) {
-                    machine.journal.note_difference(Difference::TerminalStop);
-                }
-                machine.wake_signal_receivers(process);
-            }
-            _ => machine.wake_signal_receivers(process),
+            _ => wake_for_signal(machine, process, signal),
         }
     }
     Reply::DONE
+}
+
+/// Kills a process and reaps it at once, so that the sockets of several processes close in order.
+fn kill_and_reap(machine: &mut Machine, process: Tracee) {
+    if process.kill(SIGKILL).is_ok() {
+        machine.reap();
+    }
+}
+
+/// Wakes the threads that can take a signal that the kernel has sent. A stop by a terminal's signal
+/// is not emulated, so it is recorded as a difference from Linux.
+fn wake_for_signal(machine: &mut Machine, process: Tracee, signal: i32) {
+    let is_terminal_stop = matches!(signal, libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU);
+    if is_terminal_stop && Signals::read(process).has_default_action(signal) {
+        machine.journal.note_difference(Difference::TerminalStop);
+    }
+    machine.wake_signal_receivers(process);
 }
 
 fn set_stopped(machine: &mut Machine, process: Tracee, is_stopped: bool) {

@@ -106,9 +106,8 @@ impl Holding {
         Ok(addresses)
     }
 
-    /// Decides whether to hold (pause) a thread that has hit the breakpoint at `address`, so that
-    /// other threads can race with it. Returns the nanoseconds of the hold, or `None` if the thread
-    /// runs on.
+    /// Decides whether to pause a thread that has hit the breakpoint at `address`, so that other
+    /// threads can race with it. Returns the nanoseconds of the pause, or `None` for no pause.
     pub(crate) fn draw_hold_duration(
         &mut self,
         machine: &mut Machine,
@@ -119,33 +118,43 @@ impl Holding {
         let Some(breakpoint) = self.active_breakpoint_at(&instruction) else {
             return Ok(None);
         };
-
-        let moment = machine.moment;
         let thread_state = machine.thread(thread)?;
+        let host = thread_state.host;
+        let hits = self.count_hit(host, breakpoint);
 
-        // Count the hit for this breakpoint, and for the thread's host as a whole.
-        let usage = self.usage.entry(thread_state.host).or_default();
-        let breakpoint_hits = usage.hits.entry(breakpoint).or_default();
-        *breakpoint_hits += 1;
-        let host_hits = self.all_hits.entry(thread_state.host).or_default();
-        *host_hits += 1;
+        // Seed a generator for this hit alone, so that a replay without the other breakpoints
+        // makes the same choice.
+        let seed = thread_state.stable_id.key ^ instruction.offset;
+        let mut rng = self
+            .chance
+            .at(seed, Nanos(machine.moment + hits.of_breakpoint));
 
-        // The draw does not depend on the other breakpoints, so that shrinking can take those away.
-        let rng_key = thread_state.stable_id.key ^ instruction.offset;
-        let mut rng = self.chance.at(rng_key, Nanos(moment + *breakpoint_hits));
-        let is_held = match self.only_hit_to_hold {
-            Some(only_hit_to_hold) => *host_hits == only_hit_to_hold,
-            // The chance falls with each hit, so that a rare instruction gets nearly as many holds
-            // as a frequent one.
-            None => rng.below(EARLY_HITS + *breakpoint_hits) < EARLY_HITS,
+        let should_pause = match self.only_hit_to_hold {
+            Some(chosen_hit) => hits.on_host == chosen_hit,
+            // Lower the probability with each hit, so that hot code does not get all the pauses.
+            None => rng.below(EARLY_HITS + hits.of_breakpoint) < EARLY_HITS,
         };
-        if !is_held {
+        if !should_pause {
             return Ok(None);
         }
 
+        // Charge the pause to the host's budget, which keeps a correct system from stalling.
         let duration = rng.between(MILLISECOND, HOLD_MAX);
-        usage.held_nanos += duration;
+        self.usage.entry(host).or_default().held_nanos += duration;
         Ok(Some(duration))
+    }
+
+    /// Counts a hit of a breakpoint on `host`, and returns the new counts.
+    fn count_hit(&mut self, host: Host, breakpoint: usize) -> HitCounts {
+        let usage = self.usage.entry(host).or_default();
+        let of_breakpoint = usage.hits.entry(breakpoint).or_default();
+        *of_breakpoint += 1;
+        let on_host = self.all_hits.entry(host).or_default();
+        *on_host += 1;
+        HitCounts {
+            of_breakpoint: *of_breakpoint,
+            on_host: *on_host,
+        }
     }
 
     /// The index of the breakpoint at this instruction, if it is set in the present period.
@@ -191,4 +200,12 @@ impl Holding {
         }
         std::mem::take(&mut self.holds)
     }
+}
+
+/// How often the threads of one host have hit breakpoints.
+struct HitCounts {
+    /// The hits of one breakpoint in the present period.
+    of_breakpoint: u64,
+    /// The hits of all breakpoints since the run began.
+    on_host: u64,
 }

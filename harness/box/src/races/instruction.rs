@@ -60,15 +60,16 @@ fn decode(code: &[u8], address: u64) -> Instruction {
     if instruction.memory_base() == Register::RSP {
         return Instruction::Other;
     }
+    classify_unlocked_access(Operand { instruction, index })
+}
 
-    let operand = Operand { instruction, index };
-    match InstructionInfoFactory::new()
-        .info(&instruction)
-        .op_access(index)
-    {
+/// Tells whether an instruction without a lock reads its memory operand, writes it, or does both.
+fn classify_unlocked_access(operand: Operand) -> Instruction {
+    let mut factory = InstructionInfoFactory::new();
+    match factory.info(&operand.instruction).op_access(operand.index) {
         OpAccess::Read | OpAccess::CondRead => Instruction::Load(operand),
         OpAccess::Write | OpAccess::CondWrite => Instruction::Store(operand),
-        OpAccess::ReadWrite | OpAccess::ReadCondWrite if is_divisible(&instruction) => {
+        OpAccess::ReadWrite | OpAccess::ReadCondWrite if is_divisible(&operand.instruction) => {
             Instruction::Update(operand)
         }
         _ => Instruction::Other,

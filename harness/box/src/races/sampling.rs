@@ -47,11 +47,7 @@ pub(super) struct Sampler {
     has_debug_registers: Option<bool>,
     turns: u64,
     turn: Option<Turn>,
-    /// How many turns in a row from each place have shown no new instruction.
-    turns_without_new_code: BTreeMap<TurnStart, u32>,
-    decode_cache: BTreeMap<Location, Decoded>,
-    /// Every instruction that was seen in any process.
-    seen_instructions: BTreeSet<CodeAddress>,
+    code: SeenCode,
     word_usage: WordUsage,
     atomics: BTreeSet<CodeAddress>,
     /// The stores that followed a load of the same word, with these words.
@@ -119,9 +115,7 @@ impl Sampler {
             has_debug_registers: None,
             turns: 0,
             turn: None,
-            turns_without_new_code: BTreeMap::new(),
-            decode_cache: BTreeMap::new(),
-            seen_instructions: BTreeSet::new(),
+            code: SeenCode::default(),
             word_usage: WordUsage::default(),
             atomics: BTreeSet::new(),
             updates: BTreeMap::new(),
@@ -140,40 +134,43 @@ impl Sampler {
         search_time: Option<u64>,
     ) -> Result<()> {
         self.turn = None;
-        let (Some(search_time), Some(thread_state)) = (search_time, machine.threads.get(&thread))
-        else {
+        let Some(search_time) = search_time else {
+            return Ok(());
+        };
+        let Some(thread_state) = machine.threads.get(&thread) else {
             return Ok(());
         };
 
+        // Single-stepping is slow, so do it only in bursts, and only where a race can be provoked.
         self.update_burst(search_time);
-        if !self.is_in_sampling_burst
-            || self.has_debug_registers == Some(false)
-            || !can_race(machine, thread, thread_state.process)
-        {
-            return Ok(());
+        let may_have_breakpoints = self.has_debug_registers.unwrap_or(true);
+        let process = thread_state.process;
+        if self.is_in_sampling_burst && may_have_breakpoints && can_race(machine, thread, process) {
+            self.sample_turn_unless_idle(process, &thread.registers()?);
         }
+        Ok(())
+    }
 
-        // Many turns from one place without new code are probably an idle loop, so skip them.
-        // Finding a new instruction resets the count.
-        let registers = thread.registers()?;
+    /// Chooses the turn that begins with these registers for sampling, unless many turns in a row
+    /// from the same place have shown no new code. Those are probably an idle loop.
+    fn sample_turn_unless_idle(&mut self, process: Tracee, registers: &Registers) {
         let start = TurnStart {
             address: registers.rip,
             stack_in_page: registers.rsp % PAGE_BYTES,
         };
-        let turn_count = self.turns_without_new_code.entry(start).or_default();
+        let turn_count = self.code.turns_without_new_code.entry(start).or_default();
         if *turn_count >= TURNS_WITHOUT_NEW_CODE_MAX {
-            return Ok(());
+            return;
         }
         *turn_count += 1;
 
         self.turns += 1;
         self.turn = Some(Turn {
             start,
-            process: thread_state.process,
+            process,
             steps: 0,
             recent_loads: VecDeque::new(),
         });
-        Ok(())
     }
 
     /// Starts or ends a burst of sampling. Steps are saved up until they suffice for a whole
@@ -210,11 +207,11 @@ impl Sampler {
         u64::try_from(due).unwrap_or(u64::MAX)
     }
 
-    /// Single-steps the thread and records each instruction, if its turn (time slice) was chosen
-    /// for sampling. `on_step` is called before each step, and returns the real time.
+    /// Single-steps a thread and records each instruction, if its turn (time slice) was chosen for
+    /// sampling. `on_step` is called before each step, and returns the real time.
     ///
-    /// Returns the ptrace stop that ended the stepping, such as a system call. `None` means that
-    /// the thread is to run on at full speed.
+    /// Returns the ptrace stop that ended the stepping, such as a system call, or `None` if the
+    /// thread is to run on at full speed.
     pub(super) fn step(
         &mut self,
         machine: &mut Machine,
@@ -228,30 +225,22 @@ impl Sampler {
         let mut last_step_at = None;
         while turn.steps < TURN_STEPS_MAX {
             turn.steps += 1;
-            self.steps += 1;
-            let now = on_step();
-            if let Some(last_step_at) = last_step_at {
-                self.time += now - last_step_at;
-            }
-            last_step_at = Some(now);
+            self.charge_step_to_budget(on_step(), &mut last_step_at);
 
             let registers = match machine.step_instruction(thread)? {
                 Stepped::To(registers) => registers,
                 Stepped::Stopped(stop) => {
-                    // The turn may go on once the caller has handled the stop.
+                    // Keep the turn, because it may go on once the caller has handled the stop.
                     self.turn = Some(turn);
                     return Ok(Some(stop));
                 }
             };
 
-            // The first step also finds out whether breakpoints fire on this machine.
-            if self.has_debug_registers.is_none() {
-                let other_stop = machine.try_breakpoint(thread, registers.rip)?;
-                let has_fired = other_stop.is_none();
-                self.has_debug_registers = Some(has_fired);
-                if !has_fired {
-                    return Ok(other_stop);
-                }
+            // The sample is used to place hardware breakpoints, so give up if they do not work.
+            if let Some(unexpected_stop) =
+                self.test_breakpoints_once(machine, thread, &registers)?
+            {
+                return Ok(Some(unexpected_stop));
             }
 
             self.note_instruction(machine, thread, &mut turn, &registers)?;
@@ -259,8 +248,32 @@ impl Sampler {
         Ok(None)
     }
 
-    /// Records the instruction that the thread is about to execute, if it may be part of a race: an
-    /// atomic instruction, or a store to a word that the thread has just loaded.
+    /// Counts a step and the real time since the last one, and moves `last_step_at` to `now`.
+    fn charge_step_to_budget(&mut self, now: Duration, last_step_at: &mut Option<Duration>) {
+        self.steps += 1;
+        if let Some(previous) = last_step_at.replace(now) {
+            self.time += now - previous;
+        }
+    }
+
+    /// Finds out whether hardware breakpoints fire on this machine, unless that is known. If the
+    /// thread runs past the trial breakpoint, returns the stop that it has reached instead.
+    fn test_breakpoints_once(
+        &mut self,
+        machine: &mut Machine,
+        thread: Tracee,
+        registers: &Registers,
+    ) -> Result<Option<Stop>> {
+        if self.has_debug_registers.is_some() {
+            return Ok(None);
+        }
+        let unexpected_stop = machine.try_breakpoint(thread, registers.rip)?;
+        self.has_debug_registers = Some(unexpected_stop.is_none());
+        Ok(unexpected_stop)
+    }
+
+    /// Records the instruction that a thread is about to execute, if it may be part of a data race:
+    /// an atomic instruction, or the write of a read-modify-write such as `count += 1`.
     fn note_instruction(
         &mut self,
         machine: &mut Machine,
@@ -268,57 +281,31 @@ impl Sampler {
         turn: &mut Turn,
         registers: &Registers,
     ) -> Result<()> {
-        let virtual_clock_code = page::ADDRESS..page::ADDRESS + PAGE_BYTES;
-        if virtual_clock_code.contains(&registers.rip) {
+        // The clock's code is ours, and no part of the program under test.
+        if is_virtual_clock_code(registers.rip) {
             return Ok(());
         }
 
-        let location = Location {
-            process: turn.process,
-            address: registers.rip,
-        };
-        let Decoded {
-            code_address,
-            instruction,
-        } = match self.decode_cache.entry(location) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(unknown) => {
-                let decoded = decode_at(machine, thread, registers.rip)?;
-                let is_new = self.seen_instructions.insert(decoded.code_address.clone());
-                if is_new {
-                    self.turns_without_new_code.insert(turn.start, 0);
-                }
-                unknown.insert(decoded)
-            }
-        };
-        // Code without a file was compiled at run time.
-        if code_address.file.is_empty() {
+        let decoded = self.code.decode(machine, thread, turn, registers.rip)?;
+        let code_address = &decoded.code_address;
+        let instruction = &decoded.instruction;
+
+        let is_jit_compiled = code_address.file.is_empty();
+        if is_jit_compiled {
+            // A later run could not find this code in any file, so only count it.
             self.generated_steps += 1;
-            return Ok(());
-        }
-
-        if matches!(instruction, Instruction::Atomic) {
+        } else if matches!(instruction, Instruction::Atomic) {
             self.atomics.insert(code_address.clone());
-            return Ok(());
-        }
-        let Some(word) = accessed_word(instruction, registers, turn.process) else {
-            return Ok(());
-        };
-        self.word_usage.record(word, self.turns);
+        } else if let Some(word) = accessed_word(instruction, registers, turn.process) {
+            self.word_usage.record(word, self.turns);
 
-        // A store after a load of the same word is an update, which a race could lose.
-        if matches!(instruction, Instruction::Load(_)) {
-            turn.recent_loads.push_front(word.address);
-            turn.recent_loads.truncate(LOADS_REMEMBERED);
-            return Ok(());
-        }
-        let has_loaded = matches!(instruction, Instruction::Update(_))
-            || turn.recent_loads.contains(&word.address);
-        if has_loaded && !is_of_libc(code_address) {
-            self.updates
-                .entry(code_address.clone())
-                .or_default()
-                .insert(word);
+            // A race can lose a write that follows a read. Skip libc, which guards its own state.
+            if matches!(instruction, Instruction::Load(_)) {
+                turn.remember_read(word);
+            } else if turn.is_write_after_read(instruction, word) && !is_of_libc(code_address) {
+                let updated_words = self.updates.entry(code_address.clone()).or_default();
+                updated_words.insert(word);
+            }
         }
         Ok(())
     }
@@ -338,6 +325,62 @@ impl Sampler {
         sample.lacks_debug_registers = self.has_debug_registers == Some(false);
         sample
     }
+}
+
+/// The instructions that the sampled turns have executed.
+#[derive(Default)]
+struct SeenCode {
+    /// How many turns in a row from each place have shown no new instruction.
+    turns_without_new_code: BTreeMap<TurnStart, u32>,
+    decode_cache: BTreeMap<Location, Decoded>,
+    /// Every instruction that was seen in any process.
+    instructions: BTreeSet<CodeAddress>,
+}
+
+impl SeenCode {
+    /// Decodes the instruction at `address`, or takes it from the cache. If no process has executed
+    /// it before, resets the count of turns without new code.
+    fn decode(
+        &mut self,
+        machine: &mut Machine,
+        thread: Tracee,
+        turn: &Turn,
+        address: u64,
+    ) -> Result<&Decoded> {
+        let location = Location {
+            process: turn.process,
+            address,
+        };
+        match self.decode_cache.entry(location) {
+            Entry::Occupied(known) => Ok(known.into_mut()),
+            Entry::Vacant(unknown) => {
+                let decoded = decode_at(machine, thread, address)?;
+                let is_new = self.instructions.insert(decoded.code_address.clone());
+                if is_new {
+                    self.turns_without_new_code.insert(turn.start, 0);
+                }
+                Ok(unknown.insert(decoded))
+            }
+        }
+    }
+}
+
+impl Turn {
+    /// Adds a word to the recent loads, and forgets the oldest if there are too many.
+    fn remember_read(&mut self, word: Location) {
+        self.recent_loads.push_front(word.address);
+        self.recent_loads.truncate(LOADS_REMEMBERED);
+    }
+
+    /// Whether `word` was read by the instruction that writes it, or shortly before.
+    fn is_write_after_read(&self, write: &Instruction, word: Location) -> bool {
+        matches!(write, Instruction::Update(_)) || self.recent_loads.contains(&word.address)
+    }
+}
+
+/// Whether `address` is in the page of code through which programs read the virtual clock.
+fn is_virtual_clock_code(address: u64) -> bool {
+    (page::ADDRESS..page::ADDRESS + PAGE_BYTES).contains(&address)
 }
 
 /// Whether an instruction belongs to libc. Most of the stores that a C server passes are there, in

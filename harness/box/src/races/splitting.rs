@@ -33,36 +33,31 @@ pub(super) enum Split {
 /// read-modify-write such as `add [count], rax`. Other threads can then run in between, as on
 /// another core.
 ///
-/// The instruction is executed to learn its result, and then undone. Returns the store that remains
-/// to be made, or `Split::Undivided` for any other instruction.
+/// Returns the store that remains to be made, or `Split::Undivided` for any other instruction.
 pub(super) fn split_next_instruction(machine: &mut Machine, thread: Tracee) -> Result<Split> {
     if !may_split(machine, thread)? {
         return Ok(Split::Undivided);
     }
     let registers_before = thread.registers()?;
-    let Instruction::Update(operand) = instruction::read(thread, registers_before.rip) else {
-        return Ok(Split::Undivided);
-    };
-    let Some(address) = operand.address(&registers_before) else {
-        return Ok(Split::Undivided);
-    };
-    let Ok(old_value) = thread.read(address, operand.bytes()) else {
+    let Some((address, old_value)) = memory_about_to_be_updated(thread, &registers_before) else {
         return Ok(Split::Undivided);
     };
 
-    // Execute the instruction, and then restore the registers and the memory.
+    // Execute the instruction, to learn what it stores.
     let registers_after = match machine.step_instruction(thread)? {
         Stepped::To(registers_after) => *registers_after,
         Stepped::Stopped(stop) => return Ok(Split::Stopped(stop)),
     };
     let new_value = thread.read(address, old_value.len())?;
-    thread.set_registers(&registers_before)?;
 
-    // An instruction that changes nothing, such as a shift by zero, may have stored nothing.
+    // Undo it, so that other threads still see the old value.
+    thread.set_registers(&registers_before)?;
     if new_value == old_value {
+        // There may be no store to postpone, as in a shift by zero.
         return Ok(Split::Undivided);
     }
     thread.write(address, &old_value)?;
+
     Ok(Split::Pending(Box::new(PendingStore {
         address,
         old_value,
@@ -70,6 +65,17 @@ pub(super) fn split_next_instruction(machine: &mut Machine, thread: Tracee) -> R
         registers_before,
         registers_after,
     })))
+}
+
+/// The address and the present value of the next instruction's operand, if that instruction is an
+/// unlocked read-modify-write of readable memory.
+fn memory_about_to_be_updated(thread: Tracee, registers: &Registers) -> Option<(u64, Vec<u8>)> {
+    let Instruction::Update(operand) = instruction::read(thread, registers.rip) else {
+        return None;
+    };
+    let address = operand.address(registers)?;
+    let value = thread.read(address, operand.bytes()).ok()?;
+    Some((address, value))
 }
 
 /// Whether this thread's instructions may be split. Threads that share one core are switched only

@@ -81,29 +81,33 @@ pub(crate) fn start(order: &Order, untraced_calls: &[i64]) -> io::Result<Tracee>
         std::process::exit(CANNOT_START);
     };
 
-    // A container may allow ptrace itself, and forbid the call that copies descriptors.
-    let process = Pid::from_raw(child.0).ok_or(io::ErrorKind::InvalidData)?;
-    child
-        .seize()
-        .and_then(|()| pidfd_open(process, PidfdFlags::empty()))
-        .and_then(|handle| pidfd_getfd(handle, 0, PidfdGetfdFlags::empty()))
-        .map_err(|error| {
-            let advice =
-                "kernel.yama.ptrace_scope, a container's profile or a debugger is in the way";
-            refusal("ptrace is forbidden", error, advice)
-        })?;
-    if !Path::new("/proc/thread-self/children").exists() {
-        return Err(io::Error::other(
-            "this kernel was built without CONFIG_PROC_CHILDREN",
-        ));
-    }
-
+    attach_and_check_kernel_support(child)?;
     next_stop(None)?;
     start_writer.write_all(b"!")?;
 
     // The supervisor holds a copy of every descriptor that a thread waits for.
     raise_open_file_limit()?;
     Ok(child)
+}
+
+/// Attaches to `child` with ptrace, and checks that the kernel lets the supervisor copy a process's
+/// descriptors and list its children.
+fn attach_and_check_kernel_support(child: Tracee) -> io::Result<()> {
+    // A container may allow ptrace itself, and forbid the call that copies descriptors.
+    let process = Pid::from_raw(child.0).ok_or(io::ErrorKind::InvalidData)?;
+    let advice = "kernel.yama.ptrace_scope, a container's profile or a debugger is in the way";
+    child
+        .seize()
+        .and_then(|()| pidfd_open(process, PidfdFlags::empty()))
+        .and_then(|handle| pidfd_getfd(handle, 0, PidfdGetfdFlags::empty()))
+        .map_err(|error| refusal("ptrace is forbidden", error, advice))?;
+
+    if !Path::new("/proc/thread-self/children").exists() {
+        return Err(io::Error::other(
+            "this kernel was built without CONFIG_PROC_CHILDREN",
+        ));
+    }
+    Ok(())
 }
 
 fn raise_open_file_limit() -> rustix::io::Result<()> {
@@ -126,8 +130,11 @@ fn become_command(order: &Order, untraced_calls: &[i64]) -> io::Error {
 
 /// Gives this process the streams, folder, limits and filter that the order's command inherits.
 fn prepare_command(order: &Order, untraced_calls: &[i64]) -> io::Result<Command> {
-    let output = Path::new(paths::FOLDER).join(paths::OUTPUT);
-    let output = File::options().create(true).append(true).open(output)?;
+    let output_path = Path::new(paths::FOLDER).join(paths::OUTPUT);
+    let output = File::options()
+        .create(true)
+        .append(true)
+        .open(output_path)?;
     rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
     rustix::stdio::dup2_stdout(&output)?;
     rustix::stdio::dup2_stderr(&output)?;
@@ -135,10 +142,19 @@ fn prepare_command(order: &Order, untraced_calls: &[i64]) -> io::Result<Command>
     let start = order.project.as_ref().map(|project| project.start.clone());
     std::env::set_current_dir(Path::new(paths::PROJECT).join(start.unwrap_or_default()))?;
     rustix::process::setsid()?;
+    set_fixed_resource_limits()?;
 
-    // Programs size their stacks and tables by these limits, so they are the same in every run.
-    for (resource, limit) in LIMITS {
-        let limit = Some(limit.min(getrlimit(resource).maximum.unwrap_or(limit)));
+    let command = build_command(order)?;
+    reset_inherited_state()?;
+    install_filter(&filter(untraced_calls, order.behaviours().is_lean))?;
+    Ok(command)
+}
+
+/// Sets the same resource limits in every run, since programs size their stacks and tables by them.
+fn set_fixed_resource_limits() -> io::Result<()> {
+    for (resource, wanted) in LIMITS {
+        let allowed = getrlimit(resource).maximum.unwrap_or(wanted);
+        let limit = Some(wanted.min(allowed));
         setrlimit(
             resource,
             Rlimit {
@@ -147,7 +163,11 @@ fn prepare_command(order: &Order, untraced_calls: &[i64]) -> io::Result<Command>
             },
         )?;
     }
+    Ok(())
+}
 
+/// Builds the order's command, which inherits no environment variable.
+fn build_command(order: &Order) -> io::Result<Command> {
     let [program, args @ ..] = &order.command[..] else {
         return Err(io::Error::other("the command is empty"));
     };
@@ -158,56 +178,67 @@ fn prepare_command(order: &Order, untraced_calls: &[i64]) -> io::Result<Command>
         .env_clear()
         .envs(&order.environment)
         .env(INSIDE, "1");
-
-    reset_inherited_state()?;
-    install_filter(&filter(untraced_calls, order.behaviours().is_lean))?;
     Ok(command)
 }
 
 /// Builds the seccomp filter that allows the `untraced_calls`, and stops all others for the
-/// supervisor. Another architecture numbers its calls differently, so 32-bit code is killed with
-/// `SIGSYS`.
+/// supervisor.
 fn filter(untraced_calls: &[i64], allows_go_poll: bool) -> Vec<sock_filter> {
-    let mut filter = vec![
+    let mut filter = Vec::from(kill_other_architectures());
+
+    filter.push(load(offset_of!(seccomp_data, nr)));
+    for &number in untraced_calls {
+        if let Ok(number) = u32::try_from(number) {
+            filter.extend(allow_call(number));
+        }
+    }
+    for rule in &STOPPED_FORMS {
+        filter.extend(stop_only_with_argument(rule));
+    }
+    if allows_go_poll {
+        allow_idle_poll_of_go(&mut filter);
+    }
+
+    filter.push(return_verdict(libc::SECCOMP_RET_TRACE));
+    filter
+}
+
+/// The instructions that kill 32-bit code with `SIGSYS`, because it numbers its calls differently.
+fn kill_other_architectures() -> [sock_filter; 3] {
+    [
         load(offset_of!(seccomp_data, arch)),
         skip_if_equal(ARCHITECTURE, 1),
         return_verdict(libc::SECCOMP_RET_KILL_PROCESS),
-        load(offset_of!(seccomp_data, nr)),
-    ];
+    ]
+}
 
-    for number in untraced_calls
-        .iter()
-        .filter_map(|number| u32::try_from(*number).ok())
-    {
-        filter.extend([
-            skip_unless_equal(number, 1),
-            return_verdict(libc::SECCOMP_RET_ALLOW),
-        ]);
-    }
+/// The instructions that allow the call if the loaded word is this `number`.
+fn allow_call(number: u32) -> [sock_filter; 2] {
+    [
+        skip_unless_equal(number, 1),
+        return_verdict(libc::SECCOMP_RET_ALLOW),
+    ]
+}
 
-    // These calls stop only with a certain argument. Any other call skips the four instructions
-    // that test it.
+/// The instructions that stop the rule's call if its argument matches, and otherwise allow it. Any
+/// other call skips the last four.
+fn stop_only_with_argument(rule: &StoppedForm) -> [sock_filter; 5] {
+    [
+        skip_unless_equal(u32::try_from(rule.number).unwrap_or(u32::MAX), 4),
+        load(offset_of!(seccomp_data, args) + size_of::<u64>() * rule.argument),
+        skip_unless_equal(rule.value, 1),
+        return_verdict(libc::SECCOMP_RET_TRACE),
+        return_verdict(libc::SECCOMP_RET_ALLOW),
+    ]
+}
+
+/// Appends the instructions that allow a call with all words of [`GO_POLL`], and stop any other.
+fn allow_idle_poll_of_go(filter: &mut Vec<sock_filter>) {
     let stop = return_verdict(libc::SECCOMP_RET_TRACE);
-    for rule in STOPPED_FORMS {
-        filter.extend([
-            skip_unless_equal(u32::try_from(rule.number).unwrap_or(u32::MAX), 4),
-            load(offset_of!(seccomp_data, args) + size_of::<u64>() * rule.argument),
-            skip_unless_equal(rule.value, 1),
-            stop,
-            return_verdict(libc::SECCOMP_RET_ALLOW),
-        ]);
+    for (offset, word) in GO_POLL {
+        filter.extend([load(offset), skip_if_equal(word, 1), stop]);
     }
-
-    // The idle poll of Go passes if all its words match.
-    if allows_go_poll {
-        for (offset, word) in GO_POLL {
-            filter.extend([load(offset), skip_if_equal(word, 1), stop]);
-        }
-        filter.push(return_verdict(libc::SECCOMP_RET_ALLOW));
-    }
-
-    filter.push(stop);
-    filter
+    filter.push(return_verdict(libc::SECCOMP_RET_ALLOW));
 }
 
 /// Loads the word at this offset of `seccomp_data`.

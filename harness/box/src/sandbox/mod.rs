@@ -15,19 +15,24 @@ use crate::kernel::setup;
 use crate::terms::Order;
 use facts::{HOST, USER};
 
-/// Enters new namespaces and forks. Returns true in the child, which is their first process, once
-/// they are set up. Returns false in the parent once the child has ended.
-pub(crate) fn enter(order: &Order) -> io::Result<bool> {
+/// The process in which [`enter`] has returned.
+pub(crate) enum Fork {
+    Child,
+    ParentAfterChildExited,
+}
+
+/// Enters new namespaces, and forks their first process, which sets them up.
+pub(crate) fn enter(order: &Order) -> io::Result<Fork> {
     unshare_as_box_user().map_err(|error| {
         let advice = "user.max_user_namespaces, kernel.apparmor_restrict_unprivileged_userns or a \
                       container's profile forbids them";
         refusal("no user namespaces", error, advice)
     })?;
 
-    // Only the children of this process enter the new PID namespace.
+    // Fork, because only the children of this process enter the new PID namespace.
     if setup::fork()?.is_some() {
         rustix::io::retry_on_intr(|| rustix::process::wait(WaitOptions::empty()))?;
-        return Ok(false);
+        return Ok(Fork::ParentAfterChildExited);
     }
     set_parent_process_death_signal(Some(Signal::KILL))?;
 
@@ -35,9 +40,13 @@ pub(crate) fn enter(order: &Order) -> io::Result<bool> {
     mounts::build(order)?;
     rustix::system::sethostname(HOST.as_bytes())?;
     setup::raise_loopback(&socket(AddressFamily::INET, SocketType::DGRAM, None)?)?;
+    speed_up_context_switches()?;
+    Ok(Fork::Child)
+}
 
-    // Pin everything to one core. The supervisor and the programs take turns, and a switch across
-    // cores takes three times as long.
+/// Tunes the kernel's scheduler for a supervisor and programs that take turns.
+fn speed_up_context_switches() -> io::Result<()> {
+    // Pin everything to one core, because a switch across cores takes three times as long.
     let mut core = CpuSet::new();
     core.set(sched_getcpu());
     sched_setaffinity(None, &core)?;
@@ -45,7 +54,7 @@ pub(crate) fn enter(order: &Order) -> io::Result<bool> {
     // The supervisor and a program each block right after waking the other, so a preemption only
     // adds a context switch. If the kernel refuses this policy, the box is only slower.
     let _ = setup::never_preempt();
-    Ok(true)
+    Ok(())
 }
 
 /// Makes new namespaces, in which the caller's user and group have the number [`USER`].

@@ -32,23 +32,50 @@ const OLD_ROOT: &str = "/.outside";
 const DEVICES: [&str; 5] = ["full", "null", "random", "urandom", "zero"];
 
 /// Builds the sandbox's file system: a new root with a few devices, empty temporary folders, the
-/// host's files read-only, the project and the run's folder.
-pub(super) fn build(order: &Order) -> io::Result<()> {
-    // Links are resolved first, while they still lead to the machine's files.
-    let run_folder = resolve_outside(&order.folder)?;
-    let program = order.program.as_deref().map(resolve_outside).transpose()?;
-    let project_source = match &order.project {
+/// host's files read-only, the user's project and a folder for the run's output.
+pub(super) fn build(config: &Order) -> io::Result<()> {
+    // Resolve symbolic links first, while they still lead to the host's files.
+    let run_folder = resolve_outside(&config.folder)?;
+    let program = config.program.as_deref().map(resolve_outside).transpose()?;
+    let project_source = match &config.project {
         Some(project) => Some(resolve_outside(&project.source)?),
         None => None,
     };
-    change_root().map_err(|error| {
-        let advice = "the virtual lab needs Linux 5.12, and in a container an unmasked /proc";
-        refusal("no mounts in user namespaces", error, advice)
-    })?;
 
+    change_root().map_err(explain_mount_failure)?;
+
+    // Give every run the same surroundings, so that it can be repeated on any machine.
     populate_dev()?;
+    create_temporary_folders(config)?;
+    replace_machine_specific_files()?;
 
-    // Every run finds the same empty folders, and the same files about the machine.
+    // Mount the inputs in such a way that a run cannot change the originals.
+    bind_requested_paths_read_only(config)?;
+    if let Some(program) = program {
+        bind_read_only(&program, Path::new(paths::PROGRAM))?;
+    }
+    fs::create_dir_all(paths::PROJECT)?;
+    if let Some(project) = &config.project
+        && let Some(source) = project_source
+    {
+        mount_project(project, &source)?;
+    }
+
+    mount_writable_run_folder(config, &run_folder)?;
+
+    // Remove the old root, so that programs reach only what was mounted above.
+    unmount(OLD_ROOT, UnmountFlags::DETACH)?;
+    fs::remove_dir(OLD_ROOT)
+}
+
+/// Adds to an error of [`change_root`] what the machine probably lacks.
+fn explain_mount_failure(error: io::Error) -> io::Error {
+    let advice = "the virtual lab needs Linux 5.12, and in a container an unmasked /proc";
+    refusal("no mounts in user namespaces", error, advice)
+}
+
+/// Creates `/tmp`, the home folder and the other folders that each run gets afresh.
+fn create_temporary_folders(order: &Order) -> io::Result<()> {
     for path in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
         fs::create_dir_all(path)?;
     }
@@ -58,36 +85,37 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     if Path::new("/var/tmp").is_dir() {
         mount_tmpfs(Path::new("/var/tmp"))?;
     }
+    Ok(())
+}
+
+/// Gives fixed contents to the files that describe the machine.
+fn replace_machine_specific_files() -> io::Result<()> {
     for (path, text) in FILES {
         replace(Path::new(path), text)?;
     }
+    Ok(())
+}
 
-    // A run can read these files of the machine, but cannot change them.
-    for path in order
-        .shown
-        .iter()
-        .filter(|path| under_old_root(path).exists())
-    {
-        bind_read_only(&under_old_root(path), path)?;
+/// Mounts the host's paths that the order asks for, if they exist.
+fn bind_requested_paths_read_only(order: &Order) -> io::Result<()> {
+    for path in &order.shown {
+        let source = under_old_root(path);
+        if source.exists() {
+            bind_read_only(&source, path)?;
+        }
     }
-    if let Some(program) = program {
-        bind_read_only(&program, Path::new(paths::PROGRAM))?;
-    }
-    fs::create_dir_all(paths::PROJECT)?;
-    if let Some((project, project_source)) = order.project.as_ref().zip(project_source) {
-        mount_project(project, &project_source)?;
-    }
+    Ok(())
+}
 
-    bind(&run_folder, Path::new(paths::FOLDER))?;
+/// Mounts the run's folder, with a tmpfs on each subfolder that is to be kept in memory.
+fn mount_writable_run_folder(order: &Order, run_folder: &Path) -> io::Result<()> {
+    bind(run_folder, Path::new(paths::FOLDER))?;
     for (mount_point, tmpfs) in kept_in_memory(order) {
         fs::create_dir_all(&tmpfs)?;
         mount_tmpfs(&tmpfs)?;
         bind(&tmpfs, &mount_point)?;
     }
-
-    // Without the old root, programs reach only what was mounted above.
-    unmount(OLD_ROOT, UnmountFlags::DETACH)?;
-    fs::remove_dir(OLD_ROOT)
+    Ok(())
 }
 
 /// Fills `/dev` with a few of the host's devices, and with links to the standard streams.
@@ -202,15 +230,16 @@ fn change_root() -> io::Result<()> {
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     mount("proc", "/proc", "proc", flags, None::<&CStr>)?;
 
-    // The machine's folders are shown read-only, except those that the box makes itself.
+    bind_host_folders_read_only()
+}
+
+/// Mounts the old root's folders in the new root, except those that the sandbox makes itself.
+fn bind_host_folders_read_only() -> io::Result<()> {
     for entry in fs::read_dir(OLD_ROOT)? {
         let entry = entry?;
         let path = Path::new("/").join(entry.file_name());
-        if OWN_FOLDERS
-            .iter()
-            .chain(&["/proc", "/sys"])
-            .any(|own| path == Path::new(own))
-        {
+        let mut own_folders = OWN_FOLDERS.iter().chain(&["/proc", "/sys"]);
+        if own_folders.any(|own| path == Path::new(own)) {
             continue;
         }
 

@@ -99,23 +99,24 @@ impl Supervisor {
         }
     }
 
-    /// Dispatches an intercepted system call to its emulation. The answer is a result, a wait, or
+    /// Decides what happens to an intercepted system call. The answer is a result, a wait, or
     /// `Reply::Kernel` if the kernel is to execute the call.
     pub(super) fn decide(&mut self, call: &mut Call) -> Answer {
-        let machine = &mut self.machine;
         // The lab may have asked to decide on this call first, as it does for syncs.
-        if let Some(reply) = interceptions::hold(machine, call)? {
-            return Ok(reply);
+        match interceptions::hold(&mut self.machine, call)? {
+            Some(reply) => Ok(reply),
+            None => self.dispatch_call(call),
         }
+    }
 
-        let translate_hang_up = &mut |file, found| self.network.translate_hang_up(file, found);
+    /// Dispatches an intercepted Linux system call to the function that emulates it.
+    fn dispatch_call(&mut self, call: &mut Call) -> Answer {
+        let machine = &mut self.machine;
         match call.number {
             // Waits and locks
             SYS_futex => futex::futex(machine, call),
-            SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => {
-                polls::epoll_wait(machine, call, translate_hang_up)
-            }
-            SYS_poll | SYS_ppoll => polls::poll(machine, call, translate_hang_up),
+            SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => self.emulate_epoll_wait(call),
+            SYS_poll | SYS_ppoll => self.emulate_poll(call),
             SYS_select | SYS_pselect6 => polls::select(machine, call),
             SYS_nanosleep | SYS_clock_nanosleep => sleeps::sleep(machine, call),
             SYS_sched_yield => sleeps::sched_yield(machine, call),
@@ -125,21 +126,17 @@ impl Supervisor {
             SYS_pause | SYS_rt_sigsuspend => sleeps::suspend(call),
             SYS_rt_sigtimedwait => sleeps::rt_sigtimedwait(machine, call),
             SYS_flock => locks::flock(machine, call),
-            SYS_fcntl => match call.int(1) {
-                F_SETLKW | F_OFD_SETLKW => locks::wait_for_lock(machine, call),
-                F_DUPFD | F_DUPFD_CLOEXEC => duplicates::duplicate(machine, call),
-                _ => Ok(Reply::Kernel),
-            },
 
-            // Descriptors, timers, signals and children
-            SYS_dup | SYS_dup2 | SYS_dup3 => duplicates::duplicate(machine, call),
-            SYS_rt_sigaction => children::sigaction(machine, call),
+            // Timers
             SYS_alarm => timers::alarm(machine, call),
             SYS_getitimer | SYS_setitimer => timers::itimer(machine, call),
             SYS_timerfd_create => timers::timerfd_create(machine, call),
             SYS_timerfd_gettime | SYS_timerfd_settime => timers::timerfd(machine, call),
             SYS_timer_create => timers::timer_create(machine, call),
             SYS_timer_settime..=SYS_timer_delete => timers::timer(machine, call),
+
+            // Signals and child processes
+            SYS_rt_sigaction => children::sigaction(machine, call),
             SYS_signalfd | SYS_signalfd4 => signalfd::signalfd(machine, call),
             SYS_wait4 | SYS_waitid => children::wait(machine, call),
             SYS_kill
@@ -150,65 +147,68 @@ impl Supervisor {
             | SYS_rt_tgsigqueueinfo => kills::kill(machine, call),
 
             // Files
-            SYS_open | SYS_openat | SYS_creat => {
-                let network = &mut self.network;
-                self.files.open(machine, call, &mut |machine, call, name| {
-                    network.table_of_listeners(machine, call, name)
-                })
-            }
+            SYS_open | SYS_openat | SYS_creat => self.emulate_open(call),
             SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat => self.files.stat(machine, call),
             SYS_statfs | SYS_fstatfs => files::statfs(machine, call),
             SYS_getdents64 => self.files.getdents64(machine, call),
+            SYS_dup | SYS_dup2 | SYS_dup3 => duplicates::duplicate(machine, call),
+            SYS_fcntl => self.emulate_fcntl(call),
 
-            // The filter stops only the `ioctl` that lists the interfaces.
+            // The only `ioctl` that is intercepted is the one that lists the network interfaces.
             SYS_ioctl => self.network.list_interfaces(machine, call),
             SYS_socket => self.network.socket(machine, call),
 
+            // Operations on an open file or socket
             SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom
             | SYS_recvmsg | SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2
             | SYS_sendto | SYS_sendmsg | SYS_sendfile | SYS_ftruncate | SYS_fallocate
             | SYS_bind | SYS_listen | SYS_connect | SYS_accept | SYS_accept4 | SYS_getsockname
             | SYS_getpeername | SYS_setsockopt | SYS_getsockopt | SYS_recvmmsg | SYS_sendmmsg
-            | SYS_shutdown => {
-                let descriptor = machine.descriptor(call, call.int(0))?;
-                self.survey
-                    .note_call(machine, &self.network, call, &descriptor);
-                self.decide_descriptor_call(call, descriptor)
-            }
+            | SYS_shutdown => self.decide_descriptor_call(call),
 
             _ => self.decide_simple_call(call),
         }
     }
 
-    /// Dispatches a system call whose first argument is `descriptor`: a read, a write or an
+    /// Answers `epoll_wait`, with the hang-ups of sockets as TCP would report them.
+    fn emulate_epoll_wait(&mut self, call: &mut Call) -> Answer {
+        let translate = &mut |file, found| self.network.translate_hang_up(file, found);
+        polls::epoll_wait(&mut self.machine, call, translate)
+    }
+
+    /// Answers `poll`, with the hang-ups of sockets as TCP would report them.
+    fn emulate_poll(&mut self, call: &mut Call) -> Answer {
+        let translate = &mut |file, found| self.network.translate_hang_up(file, found);
+        polls::poll(&mut self.machine, call, translate)
+    }
+
+    /// Answers `open`. The emulated network supplies the contents of `/proc/net/tcp`.
+    fn emulate_open(&mut self, call: &mut Call) -> Answer {
+        let network = &self.network;
+        self.files
+            .open(&mut self.machine, call, &mut |machine, call, name| {
+                network.table_of_listeners(machine, call, name)
+            })
+    }
+
+    /// Answers an `fcntl` that waits for a lock or copies a descriptor. The kernel gets the others.
+    fn emulate_fcntl(&mut self, call: &mut Call) -> Answer {
+        match call.int(1) {
+            F_SETLKW | F_OFD_SETLKW => locks::wait_for_lock(&mut self.machine, call),
+            F_DUPFD | F_DUPFD_CLOEXEC => duplicates::duplicate(&mut self.machine, call),
+            _ => Ok(Reply::Kernel),
+        }
+    }
+
+    /// Dispatches a system call whose first argument is a descriptor: a read, a write or an
     /// operation on a socket.
-    fn decide_descriptor_call(&mut self, call: &mut Call, descriptor: Rc<Descriptor>) -> Answer {
+    fn decide_descriptor_call(&mut self, call: &mut Call) -> Answer {
         let machine = &mut self.machine;
         let network = &mut self.network;
+        let descriptor = machine.descriptor(call, call.int(0))?;
+        self.survey.note_call(machine, network, call, &descriptor);
+
         match call.number {
-            // An eventfd stands in for a signalfd or a timerfd, so the kernel cannot answer these.
-            SYS_read if let Some(signal_set) = signalfd::set_of(machine, call) => {
-                signalfd::read(machine, call, &descriptor, signal_set)
-            }
-            SYS_write | SYS_writev if machine.is_read_only(call, call.int(0)) => Err(Errno::INVAL),
-
-            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg
-                if let Some(index) = network.udp_index(&descriptor) =>
-            {
-                network.receive_datagram(machine, call, descriptor, index)
-            }
-            SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
-                if let Some(index) = network.udp_index(&descriptor) =>
-            {
-                network.send_datagram(machine, call, &descriptor, index)
-            }
-
-            SYS_recvmmsg => streams::messages(machine, call, descriptor),
-            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => {
-                network.receive(machine, call, descriptor)
-            }
-            SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, descriptor),
-
             SYS_bind => network.bind(machine, call, &descriptor),
             SYS_listen => network.listen(machine, &descriptor),
             SYS_connect => network.connect(machine, call, descriptor),
@@ -218,55 +218,82 @@ impl Supervisor {
             SYS_setsockopt => network.setsockopt(machine, call, &descriptor),
             SYS_getsockopt => network.getsockopt(machine, call, &descriptor),
 
-            // All remaining calls write. To a file, that sets its time of modification.
-            write_call => {
-                if !descriptor.may_wait() {
-                    self.files
-                        .inodes
-                        .modify(&descriptor.stat, machine.clock.now());
-                } else if matches!(write_call, SYS_sendfile | SYS_sendmmsg) {
-                    network.prepare_send(machine, call, &descriptor)?;
-                }
-                match write_call {
-                    SYS_ftruncate => Ok(Reply::Kernel),
-                    SYS_fallocate => files::fallocate(machine, call, &descriptor),
-                    SYS_sendfile => streams::sendfile(machine, call, descriptor),
-                    SYS_sendmmsg => streams::messages(machine, call, descriptor),
-                    SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => {
-                        streams::write(machine, call, descriptor)
-                    }
-                    _ => network.send(machine, call, descriptor),
-                }
+            SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, descriptor),
+            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg => {
+                self.decide_read(call, descriptor)
             }
+            _ => self.decide_write(call, descriptor),
         }
     }
 
-    /// Answers the system calls that neither wait nor transfer data. `Reply::Kernel` lets the
-    /// kernel execute the call, and `Reply::Unknown` reports one that the box does not support.
+    /// Dispatches a call of the `read` or `recv` family by the kind of its descriptor.
+    fn decide_read(&mut self, call: &mut Call, descriptor: Rc<Descriptor>) -> Answer {
+        let machine = &mut self.machine;
+        let network = &mut self.network;
+        if call.number == SYS_read
+            && let Some(signal_set) = signalfd::set_of(machine, call)
+        {
+            // An eventfd stands in for the signalfd, so the kernel cannot answer.
+            signalfd::read(machine, call, &descriptor, signal_set)
+        } else if let Some(index) = network.udp_index(&descriptor) {
+            network.receive_datagram(machine, call, descriptor, index)
+        } else if call.number == SYS_recvmmsg {
+            streams::messages(machine, call, descriptor)
+        } else {
+            network.receive(machine, call, descriptor)
+        }
+    }
+
+    /// Dispatches a call that writes, sends or resizes by the kind of its descriptor.
+    fn decide_write(&mut self, call: &mut Call, descriptor: Rc<Descriptor>) -> Answer {
+        let machine = &mut self.machine;
+        let network = &mut self.network;
+        match call.number {
+            // A signalfd or a timerfd refuses writes, but the eventfd in its place would not.
+            SYS_write | SYS_writev if machine.is_read_only(call, call.int(0)) => Err(Errno::INVAL),
+            SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
+                if let Some(index) = network.udp_index(&descriptor) =>
+            {
+                network.send_datagram(machine, call, &descriptor, index)
+            }
+            _ => self.write_to_file_or_stream(call, descriptor),
+        }
+    }
+
+    /// Dispatches a write to a file, a pipe or a socket other than UDP. A file also gets a new time
+    /// of modification.
+    fn write_to_file_or_stream(&mut self, call: &mut Call, descriptor: Rc<Descriptor>) -> Answer {
+        let machine = &mut self.machine;
+        let is_file = !descriptor.may_wait();
+        if is_file {
+            self.files
+                .inodes
+                .modify(&descriptor.stat, machine.clock.now());
+        } else if matches!(call.number, SYS_sendfile | SYS_sendmmsg) {
+            self.network.prepare_send(machine, call, &descriptor)?;
+        }
+
+        match call.number {
+            SYS_ftruncate => Ok(Reply::Kernel),
+            SYS_fallocate => files::fallocate(machine, call, &descriptor),
+            SYS_sendfile => streams::sendfile(machine, call, descriptor),
+            SYS_sendmmsg => streams::messages(machine, call, descriptor),
+            SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => streams::write(machine, call, descriptor),
+            _ => self.network.send(machine, call, descriptor),
+        }
+    }
+
+    /// Answers the intercepted system calls that neither wait nor transfer data. `Reply::Kernel`
+    /// lets the kernel execute the call, and `Reply::Unknown` reports it as unsupported.
     fn decide_simple_call(&mut self, call: &Call) -> Answer {
         let machine = &mut self.machine;
         match call.number {
-            // The kernel closes descriptors, but the process's record has to forget them too.
-            SYS_close => {
-                random_device::replace_at_close(machine, call)?;
-                let closed = call.int(0)..=call.int(0);
-                machine.process(call.process)?.close(&closed);
-                Ok(Reply::Kernel)
-            }
-            SYS_close_range if call.args[2] & u64::from(CLOSE_RANGE_CLOEXEC) != 0 => {
-                Ok(Reply::Kernel)
-            }
-            SYS_close_range => {
-                let closed = call.int(0)..=(call.int(1) & i32::MAX);
-                machine.process(call.process)?.close(&closed);
-                Ok(Reply::Kernel)
-            }
-            SYS_set_tid_address => {
-                machine.thread(call.thread)?.exit_futex = call.args[0];
-                Ok(Reply::Kernel)
-            }
+            // The kernel executes these, but our own records have to follow.
+            SYS_close => self.track_close(call),
+            SYS_close_range => self.track_close_range(call),
+            SYS_set_tid_address => self.track_tid_address(call),
 
-            // The kernel's answers to these would differ between runs or machines.
+            // Emulate these, because the kernel's answers would differ between runs or machines.
             SYS_clock_gettime | SYS_clock_getres | SYS_gettimeofday | SYS_time | SYS_times
             | SYS_getrusage => inquiries::time(machine, call),
             SYS_getrandom => inquiries::getrandom(machine, call),
@@ -274,35 +301,74 @@ impl Supervisor {
             SYS_sysinfo => inquiries::sysinfo(machine, call),
             SYS_sched_getaffinity => inquiries::sched_getaffinity(call),
             SYS_sched_setaffinity => inquiries::sched_setaffinity(machine, call),
-            SYS_sched_getparam => call.thread.write(call.args[1], &[0; 4]).and(Reply::DONE),
+            SYS_sched_getparam => answer_with_priority_zero(call),
             SYS_getcpu => inquiries::getcpu(call),
             SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),
 
-            // These two are the box's own calls, which no kernel has.
+            // The test harness talks to the sandbox through these two calls, which no kernel has.
             REQUEST_CALL => self.answer_request(call),
             CLOCK_CALL => {
                 self.survey.start_clock(machine.clock.now());
                 Reply::DONE
             }
 
-            // Fail `splice` as for a file that does not support it. Go and Rust then fall back to
-            // `read` and `write`.
+            // Refuse `splice`, so that Go and Rust fall back to `read` and `write`.
             SYS_splice => Err(Errno::INVAL),
             SYS_clone if escapes_supervision(call.int(0)) => Ok(Reply::Unknown(
                 "clone out of the supervisor's sight".to_owned(),
             )),
 
-            number if FOLDER_CHANGES.contains(&number) => {
-                self.files.inodes.last_folder_change = machine.clock.now();
-                Ok(Reply::Kernel)
-            }
-            number if PASSED_TO_KERNEL.contains(&number) => Ok(Reply::Kernel),
-            number if NO_OPS.contains(&number) => Reply::DONE,
-            number if UNIMPLEMENTED.contains(&number) => Err(Errno::NOSYS),
-            number if EXTENDED_ATTRIBUTES.contains(&number) => Err(Errno::NOTSUP),
-            number => Ok(Reply::Unknown(names::of_call(number))),
+            number => self.decide_by_call_number(number),
         }
     }
+
+    /// Answers a system call whose arguments do not matter, by the list that holds its number.
+    fn decide_by_call_number(&mut self, number: i64) -> Answer {
+        if FOLDER_CHANGES.contains(&number) {
+            self.files.inodes.last_folder_change = self.machine.clock.now();
+            Ok(Reply::Kernel)
+        } else if PASSED_TO_KERNEL.contains(&number) {
+            Ok(Reply::Kernel)
+        } else if NO_OPS.contains(&number) {
+            Reply::DONE
+        } else if UNIMPLEMENTED.contains(&number) {
+            Err(Errno::NOSYS)
+        } else if EXTENDED_ATTRIBUTES.contains(&number) {
+            Err(Errno::NOTSUP)
+        } else {
+            Ok(Reply::Unknown(names::of_call(number)))
+        }
+    }
+
+    /// Forgets the descriptor that the kernel is about to close.
+    fn track_close(&mut self, call: &Call) -> Answer {
+        random_device::replace_at_close(&mut self.machine, call)?;
+        let fd = call.int(0);
+        self.machine.process(call.process)?.close(&(fd..=fd));
+        Ok(Reply::Kernel)
+    }
+
+    /// Forgets the descriptors of a `close_range`, unless it only marks them as close-on-exec.
+    fn track_close_range(&mut self, call: &Call) -> Answer {
+        let closes_now = call.args[2] & u64::from(CLOSE_RANGE_CLOEXEC) == 0;
+        if closes_now {
+            let closed = call.int(0)..=(call.int(1) & i32::MAX);
+            self.machine.process(call.process)?.close(&closed);
+        }
+        Ok(Reply::Kernel)
+    }
+
+    /// Remembers which futex to wake when the calling thread exits.
+    fn track_tid_address(&mut self, call: &Call) -> Answer {
+        self.machine.thread(call.thread)?.exit_futex = call.args[0];
+        Ok(Reply::Kernel)
+    }
+}
+
+/// Answers `sched_getparam` as for a thread without a real-time priority.
+fn answer_with_priority_zero(call: &Call) -> Answer {
+    call.thread.write(call.args[1], &0_i32.to_ne_bytes())?;
+    Reply::DONE
 }
 
 /// Whether a clone with these flags would not be traced, would have other numbers for processes, or

@@ -15,30 +15,19 @@ impl Supervisor {
     /// attach. Lists their processes, the most relevant first. The ids are those inside the box,
     /// which only the caller can translate.
     pub(super) fn hand_over(&mut self) -> Result<Standstill> {
-        // A debugger sets breakpoints of its own.
+        // Clear our breakpoints, because a debugger sets its own.
         let all_threads: Vec<Tracee> = self.machine.threads.keys().copied().collect();
         for thread in all_threads {
             self.machine.set_breakpoints(thread, &[])?;
         }
 
-        // Each process is listed once, with its most relevant thread.
-        let mut processes = Vec::<StoppedProcess>::new();
+        let mut processes = Vec::new();
         let mut stopped = Vec::new();
-        for (thread_id, thread) in self.threads_by_relevance() {
-            let is_listed = processes
-                .iter()
-                .any(|listed| listed.process == thread.process.0);
-            if !is_listed {
-                processes.push(StoppedProcess {
-                    host: thread.host,
-                    process: thread.process.0,
-                    thread: thread_id.0,
-                    command: thread_id.proc("cmdline").replace('\0', " "),
-                });
-            }
+        for (&thread_id, thread) in self.threads_by_relevance() {
+            list_process_once(&mut processes, thread_id, thread);
             if can_stop(thread) {
                 let has_stopped_sibling = stopped.contains(&thread.process);
-                detach_stopped(*thread_id, has_stopped_sibling)?;
+                detach_stopped(thread_id, has_stopped_sibling)?;
                 stopped.push(thread.process);
             }
         }
@@ -72,6 +61,20 @@ impl Supervisor {
         });
         threads
     }
+}
+
+/// Adds a thread's process to the list, unless it is there already with another thread.
+fn list_process_once(processes: &mut Vec<StoppedProcess>, thread_id: Tracee, thread: &Thread) {
+    let process = thread.process.0;
+    if processes.iter().any(|listed| listed.process == process) {
+        return;
+    }
+    processes.push(StoppedProcess {
+        host: thread.host,
+        process,
+        thread: thread_id.0,
+        command: thread_id.proc("cmdline").replace('\0', " "),
+    });
 }
 
 /// Whether the thread can be left stopped. The parent of a `vfork` would sleep where no signal

@@ -18,20 +18,13 @@ use crate::waiting::interceptions;
 const REQUEST_BYTES_MAX: usize = 32 << 20;
 
 impl Supervisor {
-    /// Carries out a request that the harness makes from inside the box, such as to cut links or to
-    /// skew a clock.
+    /// Carries out a request that the test harness makes from inside the sandbox, usually to inject
+    /// a fault. Some requests return a count, and the others just succeed.
     pub(super) fn answer_request(&mut self, call: &Call) -> Answer {
-        // The call's arguments are the address and the length of a request in JSON.
-        let length = size(call.args[1]);
-        if length > REQUEST_BYTES_MAX {
-            return Err(Errno::TOOBIG);
-        }
-        let bytes = call.thread.read(call.args[0], length)?;
-        let request = serde_json::from_slice(&bytes).map_err(|_| Errno::INVAL)?;
-
         let machine = &mut self.machine;
         let network = &mut self.network;
-        match request {
+        match read_request(call)? {
+            // Make a process's clock wrong.
             Request::Skew {
                 process,
                 jump_ms,
@@ -40,21 +33,29 @@ impl Supervisor {
                 let process = Tracee(process.cast_signed());
                 return inquiries::skew(machine, process, jump_ms, drift_ppm);
             }
+
+            // Allow or forbid the pauses of threads that provoke data races.
             Request::AllowHolds(are_allowed) => self.races.allow(are_allowed, machine.moment),
+
+            // Put the caller on another simulated host, whose log its output becomes.
             Request::MoveTo(host) => {
                 machine.thread(call.thread)?.host = host;
                 self.survey.note_logs(call.process);
             }
 
+            // Disturb or observe the network links between hosts.
             Request::SetLinks(links) => network.set_links(links)?,
             Request::Reset(links) => return Reply::count(network.reset(&links)),
-            Request::Count(what, links) => return Reply::count(network.links.count(what, &links)),
+            Request::Count(metric, links) => {
+                return Reply::count(network.links.count(metric, &links));
+            }
             Request::WatchLinks { socket } => {
                 let socket = machine.descriptor(call, socket)?;
                 network.links.watcher.begin(socket, machine.moment);
             }
             Request::AnnounceSends => network.links.watcher.reports_sends = true,
 
+            // Let the harness decide whether system calls such as `fsync` succeed.
             Request::Intercept { socket, calls } => {
                 let socket = machine.descriptor(call, socket)?;
                 let interceptor = Rc::new(Interceptor { socket, calls });
@@ -62,6 +63,7 @@ impl Supervisor {
             }
             Request::Decide { id, error } => interceptions::decide(machine, id, error),
 
+            // Simulate a full or read-only disk.
             Request::Remount {
                 folder,
                 bytes,
@@ -74,4 +76,14 @@ impl Supervisor {
         }
         Reply::DONE
     }
+}
+
+/// Reads a request in JSON from the caller's memory.
+fn read_request(call: &Call) -> Result<Request, Errno> {
+    let [address, length, ..] = call.args;
+    if size(length) > REQUEST_BYTES_MAX {
+        return Err(Errno::TOOBIG);
+    }
+    let bytes = call.thread.read(address, size(length))?;
+    serde_json::from_slice(&bytes).map_err(|_| Errno::INVAL)
 }

@@ -124,26 +124,12 @@ impl Survey {
         }
 
         let is_harness = call.process == machine.first_process;
-        match call.number {
-            SYS_listen => {
-                self.servers.insert(call.process);
-            }
-
-            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg
-                if rustix::io::ioctl_fionread(descriptor).is_ok_and(|bytes| bytes > 0) =>
-            {
-                let ends = network.ends(descriptor);
-                self.note_read(machine, call, descriptor, ends);
-            }
-
-            // A write that has made progress was noted at its first try.
-            SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendfile
-                if !is_harness && call.progress == 0 =>
-            {
-                let ends = network.ends(descriptor);
-                self.note_write(machine, call, descriptor, ends);
-            }
-            _ => {}
+        if call.number == SYS_listen {
+            self.servers.insert(call.process);
+        } else if is_read_with_data_ready(call, descriptor) {
+            self.note_read(machine, call, descriptor, network.ends(descriptor));
+        } else if is_start_of_write(call) && !is_harness {
+            self.note_write(machine, call, descriptor, network.ends(descriptor));
         }
     }
 
@@ -218,5 +204,23 @@ impl Survey {
     fn note(&mut self, source: Source, act: Act) {
         let Source { point, host } = source;
         self.landmarks.push(Landmark { point, host, act });
+    }
+}
+
+/// Whether the call is a read that will find bytes in `descriptor`.
+fn is_read_with_data_ready(call: &Call, descriptor: &Descriptor) -> bool {
+    match call.number {
+        SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => {
+            rustix::io::ioctl_fionread(descriptor).is_ok_and(|bytes| bytes > 0)
+        }
+        _ => false,
+    }
+}
+
+/// Whether the call is a write that has written nothing in an earlier try.
+fn is_start_of_write(call: &Call) -> bool {
+    match call.number {
+        SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendfile => call.progress == 0,
+        _ => false,
     }
 }

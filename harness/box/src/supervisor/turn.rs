@@ -1,7 +1,7 @@
 //! One turn of a thread: its call is carried out, and it runs until it reaches the next one.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::io::{Errno, Result};
 
@@ -95,71 +95,107 @@ impl Supervisor {
     /// `last_call` is the system call at which the thread stands, if any.
     fn run_on(
         &mut self,
-        mut thread: Tracee,
+        thread: Tracee,
         process: Tracee,
-        mut last_call: Option<Box<Call>>,
+        last_call: Option<Box<Call>>,
     ) -> Result<()> {
-        const NO_SIGNAL: i32 = 0;
-
-        let began = self.machine.clock.now();
-        let mut signal_to_deliver = NO_SIGNAL;
-        let mut timeless_calls = 0;
-        let mut exec_path = None;
-
-        loop {
-            let signal = std::mem::replace(&mut signal_to_deliver, NO_SIGNAL);
-            let stop = if let Some(call) = &last_call
-                && is_exec(call)
-            {
-                // The path is read now, because the exec replaces the memory that holds it.
-                exec_path = files::path_of(call).ok();
-                self.execute_program(thread, signal)?
-            } else {
-                match self.run_code(thread, process, signal)? {
-                    Some(stop) => stop,
-                    None => return Ok(()),
-                }
-            };
+        let mut turn = RunningTurn {
+            thread,
+            process,
+            last_call,
+            began: self.machine.clock.now(),
+            signal_to_deliver: None,
+            timeless_calls: 0,
+            exec_path: None,
+        };
+        while let Some(stop) = self.resume_until_stop(&mut turn)? {
             self.watchdog.count_stop();
-
-            match stop {
-                Stop::Call => {
-                    // A call that takes virtual time ends the turn. So do too many that take none,
-                    // since the thread may be waiting in a loop.
-                    let call = Call::read(thread, process)?;
-                    timeless_calls += 1;
-                    if timeless_calls > TIMELESS_MAX || !self.is_timeless(&call) {
-                        return self.queue_call(call, self.machine.clock.now() - began);
-                    }
-                    match self.carry_out(call, CallTiming::Immediate)? {
-                        Some(call) => last_call = Some(call),
-                        None => return Ok(()),
-                    }
-                }
-                Stop::Spawn => {
-                    let spawning_call = last_call.ok_or(Errno::INVAL)?;
-                    return self.machine.register_child(&spawning_call);
-                }
-                Stop::Exec => {
-                    let path = exec_path.take().unwrap_or_default();
-                    self.finish_exec(thread, process, &path)?;
-                    // A thread that execs takes the id of its process.
-                    thread = process;
-                    last_call = None;
-                }
-                Stop::Gone(code) => return self.handle_exit(thread, code),
-                // `rdtsc` faults in the box, and is answered from the virtual clock.
-                Stop::Signal(libc::SIGSEGV) if inquiries::emulate_rdtsc(&self.machine, thread)? => {
-                }
-                Stop::Step | Stop::Notice => {}
-                // The watchdog has interrupted a thread whose exec has failed.
-                Stop::Signal(libc::SIGSTOP) => last_call = None,
-                Stop::Signal(_) if self.survey.check_breakpoint_before(&self.machine, thread) => {
-                    return Ok(());
-                }
-                Stop::Signal(received) => signal_to_deliver = received,
+            match self.handle_ptrace_stop(&mut turn, stop)? {
+                Next::KeepsRunning => {}
+                Next::TurnEnds => break,
             }
         }
+        Ok(())
+    }
+
+    /// Resumes the thread, and returns its next ptrace stop, or `None` if its turn ends first.
+    fn resume_until_stop(&mut self, turn: &mut RunningTurn) -> Result<Option<Stop>> {
+        const NO_SIGNAL: i32 = 0;
+
+        let signal = turn.signal_to_deliver.take().unwrap_or(NO_SIGNAL);
+        if let Some(call) = &turn.last_call
+            && is_exec(call)
+        {
+            // Read the path now, because the exec replaces the memory that holds it.
+            turn.exec_path = files::path_of(call).ok();
+            return self.execute_program(turn.thread, signal).map(Some);
+        }
+        self.run_code(turn.thread, turn.process, signal)
+    }
+
+    /// Handles one ptrace stop of the running thread, and says whether its turn goes on.
+    fn handle_ptrace_stop(&mut self, turn: &mut RunningTurn, stop: Stop) -> Result<Next> {
+        match stop {
+            Stop::Call => self.handle_call_stop(turn),
+            Stop::Signal(signal) => self.handle_signal_stop(turn, signal),
+            Stop::Spawn => {
+                let spawning_call = turn.last_call.take().ok_or(Errno::INVAL)?;
+                self.machine.register_child(&spawning_call)?;
+                Ok(Next::TurnEnds)
+            }
+            Stop::Exec => {
+                let path = turn.exec_path.take().unwrap_or_default();
+                self.finish_exec(turn.thread, turn.process, &path)?;
+                // A thread that execs takes the id of its process.
+                turn.thread = turn.process;
+                turn.last_call = None;
+                Ok(Next::KeepsRunning)
+            }
+            Stop::Gone(code) => {
+                self.handle_exit(turn.thread, code)?;
+                Ok(Next::TurnEnds)
+            }
+            Stop::Step | Stop::Notice => Ok(Next::KeepsRunning),
+        }
+    }
+
+    /// Carries out the system call that the thread has reached, or queues it for its next turn.
+    fn handle_call_stop(&mut self, turn: &mut RunningTurn) -> Result<Next> {
+        // A call that takes virtual time ends the turn. So do too many that take none, since the
+        // thread may be waiting in a loop.
+        let call = Call::read(turn.thread, turn.process)?;
+        turn.timeless_calls += 1;
+        if turn.timeless_calls > TIMELESS_MAX || !self.is_timeless(&call) {
+            self.queue_call(call, self.machine.clock.now() - turn.began)?;
+            return Ok(Next::TurnEnds);
+        }
+
+        turn.last_call = self.carry_out(call, CallTiming::Immediate)?;
+        match turn.last_call {
+            Some(_) => Ok(Next::KeepsRunning),
+            None => Ok(Next::TurnEnds),
+        }
+    }
+
+    /// Passes a signal on to the thread, unless the box itself has caused it or the run stops here.
+    fn handle_signal_stop(&mut self, turn: &mut RunningTurn, signal: i32) -> Result<Next> {
+        // `rdtsc` faults in the box, and is answered from the virtual clock.
+        if signal == libc::SIGSEGV && inquiries::emulate_rdtsc(&self.machine, turn.thread)? {
+            return Ok(Next::KeepsRunning);
+        }
+        // The watchdog has interrupted a thread whose exec has failed.
+        if signal == libc::SIGSTOP {
+            turn.last_call = None;
+            return Ok(Next::KeepsRunning);
+        }
+        if self
+            .survey
+            .check_breakpoint_before(&self.machine, turn.thread)
+        {
+            return Ok(Next::TurnEnds);
+        }
+        turn.signal_to_deliver = Some(signal);
+        Ok(Next::KeepsRunning)
     }
 
     /// Updates the supervisor's records after a successful exec, and prepares the new program.
@@ -192,24 +228,10 @@ impl Supervisor {
     /// Answers a system call, or parks its thread if the call has to wait. Returns the call if the
     /// thread keeps running, and `None` if its turn is over.
     fn carry_out(&mut self, mut call: Box<Call>, timing: CallTiming) -> Result<Option<Box<Call>>> {
-        // A pending signal ends a wait before it begins.
-        let mut answer = self.decide(&mut call);
-        if let Ok(Reply::Wait(wait)) = &answer
-            && self.machine.is_interrupted(call.thread, call.process, wait)
-        {
-            answer = self.interrupt(&mut call, wait);
-        }
+        let mut answer = self.decide_or_interrupt(&mut call);
 
-        // The scheduler may delay the thread after its call, to vary the order of threads. The call
-        // then has to be executed now, and not when the thread goes on.
-        let stable_id = self.machine.thread(call.thread)?.stable_id;
-        let delayed_until = if timing == CallTiming::Scheduled && may_be_delayed_after(&call) {
-            self.machine
-                .scheduler
-                .delay_after_call(stable_id, self.machine.moment)
-        } else {
-            None
-        };
+        // The kernel would execute a delayed thread's call only after the delay, so do that now.
+        let delayed_until = self.draw_delay_after(&call, timing)?;
         if delayed_until.is_some() && matches!(answer, Ok(Reply::Kernel)) {
             answer = self.machine.execute(&mut call).map(Reply::Value);
         }
@@ -221,17 +243,44 @@ impl Supervisor {
             }
             Ok(Reply::Kernel) => {}
             Ok(Reply::Value(value)) => call.answer(value)?,
-            Ok(Reply::Unknown(name)) => {
-                self.machine.journal.unknown_calls.insert(name);
-                call.answer(-i64::from(libc::ENOSYS))?;
-            }
+            Ok(Reply::Unknown(name)) => self.reject_unknown_call(&call, name)?,
             Err(error) => call.answer(-i64::from(error.raw_os_error()))?,
         }
 
-        Ok(match self.finish_call(&call, delayed_until)? {
-            Next::KeepsRunning => Some(call),
-            Next::TurnEnds => None,
-        })
+        match self.finish_call(&call, delayed_until)? {
+            Next::KeepsRunning => Ok(Some(call)),
+            Next::TurnEnds => Ok(None),
+        }
+    }
+
+    /// Decides on a system call. A pending signal ends a wait before it begins.
+    fn decide_or_interrupt(&mut self, call: &mut Call) -> Answer {
+        let reply = self.decide(call)?;
+        if let Reply::Wait(wait) = &reply
+            && self.machine.is_interrupted(call.thread, call.process, wait)
+        {
+            return self.interrupt(call, wait);
+        }
+        Ok(reply)
+    }
+
+    /// Lets the scheduler delay a thread after its call, to vary the order of threads. Returns when
+    /// the delay ends, if there is one.
+    fn draw_delay_after(&mut self, call: &Call, timing: CallTiming) -> Result<Option<u64>> {
+        let machine = &mut self.machine;
+        let stable_id = machine.thread(call.thread)?.stable_id;
+        if timing == CallTiming::Scheduled && may_be_delayed_after(call) {
+            return Ok(machine
+                .scheduler
+                .delay_after_call(stable_id, machine.moment));
+        }
+        Ok(None)
+    }
+
+    /// Fails an unsupported system call with `ENOSYS`, and records its name.
+    fn reject_unknown_call(&mut self, call: &Call, name: String) -> Result<()> {
+        self.machine.journal.unknown_calls.insert(name);
+        call.answer(-i64::from(libc::ENOSYS))
     }
 
     fn finish_call(&mut self, call: &Call, hold: Option<u64>) -> Result<Next> {
@@ -317,6 +366,20 @@ impl Supervisor {
         self.machine.release_robust_futexes();
         Ok(())
     }
+}
+
+/// What the supervisor remembers between the ptrace stops of one turn.
+struct RunningTurn {
+    thread: Tracee,
+    process: Tracee,
+    last_call: Option<Box<Call>>,
+    /// The virtual time at which the thread began to run.
+    began: u64,
+    signal_to_deliver: Option<i32>,
+    /// How many system calls the thread has made that took no virtual time.
+    timeless_calls: u32,
+    /// The program that the thread's pending `execve` names.
+    exec_path: Option<PathBuf>,
 }
 
 fn is_exec(call: &Call) -> bool {

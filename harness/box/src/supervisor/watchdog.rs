@@ -125,60 +125,79 @@ impl Watchdog {
         self.ending.get().cloned()
     }
 
-    /// Runs the watchdog's thread, which interrupts threads that spin or compute for too long. It
-    /// ends the run if virtual time stalls or lags for `patience`, or if the command still runs
-    /// `grace` after an interrupt.
+    /// Runs the watchdog's loop, which keeps a simulated run from hanging. `patience` is how long
+    /// virtual time may stall or lag, and `grace` is how long the run may go on after Ctrl-C.
     #[expect(clippy::disallowed_methods, reason = "a stall is in real time")]
     fn keep_watch(&self, patience: Duration, grace: Duration) {
-        const ROUNDS_PER_REPORT: u64 = 4;
-
-        let mut turn_usage = TurnUsage::default();
-        let mut last_virtual_nanos = 0;
-        let mut last_advanced_at = Instant::now();
-        let mut grace_deadline: Option<Instant> = None;
-        let mut spin_check = SpinCheck::default();
+        let mut last_advance = LastAdvance {
+            virtual_time: Duration::ZERO,
+            at: Instant::now(),
+        };
+        let mut exit_deadline = None;
         let mut lag = Lag::default();
+        let mut spin_check = SpinCheck::default();
+        let mut cpu_usage = TurnUsage::default();
         let began = Instant::now();
 
         for round in 0_u64.. {
-            // This wait paces the loop. A second interrupt shortens the grace period.
-            let is_interrupted = self.wait_for_interrupt();
-            if is_interrupted {
-                grace_deadline = Some(match grace_deadline {
-                    Some(earlier) => earlier.min(Instant::now() + LAST_GRACE),
-                    None => Instant::now() + grace,
-                });
+            // Wait briefly for Ctrl-C, which also paces the loop.
+            if self.wait_for_interrupt() {
+                exit_deadline = Some(deadline_after_interrupt(exit_deadline, grace));
             }
 
-            let real_nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
-            self.real_nanos.store(real_nanos, Relaxed);
-            let virtual_nanos = self.elapsed_nanos.load(Relaxed);
-            if round % ROUNDS_PER_REPORT == 0 {
-                Note::Elapsed(Duration::from_nanos(virtual_nanos)).send();
-            }
+            self.publish_real_time(began.elapsed());
+            let virtual_time = Duration::from_nanos(self.elapsed_nanos.load(Relaxed));
+            report_progress_periodically(round, virtual_time);
+
             let thread = Tracee(self.thread.load(Relaxed));
             if self.has_stopped_watching.load(Relaxed) {
                 continue;
             }
 
-            // End the run if an interrupted command is late, or if virtual time stands still.
-            if grace_deadline.is_some_and(|time| Instant::now() >= time) {
+            // End a run that ignores Ctrl-C, stands still or crawls.
+            if exit_deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 self.end_run(thread, Ending::Interrupted);
-            } else if virtual_nanos != last_virtual_nanos {
-                last_virtual_nanos = virtual_nanos;
-                last_advanced_at = Instant::now();
-            } else if last_advanced_at.elapsed() >= patience {
-                self.end_run(thread, Ending::Stalled(stalled(thread, patience)));
+            } else {
+                self.end_if_stalled(thread, &mut last_advance, virtual_time, patience);
             }
-
-            let progress = Progress {
-                real: began.elapsed(),
-                simulated: Duration::from_nanos(virtual_nanos),
-                stops: self.stops.load(Relaxed),
-            };
+            let progress = self.progress_at(began.elapsed(), virtual_time);
             self.end_if_too_slow(thread, &mut lag, progress, patience);
+
+            // Only one thread runs at a time, so interrupt one that would starve the others.
             self.interrupt_possible_spin(thread, &mut spin_check);
-            self.interrupt_if_overdue(thread, &mut turn_usage);
+            self.interrupt_if_overdue(thread, &mut cpu_usage);
+        }
+    }
+
+    /// Sets the time that [`Self::real_time`] returns.
+    fn publish_real_time(&self, elapsed: Duration) {
+        let nanos = u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX);
+        self.real_nanos.store(nanos, Relaxed);
+    }
+
+    /// Combines these times with the number of ptrace stops so far.
+    fn progress_at(&self, real: Duration, simulated: Duration) -> Progress {
+        Progress {
+            real,
+            simulated,
+            stops: self.stops.load(Relaxed),
+        }
+    }
+
+    /// Ends the run if virtual time has stood still for `patience`.
+    #[expect(clippy::disallowed_methods, reason = "a stall is in real time")]
+    fn end_if_stalled(
+        &self,
+        thread: Tracee,
+        last_advance: &mut LastAdvance,
+        virtual_time: Duration,
+        patience: Duration,
+    ) {
+        if virtual_time != last_advance.virtual_time {
+            last_advance.virtual_time = virtual_time;
+            last_advance.at = Instant::now();
+        } else if last_advance.at.elapsed() >= patience {
+            self.end_run(thread, Ending::Stalled(stalled(thread, patience)));
         }
     }
 
@@ -264,6 +283,30 @@ impl Watchdog {
             _ => std::process::exit(1),
         }
         true
+    }
+}
+
+/// The latest virtual time, and when the watchdog first saw it.
+struct LastAdvance {
+    virtual_time: Duration,
+    at: Instant,
+}
+
+/// When a command that is interrupted now must have ended. A second interrupt shortens the wait.
+#[expect(clippy::disallowed_methods, reason = "the caller waits in real time")]
+fn deadline_after_interrupt(earlier_deadline: Option<Instant>, grace: Duration) -> Instant {
+    match earlier_deadline {
+        Some(earlier) => earlier.min(Instant::now() + LAST_GRACE),
+        None => Instant::now() + grace,
+    }
+}
+
+/// Tells the caller the virtual time, once in every few rounds of the watchdog.
+fn report_progress_periodically(round: u64, virtual_time: Duration) {
+    const ROUNDS_PER_REPORT: u64 = 4;
+
+    if round.is_multiple_of(ROUNDS_PER_REPORT) {
+        Note::Elapsed(virtual_time).send();
     }
 }
 

@@ -20,50 +20,70 @@ enum FutexTimeout {
 
 /// Emulates futex(2), so that the supervisor and not the kernel decides which thread wakes.
 pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
-    let operation = call.int(1) & libc::FUTEX_CMD_MASK;
-    // The last argument is a bit set or an expected value, depending on the operation.
-    let bits = call.int(5).cast_unsigned();
-    let expected = call.int(5);
-    let wake_max = usize::try_from(call.int(2)).unwrap_or(usize::MAX);
-    // Some operations involve a second futex, with its own limit of waiters.
-    let [address, _, _, _, second_address, _] = call.args;
-    let second_max = usize::try_from(call.int(3)).unwrap_or(usize::MAX);
+    let [address, operation_and_flags, .., bits_or_expected] = call.args;
+    let operation = int(operation_and_flags) & libc::FUTEX_CMD_MASK;
+    let bits = int(bits_or_expected).cast_unsigned();
+    let expected = int(bits_or_expected);
 
     match operation {
         libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET if bits == 0 => Err(Errno::INVAL),
         libc::FUTEX_WAIT => wait(machine, call, ALL_BITS, FutexTimeout::Relative),
         libc::FUTEX_WAIT_BITSET => wait(machine, call, bits, FutexTimeout::Absolute),
-        libc::FUTEX_WAKE => Reply::count(wake(
-            machine,
-            &key(call, address),
-            ALL_BITS,
-            wake_max.max(1),
-        )),
-        libc::FUTEX_WAKE_BITSET => {
-            Reply::count(wake(machine, &key(call, address), bits, wake_max.max(1)))
-        }
+        libc::FUTEX_WAKE => answer_wake(machine, call, ALL_BITS),
+        libc::FUTEX_WAKE_BITSET => answer_wake(machine, call, bits),
         libc::FUTEX_CMP_REQUEUE if call.thread.int(address)? != expected => Err(Errno::AGAIN),
-        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-            let woken = wake(machine, &key(call, address), ALL_BITS, wake_max);
-            let moved = requeue(
-                machine,
-                &key(call, address),
-                &key(call, second_address),
-                second_max,
-            );
-            Reply::count(woken + moved)
-        }
-        libc::FUTEX_WAKE_OP => {
-            let mut woken = 0;
-            let comparison_holds = apply_wake_op(call)?;
-            if comparison_holds {
-                woken += wake(machine, &key(call, second_address), ALL_BITS, second_max);
-            }
-            woken += wake(machine, &key(call, address), ALL_BITS, wake_max);
-            Reply::count(woken)
-        }
+        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => answer_requeue(machine, call),
+        libc::FUTEX_WAKE_OP => answer_wake_op(machine, call),
         _ => Ok(Reply::Unknown(format!("futex operation {operation}"))),
     }
+}
+
+/// Wakes threads that wait for one of `bits`. As in Linux, a limit of zero still wakes one.
+fn answer_wake(machine: &mut Machine, call: &Call, bits: u32) -> Answer {
+    let [address, _, wake_max, ..] = call.args;
+    let count = waiter_limit(wake_max).max(1);
+    Reply::count(wake(machine, &key(call, address), bits, count))
+}
+
+/// Wakes some waiters of one futex, and moves others to a second futex.
+fn answer_requeue(machine: &mut Machine, call: &Call) -> Answer {
+    let [from, _, wake_max, move_max, to, _] = call.args;
+    let woken = wake(machine, &key(call, from), ALL_BITS, waiter_limit(wake_max));
+    let moved = requeue(
+        machine,
+        &key(call, from),
+        &key(call, to),
+        waiter_limit(move_max),
+    );
+    Reply::count(woken + moved)
+}
+
+/// Changes the second futex, and wakes its waiters if its old value passes a comparison. The
+/// waiters of the first futex are woken in either case.
+fn answer_wake_op(machine: &mut Machine, call: &Call) -> Answer {
+    let [first, _, first_max, second_max, second, _] = call.args;
+    let mut woken = 0;
+    let comparison_holds = apply_wake_op(call)?;
+    if comparison_holds {
+        woken += wake(
+            machine,
+            &key(call, second),
+            ALL_BITS,
+            waiter_limit(second_max),
+        );
+    }
+    woken += wake(
+        machine,
+        &key(call, first),
+        ALL_BITS,
+        waiter_limit(first_max),
+    );
+    Reply::count(woken)
+}
+
+/// Reads an argument that limits a number of waiters. A negative one sets no limit.
+fn waiter_limit(argument: u64) -> usize {
+    usize::try_from(int(argument)).unwrap_or(usize::MAX)
 }
 
 /// Wakes a waiter on the word that the kernel cleared when a thread of the process ended.
@@ -78,29 +98,13 @@ fn wait(machine: &mut Machine, call: &mut Call, bits: u32, timeout_kind: FutexTi
     if was_woken {
         return Reply::DONE;
     }
-
-    let [address, _, expected, timeout_at, ..] = call.args;
-    let now = machine.clock.now();
-    let wall_clock = machine.process(call.process)?.wall_clock;
-    let deadline = call.deadline(|call| {
-        let clock = match call.int(1) & libc::FUTEX_CLOCK_REALTIME {
-            0 => CLOCK_MONOTONIC,
-            _ => CLOCK_REALTIME,
-        };
-        if timeout_at == 0 {
-            return Ok(NEVER);
-        }
-        let timeout = read_duration(call.thread, timeout_at, NANOSECOND)?;
-        match timeout_kind {
-            FutexTimeout::Absolute => Ok(wall_clock.instant(clock, timeout, now)),
-            FutexTimeout::Relative => Ok(now.saturating_add(timeout)),
-        }
-    })?;
-    if call.has_waited && now >= deadline {
+    let deadline = wait_deadline(machine, call, timeout_kind)?;
+    if call.has_waited && machine.clock.now() >= deadline {
         return Err(Errno::TIMEDOUT);
     }
 
     // The thread sleeps only if the word still has the value that it expects.
+    let [address, _, expected, timeout_at, ..] = call.args;
     if call.thread.int(address)? != int(expected) {
         return Err(Errno::AGAIN);
     }
@@ -112,6 +116,28 @@ fn wait(machine: &mut Machine, call: &mut Call, bits: u32, timeout_kind: FutexTi
         _ => OnSignal::Fail,
     };
     Wait::until(Cause::Futex { key, bits, since }, deadline, on_signal)
+}
+
+/// The virtual time at which a futex wait times out, or `NEVER` if its timeout is a null pointer.
+fn wait_deadline(machine: &mut Machine, call: &mut Call, kind: FutexTimeout) -> Result<u64> {
+    let [_, operation_and_flags, _, timeout_at, ..] = call.args;
+    let now = machine.clock.now();
+    let wall_clock = machine.process(call.process)?.wall_clock;
+    let clock = match int(operation_and_flags) & libc::FUTEX_CLOCK_REALTIME {
+        0 => CLOCK_MONOTONIC,
+        _ => CLOCK_REALTIME,
+    };
+
+    call.deadline(|call| {
+        if timeout_at == 0 {
+            return Ok(NEVER);
+        }
+        let timeout = read_duration(call.thread, timeout_at, NANOSECOND)?;
+        match kind {
+            FutexTimeout::Absolute => Ok(wall_clock.instant(clock, timeout, now)),
+            FutexTimeout::Relative => Ok(now.saturating_add(timeout)),
+        }
+    })
 }
 
 /// The threads that wait on a futex, the longest first.
@@ -166,38 +192,62 @@ fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) 
 /// Applies the operation that a `FUTEX_WAKE_OP` call encodes to its second futex word. Returns
 /// whether the word's old value passes the encoded comparison.
 fn apply_wake_op(call: &Call) -> Result<bool> {
-    let code = call.int(5);
-    let address = call.args[4];
-    let old = call.thread.int(address)?;
+    let [.., address, code] = call.args;
+    let wake_op = WakeOp::decode(int(code));
 
-    // The fields of the code, from the highest bit down; see futex(2). The last two are signed and
-    // have 12 bits, so each is shifted to the top and back to extend its sign.
-    let operation = code >> 28 & 0xf;
-    let comparison = code >> 24 & 0xf;
-    let mut operand = code << 8 >> 20;
-    let compared = code << 20 >> 20;
-    if operation & libc::FUTEX_OP_OPARG_SHIFT != 0 {
-        operand = 1_i32.wrapping_shl(operand.cast_unsigned());
+    let old = call.thread.int(address)?;
+    let new = wake_op.apply_to(old)?;
+    call.thread.write(address, &new.to_ne_bytes())?;
+    wake_op.compare(old)
+}
+
+/// The fields in the last argument of `FUTEX_WAKE_OP`, from the highest bit down; see futex(2).
+struct WakeOp {
+    operation: i32,
+    comparison: i32,
+    operand: i32,
+    compared: i32,
+}
+
+impl WakeOp {
+    /// Unpacks the fields. The last two are signed and have 12 bits, so each is shifted to the top
+    /// and back to extend its sign.
+    fn decode(code: i32) -> Self {
+        WakeOp {
+            operation: code >> 28 & 0xf,
+            comparison: code >> 24 & 0xf,
+            operand: code << 8 >> 20,
+            compared: code << 20 >> 20,
+        }
     }
 
-    let new = match operation & !libc::FUTEX_OP_OPARG_SHIFT {
-        libc::FUTEX_OP_SET => operand,
-        libc::FUTEX_OP_ADD => old.wrapping_add(operand),
-        libc::FUTEX_OP_OR => old | operand,
-        libc::FUTEX_OP_ANDN => old & !operand,
-        libc::FUTEX_OP_XOR => old ^ operand,
-        _ => return Err(Errno::NOSYS),
-    };
-    call.thread.write(address, &new.to_ne_bytes())?;
+    /// Computes the futex word's new value.
+    fn apply_to(&self, old: i32) -> Result<i32> {
+        let mut operand = self.operand;
+        if self.operation & libc::FUTEX_OP_OPARG_SHIFT != 0 {
+            operand = 1_i32.wrapping_shl(operand.cast_unsigned());
+        }
+        match self.operation & !libc::FUTEX_OP_OPARG_SHIFT {
+            libc::FUTEX_OP_SET => Ok(operand),
+            libc::FUTEX_OP_ADD => Ok(old.wrapping_add(operand)),
+            libc::FUTEX_OP_OR => Ok(old | operand),
+            libc::FUTEX_OP_ANDN => Ok(old & !operand),
+            libc::FUTEX_OP_XOR => Ok(old ^ operand),
+            _ => Err(Errno::NOSYS),
+        }
+    }
 
-    match comparison {
-        libc::FUTEX_OP_CMP_EQ => Ok(old == compared),
-        libc::FUTEX_OP_CMP_NE => Ok(old != compared),
-        libc::FUTEX_OP_CMP_LT => Ok(old < compared),
-        libc::FUTEX_OP_CMP_LE => Ok(old <= compared),
-        libc::FUTEX_OP_CMP_GT => Ok(old > compared),
-        libc::FUTEX_OP_CMP_GE => Ok(old >= compared),
-        _ => Err(Errno::NOSYS),
+    /// Whether the futex word's old value passes the comparison.
+    fn compare(&self, old: i32) -> Result<bool> {
+        match self.comparison {
+            libc::FUTEX_OP_CMP_EQ => Ok(old == self.compared),
+            libc::FUTEX_OP_CMP_NE => Ok(old != self.compared),
+            libc::FUTEX_OP_CMP_LT => Ok(old < self.compared),
+            libc::FUTEX_OP_CMP_LE => Ok(old <= self.compared),
+            libc::FUTEX_OP_CMP_GT => Ok(old > self.compared),
+            libc::FUTEX_OP_CMP_GE => Ok(old >= self.compared),
+            _ => Err(Errno::NOSYS),
+        }
     }
 }
 

@@ -11,6 +11,7 @@ use crate::machine::call::Call;
 use crate::network::socket::{State, is_closed};
 use crate::network::{Network, address};
 use crate::sandbox::facts::USER;
+use crate::terms::requests::Host;
 
 const HEADING: &str = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   \
                        uid  timeout inode\n";
@@ -35,28 +36,45 @@ impl Network {
         machine.journal.note_difference(Difference::SocketList);
 
         let host = machine.thread(call.thread).ok()?.host;
+        let mut text = HEADING.to_owned();
+        for (row, listener) in self.listeners_visible_to(host, is_v6).iter().enumerate() {
+            text += &format_row(row, listener.local, listener.inode, is_v6);
+        }
+        Some(text)
+    }
+
+    /// Lists the open listeners of one IP version that `host` can see, the oldest first.
+    fn listeners_visible_to(&self, host: Host, is_v6: bool) -> Vec<ListenerRow> {
         let mut listeners = Vec::new();
-        for ((_, inode), index) in &self.indexes {
-            let socket = &self.sockets[*index];
+        for (&(_, inode), &index) in &self.indexes {
+            let socket = &self.sockets[index];
             let Some(local) = socket.local else {
                 continue;
             };
             let is_visible_to_host =
-                self.port(*index, local.port()) == self.hosts.port(host, local.port(), false);
+                self.port(index, local.port()) == self.hosts.port(host, local.port(), false);
             let is_listed = socket.is_listening && socket.is_v6 == is_v6 && is_visible_to_host;
-            if is_listed && is_closed(*index, socket) == Ok(false) {
-                listeners.push((*index, local, inode));
+            if is_listed && is_closed(index, socket) == Ok(false) {
+                listeners.push(ListenerRow {
+                    index,
+                    local,
+                    inode,
+                });
             }
         }
+
         // The numbers of inodes differ between runs, so they must not decide the order.
         listeners.sort();
-
-        let mut text = HEADING.to_owned();
-        for (row, (_, local, inode)) in listeners.into_iter().enumerate() {
-            text += &format_row(row, local, *inode, is_v6);
-        }
-        Some(text)
+        listeners
     }
+}
+
+/// A listening socket in the table. Rows sort by the socket's index.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ListenerRow {
+    index: usize,
+    local: SocketAddr,
+    inode: u64,
 }
 
 /// An address as the kernel prints it: in words of 32 bits, each in the processor's byte order.

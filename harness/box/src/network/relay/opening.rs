@@ -24,43 +24,42 @@ struct ServerSide {
 }
 
 impl Network {
-    /// Connects the socket `client` to a server on another host, through the relay.
-    ///
-    /// The relay is a proxy that applies the faults of links. It has one socket that faces the
-    /// client, and one that faces the server. If the link is cut, only the first is connected now.
+    /// Connects the socket `client` to a server on another host, through a proxy (the relay) that
+    /// injects network faults: `client <-> [client_side, server_side] <-> server`.
     pub(in crate::network) fn connect_by_relay(
         &mut self,
         descriptor: &Rc<Descriptor>,
         client: usize,
         attempt: Attempt,
-        chance: impl FnMut() -> u64,
+        rng: impl FnMut() -> u64,
     ) -> Result<()> {
         let route = (self.sockets[client].host, attempt.server_host);
         self.links.note_use(route);
 
-        // The server is dialled first, so that a refusal leaves the client unconnected.
         let client_side = self.sockets.len();
         self.sockets.push(Socket::on(attempt.server_host));
-        let mut server_side = None;
-        if !self.links.is_severed(route) {
-            match self.connect_relay_to_server(client, attempt, chance) {
-                Ok(dialled) => server_side = Some(dialled),
-                Err(error) => {
-                    self.sockets.truncate(client_side);
-                    return Err(error);
-                }
+
+        // During a network partition the server is out of reach, so connect only the client's half.
+        if self.links.is_severed(route) {
+            self.connect_client_to_relay(descriptor, client, client_side, attempt, route)?;
+            if self.behaviours.has_tcp_states {
+                self.stall_handshake_until_heal(descriptor, client)?;
+            }
+            return Ok(());
+        }
+
+        // Try the server first, so that a refusal leaves the client unconnected.
+        match self.connect_relay_to_server(client, attempt, rng) {
+            Ok(server_side) => {
+                self.connect_client_to_relay(descriptor, client, client_side, attempt, route)?;
+                self.start_forwarding(client_side, server_side)
+            }
+            Err(error) => {
+                // The relay's new sockets are of no use now, so remove them.
+                self.sockets.truncate(client_side);
+                Err(error)
             }
         }
-
-        self.connect_client_to_relay(descriptor, client, client_side, attempt, route)?;
-        if let Some(server_side) = server_side {
-            return self.start_forwarding(client_side, server_side);
-        }
-
-        if self.behaviours.has_tcp_states {
-            self.stall_handshake_until_heal(descriptor, client)?;
-        }
-        Ok(())
     }
 
     /// Connects the client's socket `index` to the relay, whose socket `client_side` poses as the
