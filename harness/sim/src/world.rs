@@ -607,7 +607,7 @@ impl<'a> World<'a> {
     fn complete_statistics(&mut self) {
         self.costs.length = self.now;
         self.costs.time_calls(std::mem::take(&mut self.latencies));
-        self.costs.messages = self.traffic.kinds();
+        self.costs.messages = std::mem::take(&mut self.traffic).kinds();
     }
 
     /// Tells the triggers what a supervisor of a real server would see of a node.

@@ -228,7 +228,7 @@ impl<'a> BriefCheck<'a> {
             Ok(()) => return true,
             Err(Failure::Undecided(_)) => attempts.is_undecided = true,
             Err(Failure::Broken(suspects)) => {
-                self.record_violation(promise, part, suspects, attempts)
+                self.record_violation(promise, part, suspects, attempts);
             }
         }
         false

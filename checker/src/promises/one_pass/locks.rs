@@ -441,7 +441,7 @@ impl LockHolds<'_> {
             match self.occupancy_during(refusal, &sweep, permits) {
                 LockOccupancy::Full => {}
                 LockOccupancy::FullWithUnknownAcquires => {
-                    inspection.census.count(EXCUSED, &|| None)
+                    inspection.census.count(EXCUSED, &|| None);
                 }
                 LockOccupancy::NeverFull => {
                     let counterexample = || self.needless_refusal(refusal.op);

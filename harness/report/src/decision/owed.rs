@@ -15,7 +15,7 @@ pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
 
     let injects_faults = plan.fault_kinds().next().is_some();
     let probes_recovery = plan.script.as_ref().is_none_or(|script| script.probes);
-    let compares_replicas = enabled_checks.divergence && can_check(evidence, Unchecked::Replicas);
+    let compares_replicas = enabled_checks.divergence && can_check(evidence, &Unchecked::Replicas);
 
     // These checks read the output of real programs, which a simulation does not run.
     let is_real = !plan.lab_kind().is_simulated();
@@ -51,10 +51,10 @@ pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
 }
 
 /// Whether `check` is possible. It is, unless the lab has recorded that it cannot make it.
-fn can_check(evidence: &Evidence<'_>, check: Unchecked) -> bool {
+fn can_check(evidence: &Evidence<'_>, check: &Unchecked) -> bool {
     evidence
         .observations()
-        .is_none_or(|seen| !seen.unchecked.contains(&check))
+        .is_none_or(|seen| !seen.unchecked.contains(check))
 }
 
 /// Whether the run is a simulation that has to audit its protocol's invariants.
@@ -62,7 +62,7 @@ fn needs_invariant_check(evidence: &Evidence<'_>) -> bool {
     let plan = evidence.plan;
     plan.lab_kind().is_simulated()
         && plan.keys().sim.audit
-        && can_check(evidence, Unchecked::Invariants)
+        && can_check(evidence, &Unchecked::Invariants)
 }
 
 /// Whether the run has to show that the nodes which its faults removed are members again.

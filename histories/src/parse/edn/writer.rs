@@ -210,9 +210,9 @@ fn write_value(out: &mut Vec<u8>, given: &Value) {
 
 /// EDN's strings have the escapes of JSON's.
 fn write_string(out: &mut Vec<u8>, text: &str) {
-    json::write_string(out, text);
+    json::string(out, text);
 }
 
 fn write_number(out: &mut Vec<u8>, given: impl std::fmt::Display) {
-    json::write_number(out, given);
+    json::number(out, given);
 }

@@ -230,7 +230,7 @@ impl FastReader {
             Part::Error => record.error = unless_null(self.value(token)),
             Part::Status => self.note_status(&token),
             Part::Start | Part::Time => {
-                record.start_time = Some((source.parse_time(token, layout)?, source.column))
+                record.start_time = Some((source.parse_time(token, layout)?, source.column));
             }
             Part::End => record.end_time = Some((source.parse_time(token, layout)?, source.column)),
             Part::Duration => self.duration = Some(source.parse_time(token, layout)?),

@@ -127,7 +127,7 @@ impl<'a> Holds<'a> {
                 }
             }
             (MutexInput::Release { .. }, None | Some(MutexOutput::Released)) => {
-                self.end_hold(number)
+                self.end_hold(number);
             }
             // The answer does not fit the kind of call.
             (_, Some(_)) => self.is_covered = false,

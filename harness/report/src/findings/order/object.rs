@@ -60,7 +60,7 @@ impl Object {
             Object::Sequence(elements) => apply_to_sequence(elements, call),
             Object::Bag(elements) => match call.f {
                 Function::Enqueue | Function::Append | Function::Add => {
-                    elements.push(argument_of(call))
+                    elements.push(argument_of(call));
                 }
                 Function::Dequeue | Function::Remove => match removed_by(operation) {
                     Some(element) => remove_first(elements, element),
