@@ -7,7 +7,8 @@ use serde::{Serialize, Serializer};
 use serde_json::value::Value as Json;
 use testimony_checker::promises::one_pass::Census;
 use testimony_checker::{
-    Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Standing, Verdict,
+    Counterexample, CycleEdge, Exhausted, Judgement, Kept, Note, PassLog, ShrinkLog, Standing,
+    Verdict,
 };
 use testimony_core::{Event, Property, Recording};
 use testimony_engine::finding::{Finding, Severity};
@@ -111,7 +112,7 @@ pub fn of_history<'a>(
 }
 
 /// The JSON fields of a verdict, in the order in which they are written.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Judged<'a> {
     /// The result for the history alone.
     verdict: &'static str,
@@ -336,23 +337,39 @@ pub fn shrinking(log: &ShrinkLog) -> Json {
     })
 }
 
-/// Converts the checker's judgement into its JSON form. The fields that every verdict has come
-/// first. Those of a promise (a guarantee other than linearizability), a violation or an undecided
-/// check are filled in where they apply.
+/// Converts the result of a consistency check into the fields of the JSON report.
 fn judged<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
+    let mut fields = common_verdict_fields(report, judgement);
+
+    // Linearizability is the default, so only another guarantee has to be named.
+    if let Property::Promise(guarantee) = report.property {
+        fields.promise = Some(guarantee.to_string());
+        fields.other_promises = Some(verdicts_on_other_promises(report));
+    }
+
+    // If the check did not pass, say on which key and why.
+    match &judgement.verdict {
+        Verdict::Linearizable(_) => {}
+        Verdict::Illegal(counterexample) => {
+            fields.key = counterexample.key.as_ref().map(json);
+            fields.headline = Some(&counterexample.explanation.headline);
+            fields.sentences = &counterexample.explanation.sentences;
+            fields.counterexample = Some(shrunk(counterexample, report.recording));
+        }
+        Verdict::Undecided(search) => {
+            fields.key = search.key.as_ref().map(json);
+            fields.undecided = Some(describe_abandoned_search(search));
+        }
+    }
+    fields
+}
+
+/// Fills in the JSON fields that any verdict can have, and leaves the others empty.
+fn common_verdict_fields<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
     let detail = &report.detail;
-    let mut judged = Judged {
+    Judged {
         verdict: verdict_name(report.property, judgement.verdict.standing()),
-        promise: None,
-        other_promises: None,
-        undelivered: detail.undelivered.map(|counts| {
-            serde_json::json!({
-                "acknowledged": counts.acknowledged,
-                "missing": counts.missing,
-                "unknown_dequeues": counts.unknown_dequeues,
-                "excused": counts.excused,
-            })
-        }),
+        undelivered: undelivered_counts(report),
         census: detail.census.as_ref().map(census),
         across_keys: detail
             .is_open_across_keys
@@ -367,48 +384,45 @@ fn judged<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
             .iter()
             .map(|algorithm| algorithm.name())
             .collect(),
-        key: None,
-        headline: None,
-        sentences: &[],
-        counterexample: None,
         consistency: detail.examination.as_ref().map(Consistency::of),
-        undecided: None,
-    };
-
-    if let Property::Promise(asked) = report.property {
-        let others: Json = detail
-            .other_promises
-            .iter()
-            .map(|(promise, standing)| (promise.to_string(), standing.name()))
-            .collect();
-        judged.promise = Some(asked.to_string());
-        judged.other_promises = Some(others);
+        ..Judged::default()
     }
+}
 
-    match &judgement.verdict {
-        Verdict::Linearizable(_) => {}
-        Verdict::Illegal(found) => {
-            judged.key = found.key.as_ref().map(json);
-            judged.headline = Some(&found.explanation.headline);
-            judged.sentences = &found.explanation.sentences;
-            judged.counterexample = Some(shrunk(found, report.recording));
-        }
-        Verdict::Undecided(exhausted) => {
-            judged.key = exhausted.key.as_ref().map(json);
-            judged.undecided = Some(Undecided {
-                reason: exhausted.reason.to_string(),
-                partitions: exhausted.partitions,
-                furthest: exhausted.furthest,
-                steps: exhausted.steps,
-                difficulty: exhausted.difficulty.as_ref().map(|difficulty| Hard {
-                    open: &difficulty.open,
-                    unknown: &difficulty.unknown,
-                    states: difficulty.states,
-                }),
-            });
-        }
+/// The counts of a queue's elements that no dequeue returned, if the report has them.
+fn undelivered_counts(report: &Report<'_>) -> Option<Json> {
+    let counts = report.detail.undelivered?;
+    Some(serde_json::json!({
+        "acknowledged": counts.acknowledged,
+        "missing": counts.missing,
+        "unknown_dequeues": counts.unknown_dequeues,
+        "excused": counts.excused,
+    }))
+}
+
+/// Maps the name of each guarantee that was not asked for to whether it holds.
+fn verdicts_on_other_promises(report: &Report<'_>) -> Json {
+    report
+        .detail
+        .other_promises
+        .iter()
+        .map(|(promise, standing)| (promise.to_string(), standing.name()))
+        .collect()
+}
+
+/// Says why the checker gave up, and how far it came.
+fn describe_abandoned_search(search: &Exhausted) -> Undecided<'_> {
+    Undecided {
+        reason: search.reason.to_string(),
+        partitions: search.partitions,
+        furthest: search.furthest,
+        steps: search.steps,
+        difficulty: search.difficulty.as_ref().map(|difficulty| Hard {
+            open: &difficulty.open,
+            unknown: &difficulty.unknown,
+            states: difficulty.states,
+        }),
     }
-    judged
 }
 
 fn census(census: &Census) -> Json {

@@ -116,6 +116,7 @@ fn document(suite: &str, cases: &[Case], skipped: &[SkippedCase]) -> String {
     xml
 }
 
+/// Appends a JUnit `<testcase>` element to `xml`. The name of the `suite` is already escaped.
 fn write_case(suite: &str, case: &Case, xml: &mut String) {
     let name = attribute(&case.name);
     let seconds = case.seconds;
@@ -124,32 +125,40 @@ fn write_case(suite: &str, case: &Case, xml: &mut String) {
         "    <testcase classname=\"{suite}\" name=\"{name}\" time=\"{seconds:.3}\">"
     );
 
-    if !case.properties.is_empty() {
-        xml.push_str("      <properties>\n");
-        for (name, value) in &case.properties {
-            let name = attribute(name);
-            let value = attribute(value);
-            let _ = writeln!(xml, "        <property name=\"{name}\" value=\"{value}\"/>");
+    write_properties(&case.properties, xml);
+    match case.outcome {
+        RunOutcome::Pass => {
+            let _ = writeln!(xml, "      <system-out>{}</system-out>", text(&case.text));
         }
-        xml.push_str("      </properties>\n");
+        RunOutcome::Violation => write_problem("failure", case, xml),
+        RunOutcome::Undecided | RunOutcome::Broken => write_problem("error", case, xml),
     }
-
-    let text = text(&case.text);
-    let element = match case.outcome {
-        RunOutcome::Pass => None,
-        RunOutcome::Violation => Some("failure"),
-        RunOutcome::Undecided | RunOutcome::Broken => Some("error"),
-    };
-    let _ = match element {
-        None => writeln!(xml, "      <system-out>{text}</system-out>"),
-        Some(element) => {
-            let kind = case.outcome.name();
-            let message = attribute(&case.message);
-            let open = format!("<{element} type=\"{kind}\" message=\"{message}\">");
-            writeln!(xml, "      {open}{text}</{element}>")
-        }
-    };
     xml.push_str("    </testcase>\n");
+}
+
+/// Appends a `<properties>` element, unless it would be empty.
+fn write_properties(properties: &[(String, String)], xml: &mut String) {
+    if properties.is_empty() {
+        return;
+    }
+    xml.push_str("      <properties>\n");
+    for (name, value) in properties {
+        let name = attribute(name);
+        let value = attribute(value);
+        let _ = writeln!(xml, "        <property name=\"{name}\" value=\"{value}\"/>");
+    }
+    xml.push_str("      </properties>\n");
+}
+
+/// Appends an element named `tag` that says why the case did not pass.
+fn write_problem(tag: &str, case: &Case, xml: &mut String) {
+    let kind = case.outcome.name();
+    let message = attribute(&case.message);
+    let body = text(&case.text);
+    let _ = writeln!(
+        xml,
+        "      <{tag} type=\"{kind}\" message=\"{message}\">{body}</{tag}>"
+    );
 }
 
 fn write_skipped(suite: &str, case: &SkippedCase, xml: &mut String) {

@@ -30,28 +30,45 @@ const CLOSING_LINES: usize = 2;
 
 impl Report<'_> {
     /// Renders the report for a terminal: the outcome, its reasons, statistics, and where to look
-    /// next. Each passage is written with a rank of importance, by which a brief `layout` then
-    /// drops passages.
+    /// next. A brief `layout` leaves out the least important passages.
     pub fn to_text(&self, layout: Layout) -> String {
-        let mut screen = Screen::new(layout);
-        let page = &mut screen;
+        let mut page = Screen::new(layout);
 
+        self.print_title(&mut page);
+        self.print_what_went_wrong(&mut page);
+        if let Some(run) = &self.run {
+            overview::print_coverage(&mut page, &Coverage::measure(self, run));
+        }
+        self.print_guarantees(&mut page);
+        self.print_statistics(&mut page);
+        self.print_next_steps(&mut page);
+
+        match layout.room_beside(CLOSING_LINES) {
+            Some(max_lines) => page.into_brief_text(self.outcome(), max_lines),
+            None => page.into_text(),
+        }
+    }
+
+    /// Prints the first line, which has the outcome and the title.
+    fn print_title(&self, page: &mut Screen) {
         let outcome = page.paint.outcome(self.outcome());
         page.line(&format!("{outcome}  {}", phrase::printable(&self.title())));
         page.gap();
+    }
+
+    /// Prints the problems that were found, the harm that they did, and how they came about.
+    fn print_what_went_wrong(&self, page: &mut Screen) {
         run::print_findings(page, self);
-
         let other_shortcomings = self.print_leading_shortcomings(page);
-
         overview::print_harm(page, Harm::assess(self));
         if let Some(run) = &self.run {
             overview::print_timeline(page, run);
         }
         verdict::print_reasons(page, self, &other_shortcomings);
-        if let Some(run) = &self.run {
-            overview::print_coverage(page, &Coverage::measure(self, run));
-        }
+    }
 
+    /// Prints which isolation levels and other guarantees hold.
+    fn print_guarantees(&self, page: &mut Screen) {
         if let Some((assessment, judgement)) = self.levels() {
             isolation::print_levels(page, assessment, judgement, self.recording);
         }
@@ -59,9 +76,10 @@ impl Report<'_> {
             page.ranked(Rank::Remark)
                 .paragraph(label, &text, PARAGRAPH_WIDTH);
         }
+    }
 
-        self.print_statistics(page);
-
+    /// Prints where to read more, and how to repeat the test.
+    fn print_next_steps(&self, page: &mut Screen) {
         page.ranked(Rank::Notice)
             .verbatim("more", "--verbose prints the whole report");
         if let Some(run) = &self.run {
@@ -70,11 +88,6 @@ impl Report<'_> {
         if self.run.is_some() || self.outcome() != RunOutcome::Pass {
             page.ranked(Rank::Diagnosis)
                 .verbatim("again", &self.command);
-        }
-
-        match layout.room_beside(CLOSING_LINES) {
-            Some(room) => screen.into_brief_text(self.outcome(), room),
-            None => screen.into_text(),
         }
     }
 

@@ -71,14 +71,39 @@ impl Coverage {
     /// Measures how much a run exercised the system: leader changes, restarts, outages and lost
     /// updates. It also words them as rows and warnings, which tell a reader what a pass is worth.
     pub(crate) fn measure(report: &Report<'_>, run: &RunFacts<'_>) -> Self {
-        let losses = report.detail.losses.as_ref();
-        let figures = report.figures();
-        let outages = Outages::from_waits(&figures.waits, report.end());
-        let mut coverage = Coverage {
+        let statistics = report.figures();
+        let outages = Outages::from_waits(&statistics.waits, report.end());
+        let mut coverage = Coverage::numbers_only(report, run, &outages);
+        coverage.lines = coverage.activity_rows(run);
+
+        // A pass can give false confidence, so say what was not tested and what looked suspicious.
+        if report.outcome() == RunOutcome::Pass {
+            coverage.lines.extend(untested_rows(report, run));
+
+            let leaders = coverage.leaders.as_ref();
+            let losses = report.detail.losses.as_ref();
+            let warnings = &mut coverage.warnings;
+            warnings.extend(outages.warning(run));
+            warnings.extend(leaders.and_then(Leaders::warning));
+            warnings.extend(losses.and_then(undelivered_warning));
+            warnings.extend(instability_warning(run, leaders, &statistics));
+        }
+
+        let suggestions = proposals::propose(&statistics, run);
+        coverage.warnings.extend(suggestions);
+        if let Some(delay) = run.stretch.and_then(describe_delay) {
+            coverage.lines.push(LabelledRow::new("delayed", delay));
+        }
+        coverage
+    }
+
+    /// Collects the numbers of a run, and leaves the rows and warnings empty.
+    fn numbers_only(report: &Report<'_>, run: &RunFacts<'_>, outages: &Outages) -> Self {
+        Coverage {
             leaders: run.is_led().then(|| Leaders::count(run, report.end())),
             restarts: restarts_of(run),
             longest_outage: outages.longest(),
-            updates: losses.map(|losses| Counts {
+            updates: report.detail.losses.as_ref().map(|losses| Counts {
                 acknowledged: losses.acknowledged,
                 unchecked: losses.unchecked,
                 lost: losses.lost,
@@ -87,26 +112,7 @@ impl Coverage {
             }),
             warnings: Vec::new(),
             lines: Vec::new(),
-        };
-
-        coverage.lines = coverage.activity_rows(run);
-
-        let warnings = &mut coverage.warnings;
-        if report.outcome() == RunOutcome::Pass {
-            coverage.lines.extend(untested_rows(report, run));
-
-            let leaders = coverage.leaders.as_ref();
-            warnings.extend(outages.warning(run));
-            warnings.extend(leaders.and_then(Leaders::warning));
-            warnings.extend(losses.and_then(undelivered_warning));
-            warnings.extend(instability_warning(run, leaders, &figures));
         }
-
-        warnings.extend(proposals::propose(&figures, run));
-        if let Some(words) = run.stretch.and_then(describe_delay) {
-            coverage.lines.push(LabelledRow::new("delayed", words));
-        }
-        coverage
     }
 
     /// Builds the rows on what happened in the run. Only the verbose report shows a *routine* row.
@@ -150,54 +156,34 @@ impl Coverage {
 }
 
 impl Leaders {
-    /// Counts the leader changes of a run, the faults that hit the leader, and the changes that
-    /// faults caused. That shows whether the run has tested a failover. A *reign* is one node's
-    /// time as the leader.
+    /// Counts how often injected faults hit the cluster's leader, and how often another node took
+    /// over. That shows whether the run has tested a failover.
     fn count(run: &RunFacts<'_>, run_end: u64) -> Self {
-        let roles = run.roles();
-        let reigns = reigns(&roles);
-        let nodes = run.plan.nodes;
-        let verified: Vec<&InjectionRecord> = run
-            .injections
-            .iter()
-            .filter(|fault| fault.verified)
-            .collect();
+        let node_roles = run.roles();
+        let leaders = reigns(&node_roles);
+        let faults = Vec::from_iter(run.injections.iter().filter(|fault| fault.verified));
 
-        let mut on_leader = Vec::new();
-        let mut possible_failovers = 0;
-        let mut longest_fault = 0;
-        for &fault in &verified {
-            let has_leader_exited = exits_of(run, fault).any(|exit| {
-                reign_at(&reigns, exit.at.0).is_some_and(|reign| *reign.node == exit.node)
-            });
-            if has_leader_exited {
-                // The node restarts at once, so no setting would give the others time to elect.
-                on_leader.push(fault);
-                continue;
-            }
-
-            if !targets_leader(fault, run, &reigns) {
-                continue;
-            }
-            on_leader.push(fault);
-
-            let can_fail_over =
-                nodes > 1 && stopped_nodes(&fault.action).len() * 2 <= nodes as usize;
-            if can_fail_over {
-                let Span { from, to } = fault_span(run, fault);
-                let duration = to.min(run_end).saturating_sub(from);
-                possible_failovers += 1;
-                longest_fault = longest_fault.max(duration);
+        let mut faults_on_leader = Vec::new();
+        let mut failover_windows = Vec::new();
+        for &fault in &faults {
+            if made_leader_exit(fault, run, &leaders) {
+                // The node restarts at once, so the others have no time to elect a new leader.
+                faults_on_leader.push(fault);
+            } else if targets_leader(fault, run, &leaders) {
+                faults_on_leader.push(fault);
+                if leaves_enough_nodes_to_fail_over(fault, run.plan.nodes) {
+                    failover_windows.push(fault_duration(fault, run, run_end));
+                }
             }
         }
 
         Leaders {
-            changes: reigns.len().saturating_sub(1) as u64,
-            changes_by_faults: changes_caused_by(&verified, run, &reigns),
-            faults_on_leader: on_leader.len() as u64,
-            failovers: changes_caused_by(&on_leader, run, &reigns),
-            possible_failovers,
-            longest_fault,
+            changes: leaders.len().saturating_sub(1) as u64,
+            changes_by_faults: changes_caused_by(&faults, run, &leaders),
+            faults_on_leader: faults_on_leader.len() as u64,
+            failovers: changes_caused_by(&faults_on_leader, run, &leaders),
+            possible_failovers: failover_windows.len() as u64,
+            longest_fault: failover_windows.into_iter().max().unwrap_or(0),
         }
     }
 
@@ -217,6 +203,23 @@ impl Leaders {
             )
         })
     }
+}
+
+/// Whether a fault made a node exit while it was the leader.
+fn made_leader_exit(fault: &InjectionRecord, run: &RunFacts<'_>, reigns: &[Reign<'_>]) -> bool {
+    exits_of(run, fault)
+        .any(|exit| reign_at(reigns, exit.at.0).is_some_and(|reign| *reign.node == exit.node))
+}
+
+/// Whether the cluster has several nodes, of which the fault stops at most half.
+fn leaves_enough_nodes_to_fail_over(fault: &InjectionRecord, node_count: u32) -> bool {
+    node_count > 1 && stopped_nodes(&fault.action).len() * 2 <= node_count as usize
+}
+
+/// How many nanoseconds a fault lasted within the run.
+fn fault_duration(fault: &InjectionRecord, run: &RunFacts<'_>, run_end: u64) -> u64 {
+    let Span { from, to } = fault_span(run, fault);
+    to.min(run_end).saturating_sub(from)
 }
 
 /// Counts the leader changes that the faults caused. A fault caused one if it, or the second after
@@ -279,29 +282,32 @@ fn untested_rows(report: &Report<'_>, run: &RunFacts<'_>) -> Vec<LabelledRow> {
     rows
 }
 
-/// Builds the row on acknowledged updates that are missing or unchecked although the run passed. A
-/// missing update is *excused* if an operation of unknown outcome may have removed it. `losses` is
+/// Builds the row on acknowledged updates that may be lost although the run passed. `losses` is
 /// `None` if the model does not count them. Only the verbose report shows a *routine* row.
 fn missing_updates_row(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledRow {
     let Some(losses) = losses else {
-        let open = counted(run.summary.unknown(), "operation");
-        let text = format!("not counted; {open} had an unknown outcome");
+        let operations = counted(run.summary.unknown(), "operation");
+        let text = format!("not counted; {operations} had an unknown outcome");
         return LabelledRow::new("maybe lost", text).routine_if(run.summary.unknown() == 0);
     };
 
+    if losses.excused > 0 || losses.lost > 0 {
+        LabelledRow::new("maybe lost", describe_possible_losses(losses))
+    } else if losses.unchecked > 0 {
+        // A correct system usually has a few unchecked updates, which must not read as a loss.
+        LabelledRow::new("unchecked", describe_possible_losses(losses))
+    } else {
+        let update = noun(losses.updates);
+        let text = format!("nothing: no acknowledged {update} was found missing");
+        LabelledRow::new("maybe lost", text).routine_if(true)
+    }
+}
+
+/// Says how many updates are missing or unchecked, and why that is no violation.
+fn describe_possible_losses(losses: &Losses) -> String {
     let mut clauses = Vec::new();
     if losses.excused > 0 {
-        let (gone, how) = match losses.updates {
-            Updates::Enqueues => ("never delivered", "taken"),
-            Updates::Writes => ("missing at the end", "overwritten"),
-            _ => ("missing at the end", "removed"),
-        };
-        clauses.push(format!(
-            "{} {gone}; {} may have {how} {}",
-            describe_share(losses, losses.excused),
-            describe_unknown_calls(losses.updates, losses.unknown),
-            if losses.excused == 1 { "it" } else { "them" },
-        ));
+        clauses.push(describe_excused_losses(losses));
     }
     if losses.lost > 0 {
         let lost = describe_share(losses, losses.lost);
@@ -313,21 +319,21 @@ fn missing_updates_row(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledR
         let unchecked = describe_share(losses, losses.unchecked);
         clauses.push(format!("{unchecked} not checked by a final read"));
     }
+    clauses.join("; ")
+}
 
-    if clauses.is_empty() {
-        let update = noun(losses.updates);
-        let text = format!("nothing: no acknowledged {update} was found missing");
-        return LabelledRow::new("maybe lost", text).routine_if(true);
+/// Describes the missing updates that an operation of unknown outcome may have removed.
+fn describe_excused_losses(losses: &Losses) -> String {
+    let updates = describe_share(losses, losses.excused);
+    let calls = describe_unknown_calls(losses.updates, losses.unknown);
+    let them = if losses.excused == 1 { "it" } else { "them" };
+    match losses.updates {
+        Updates::Enqueues => format!("{updates} never delivered; {calls} may have taken {them}"),
+        Updates::Writes => {
+            format!("{updates} missing at the end; {calls} may have overwritten {them}")
+        }
+        _ => format!("{updates} missing at the end; {calls} may have removed {them}"),
     }
-
-    // A correct system usually has a few unchecked updates, which must not read as a loss.
-    let is_any_missing = losses.excused > 0 || losses.lost > 0;
-    let label = if is_any_missing {
-        "maybe lost"
-    } else {
-        "unchecked"
-    };
-    LabelledRow::new(label, clauses.join("; "))
 }
 
 /// A warning if many calls failed or the leader kept changing in a run without faults. Such a
@@ -341,48 +347,70 @@ fn instability_warning(
         return None;
     }
 
-    let summary = run.summary;
-    // Transactions abort when they conflict.
-    let failed = if run.plan.workload.name.is_transactional() {
-        0
-    } else {
-        summary.failed()
-    };
-    let lost = failed + summary.unknown();
-    let all = summary.invoked();
+    let incomplete_calls = count_unexpectedly_incomplete_calls(run);
     let leader_changes = leaders.map_or(0, |leaders| leaders.changes);
+    let symptoms = describe_instability(incomplete_calls, run.summary.invoked(), leader_changes)?;
 
-    let mut signs = Vec::new();
-    if lost * 4 > all {
-        signs.push(format!(
+    let advice = if leader_changes <= 1 && is_mostly_from_startup(incomplete_calls, figures) {
+        advice_on_readiness(leaders)
+    } else {
+        "If the load is the cause, lower `rate`."
+    };
+    Some(format!("Without any fault, {symptoms}. {advice}"))
+}
+
+/// Counts the calls that a healthy cluster would have completed.
+fn count_unexpectedly_incomplete_calls(run: &RunFacts<'_>) -> u64 {
+    // Transactions abort when they conflict, so their failures are normal.
+    if run.plan.workload.name.is_transactional() {
+        run.summary.unknown()
+    } else {
+        run.summary.failed() + run.summary.unknown()
+    }
+}
+
+/// Says that over a quarter of the calls did not complete, or that the leader changed repeatedly.
+/// Returns `None` if neither is true.
+fn describe_instability(
+    incomplete_calls: u64,
+    all_calls: u64,
+    leader_changes: u64,
+) -> Option<String> {
+    let mut symptoms = Vec::new();
+    if incomplete_calls * 4 > all_calls {
+        symptoms.push(format!(
             "{} of {} did not complete",
-            count(lost),
-            counted(all, "call")
+            count(incomplete_calls),
+            counted(all_calls, "call")
         ));
     }
     if leader_changes > 1 {
-        signs.push(format!(
+        symptoms.push(format!(
             "the leader changed {} times",
             count(leader_changes)
         ));
     }
-    if signs.is_empty() {
+    if symptoms.is_empty() {
         return None;
     }
+    Some(symptoms.join(", and "))
+}
 
-    // If most of those calls came before the first completed update, the cluster was not ready.
-    let lost_later = lost.saturating_sub(lost_at_the_start(figures));
-    let advice = if leader_changes > 1 || lost_later * 2 >= lost {
-        "If the load is the cause, lower `rate`."
-    } else if leaders.is_some() {
+/// Whether most of the incomplete calls came before the first completed update.
+fn is_mostly_from_startup(incomplete_calls: u64, figures: &Figures) -> bool {
+    let after_startup = incomplete_calls.saturating_sub(lost_at_the_start(figures));
+    after_startup * 2 < incomplete_calls
+}
+
+/// Says how to make the clients wait until the cluster is ready.
+fn advice_on_readiness(leaders: Option<&Leaders>) -> &'static str {
+    if leaders.is_some() {
         "Most of them came before the cluster first served. Let `[system.ready]`, or the client \
          program's `status`, succeed only once a node serves."
     } else {
         "Most of them came before the cluster first served. The clients wait for an election if \
          `[system.leader]`, or the client program's `status`, names the leader."
-    };
-    let signs = signs.join(", and ");
-    Some(format!("Without any fault, {signs}. {advice}"))
+    }
 }
 
 /// How many calls did not complete that were made before the first update completed.

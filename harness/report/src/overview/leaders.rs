@@ -31,35 +31,41 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
     for sample in samples {
         let now = sample.time.0;
         update_claims(&mut leading_since, sample);
-        let Some(LeaderClaim { term, since, node }) = strongest_claim(&leading_since, sample)
-        else {
+        let Some(claim) = strongest_claim(&leading_since, sample) else {
             continue;
         };
-        // A deposed leader may still claim its old term. A system without terms has `None`.
-        if let (Some(term), Some(highest)) = (term, highest_term)
-            && term < highest
-        {
+        if is_from_deposed_leader(&claim, highest_term) {
             continue;
         }
-        let is_newly_elected = since == now || term > highest_term;
-        highest_term = term;
 
         match reigns.last_mut() {
-            Some(reign) if reign.node == node => {
+            Some(reign) if reign.node == claim.node => {
                 reign.to = now;
-                if is_newly_elected {
+                let is_reelected = claim.since == now || claim.term > highest_term;
+                if is_reelected {
                     reign.elections.push(now);
                 }
             }
-            _ => reigns.push(Reign {
-                node,
-                from: now,
-                to: now,
-                elections: vec![now],
-            }),
+            _ => reigns.push(begin_reign(claim.node, now)),
         }
+        highest_term = claim.term;
     }
     reigns
+}
+
+/// Whether a node still claims to lead in an old term. It is false in a system without terms.
+fn is_from_deposed_leader(claim: &LeaderClaim<'_>, highest_term: Option<u64>) -> bool {
+    claim.term.is_some() && claim.term < highest_term
+}
+
+/// The reign of a node that has just been elected.
+fn begin_reign(node: &NodeName, now: u64) -> Reign<'_> {
+    Reign {
+        node,
+        from: now,
+        to: now,
+        elections: vec![now],
+    }
 }
 
 /// A node's claim to be the leader.

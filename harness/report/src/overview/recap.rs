@@ -36,70 +36,22 @@ const NEAR: u64 = 1_000_000_000;
 /// The steps quote their nodes' logs. `read_log` gives the lines that a node wrote between two
 /// times.
 pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) -> Vec<Step> {
-    let scene = report.scene().unwrap_or_default();
-    let answers = contradicting_answer_steps(report, &scene).unwrap_or_default();
-    if answers.is_empty() {
-        return story_of_finding(report).unwrap_or_default();
-    }
-
-    let first_at = answers.iter().map(|step| step.time_ns).min();
-    let last_at = answers.iter().map(|step| step.time_ns).max();
-    let (Some(run), Some(first_at), Some(last_at)) = (&report.run, first_at, last_at) else {
+    let Some(run) = &report.run else {
         return Vec::new();
     };
-    let roles = run.roles();
-    let leaders = reigns(&roles);
-
-    // Choose the fault to show. A lost update vanished soon after the last read that had it, so
-    // search from that read if there is one.
-    let last_good_read = last_read_of_lost_update(report, &scene);
-    let fault = match &last_good_read {
-        Some(read) => most_relevant_fault(
-            run,
-            std::slice::from_ref(read),
-            &leaders,
-            read.time_ns,
-            last_at,
-        ),
-        None => most_relevant_fault(run, &answers, &leaders, first_at, last_at),
+    let Some(answers) = ContradictingAnswers::find(report) else {
+        return story_of_finding(report).unwrap_or_default();
     };
-    let start = fault.map_or(first_at, |fault| fault_span(run, fault).from.min(first_at));
+    let node_roles = run.roles();
+    let leaders = reigns(&node_roles);
 
-    let mut steps = leader_steps(&leaders, start, last_at);
+    // Tell what happened to the cluster, and then what the clients saw.
+    let main_fault = answers.choose_main_fault(run, &leaders);
+    let start = answers.timeline_start(run, main_fault);
+    let mut steps = answers.cluster_steps(run, &leaders, main_fault, start);
+    steps.extend(answers.into_steps());
 
-    if let Some(fault) = fault {
-        let node = node_to_quote(run, fault, &leaders, &answers);
-        steps.extend(fault_steps(run, fault, node.as_deref(), last_at));
-    }
-
-    if let Some(election) = recent_election_step(&leaders, start, last_at)
-        && !has_step_at(&steps, election.time_ns)
-    {
-        steps.push(election);
-    }
-
-    // The node of the last answer may have lost its state in a later fault.
-    if last_good_read.is_none()
-        && let Some(answer) = answers.iter().max_by_key(|step| step.time_ns)
-        && let Some(later_fault) = last_fault_on_answering_node(run, answer, first_at)
-        && fault.map(|fault| fault.injection) != Some(later_fault.injection)
-    {
-        steps.extend(fault_steps(
-            run,
-            later_fault,
-            answer.node.as_deref(),
-            last_at,
-        ));
-    }
-
-    if let Some(read) = last_good_read
-        && !has_step_at(&answers, read.time_ns)
-    {
-        steps.push(read);
-    }
-    steps.extend(answers);
-    // The report's title names a failed assertion even if there is also a wrong answer, so add its
-    // step.
+    // The report's title names a failed assertion even beside a wrong answer, so add its step.
     steps.extend(report.failed_assertion().map(finding_step));
     steps.extend(report.held_thread_step());
     steps.sort_by_key(|step| step.time_ns);
@@ -107,6 +59,103 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     attach_log_lines(&mut steps, read_log);
     drop_startup_log(&mut steps, &leaders, start);
     steps
+}
+
+/// The answers that prove a violation, around which its timeline is built.
+struct ContradictingAnswers {
+    steps: Vec<Step>,
+    /// The times of the first and the last answer.
+    first_at: u64,
+    last_at: u64,
+    /// If an update was lost, the last read that still had it.
+    last_good_read: Option<Step>,
+}
+
+impl ContradictingAnswers {
+    /// Takes the answers from the counterexample; `None` if there is none, or it has no times.
+    fn find(report: &Report<'_>) -> Option<Self> {
+        let scene = report.scene().unwrap_or_default();
+        let steps = contradicting_answer_steps(report, &scene)?;
+        Some(ContradictingAnswers {
+            first_at: steps.iter().map(|step| step.time_ns).min()?,
+            last_at: steps.iter().map(|step| step.time_ns).max()?,
+            last_good_read: last_read_of_lost_update(report, &scene),
+            steps,
+        })
+    }
+
+    /// Chooses the fault that is most relevant to the answers.
+    fn choose_main_fault<'a>(
+        &self,
+        run: &RunFacts<'a>,
+        leaders: &[Reign<'_>],
+    ) -> Option<&'a InjectionRecord> {
+        // A lost update vanished soon after the last read that had it, so search from that read.
+        if let Some(read) = &self.last_good_read {
+            let reads = std::slice::from_ref(read);
+            return most_relevant_fault(run, reads, leaders, read.time_ns, self.last_at);
+        }
+        most_relevant_fault(run, &self.steps, leaders, self.first_at, self.last_at)
+    }
+
+    /// The time of the main fault or of the first answer, whichever is earlier.
+    fn timeline_start(&self, run: &RunFacts<'_>, main_fault: Option<&InjectionRecord>) -> u64 {
+        match main_fault {
+            Some(fault) => fault_span(run, fault).from.min(self.first_at),
+            None => self.first_at,
+        }
+    }
+
+    /// Builds the steps for the leaders, faults and elections from `start` to the last answer.
+    fn cluster_steps(
+        &self,
+        run: &RunFacts<'_>,
+        leaders: &[Reign<'_>],
+        main_fault: Option<&InjectionRecord>,
+        start: u64,
+    ) -> Vec<Step> {
+        let mut steps = leader_steps(leaders, start, self.last_at);
+        if let Some(fault) = main_fault {
+            let node = node_to_quote(run, fault, leaders, &self.steps);
+            steps.extend(fault_steps(run, fault, node.as_deref(), self.last_at));
+        }
+        if let Some(election) = recent_election_step(leaders, start, self.last_at)
+            && !has_step_at(&steps, election.time_ns)
+        {
+            steps.push(election);
+        }
+        if self.last_good_read.is_none() {
+            steps.extend(self.second_fault_steps(run, main_fault).unwrap_or_default());
+        }
+        steps
+    }
+
+    /// Builds the steps of another fault, in which the node of the last answer may have lost its
+    /// state.
+    fn second_fault_steps(
+        &self,
+        run: &RunFacts<'_>,
+        main_fault: Option<&InjectionRecord>,
+    ) -> Option<Vec<Step>> {
+        let last_answer = self.steps.iter().max_by_key(|step| step.time_ns)?;
+        let fault = last_fault_on_answering_node(run, last_answer, self.first_at)?;
+        if main_fault.is_some_and(|main| main.injection == fault.injection) {
+            return None;
+        }
+        let node = last_answer.node.as_deref();
+        Some(fault_steps(run, fault, node, self.last_at))
+    }
+
+    /// The steps of the answers, after that of the last good read unless it is among them.
+    fn into_steps(self) -> Vec<Step> {
+        let mut steps = self.steps;
+        if let Some(read) = self.last_good_read
+            && !has_step_at(&steps, read.time_ns)
+        {
+            steps.insert(0, read);
+        }
+        steps
+    }
 }
 
 fn has_step_at(steps: &[Step], time: u64) -> bool {
@@ -374,82 +423,89 @@ fn fault_steps(
     node: Option<&str>,
     until: u64,
 ) -> Vec<Step> {
-    let FaultTexts {
-        start_text,
-        heal_text,
-    } = describe_fault(run, fault);
-
-    // A fault may be verified only after the exit or the violation that it has caused.
-    let mut began = fault.started_at.unwrap_or(fault.requested_at).0;
-    if began > until || exits_of(run, fault).any(|exit| exit.at.0 <= began) {
-        began = fault.requested_at.0;
-    }
+    let started_at = fault_start_time(run, fault, until);
     let mut steps = vec![Step {
         injection: Some(fault.injection),
-        ..Step::new(began, node, &start_text)
+        ..Step::new(started_at, node, &describe_fault_start(run, fault))
     }];
-    if let Some(healed) = fault.ended_at
-        && healed.0 <= until
+
+    if let Some(healed_at) = fault.ended_at
+        && healed_at.0 <= until
         && !fault.action.is_instant()
     {
-        steps.push(Step::new(healed.0, node, &heal_text));
+        steps.push(Step::new(healed_at.0, node, &describe_heal(fault)));
     }
 
-    let last_exit = exits_of(run, fault)
-        .filter(|exit| exit.at.0 <= until)
-        .last();
-    if let Some(exit) = last_exit {
-        let name = exit.node.as_str();
-        let text = format!("{name} exited, as {} allows", fault.name());
-        steps.push(Step::new(exit.at.0, Some(name), &text));
-        if let Some(restarted_at) = exit.back_at
-            && restarted_at.0 <= until
-        {
-            steps.push(Step::new(
-                restarted_at.0,
-                Some(name),
-                &format!("{name} restarted"),
-            ));
-        }
+    steps.extend(last_exit_and_restart_steps(run, fault, until));
+    steps
+}
+
+/// The time at which a timeline that ends at `until` shows the start of a fault.
+fn fault_start_time(run: &RunFacts<'_>, fault: &InjectionRecord, until: u64) -> u64 {
+    // A fault may be verified only after the exit or the violation that it has caused. Use the time
+    // of the request then, so that the cause comes before its effect.
+    let verified_at = fault.started_at.unwrap_or(fault.requested_at).0;
+    if verified_at > until || exits_of(run, fault).any(|exit| exit.at.0 <= verified_at) {
+        fault.requested_at.0
+    } else {
+        verified_at
+    }
+}
+
+/// Builds the steps for the last exit that a fault caused, and the node's restart, up to `until`.
+fn last_exit_and_restart_steps(
+    run: &RunFacts<'_>,
+    fault: &InjectionRecord,
+    until: u64,
+) -> Vec<Step> {
+    let exits = exits_of(run, fault).filter(|exit| exit.at.0 <= until);
+    let Some(exit) = exits.last() else {
+        return Vec::new();
+    };
+
+    let node = exit.node.as_str();
+    let exit_text = format!("{node} exited, as {} allows", fault.name());
+    let mut steps = vec![Step::new(exit.at.0, Some(node), &exit_text)];
+    if let Some(restarted_at) = exit.back_at
+        && restarted_at.0 <= until
+    {
+        let restart_text = format!("{node} restarted");
+        steps.push(Step::new(restarted_at.0, Some(node), &restart_text));
     }
     steps
 }
 
-/// How a timeline words the start and the heal of a fault.
-struct FaultTexts {
-    start_text: String,
-    heal_text: String,
-}
-
-fn describe_fault(run: &RunFacts<'_>, fault: &InjectionRecord) -> FaultTexts {
-    let down: Vec<&str> = fault
-        .action
-        .lives()
-        .into_iter()
-        .map(NodeName::as_str)
-        .collect();
-    let names = down.join(", ");
-    let (what, heal_text) = match fault.action {
-        Action::Kill { .. } | Action::Upgrade { .. } => {
-            (format!("{names} killed"), format!("{names} restarted"))
+/// Says what a fault did, such as "n1 killed", followed by its name and its injection.
+fn describe_fault_start(run: &RunFacts<'_>, fault: &InjectionRecord) -> String {
+    let nodes = affected_node_names(&fault.action);
+    let effect = match &fault.action {
+        Action::Kill { .. } | Action::Upgrade { .. } => format!("{nodes} killed"),
+        Action::PowerLoss { .. } => format!("{nodes} lost power"),
+        Action::Pause { .. } => format!("{nodes} paused"),
+        Action::Command { node, .. } | Action::Once { node, .. } => {
+            format!("fault injected into {node}")
         }
-        Action::PowerLoss { .. } => (format!("{names} lost power"), format!("{names} restarted")),
-        Action::Pause { .. } => (format!("{names} paused"), format!("{names} resumed")),
-        Action::Command { ref node, .. } | Action::Once { ref node, .. } => (
-            format!("fault injected into {node}"),
-            format!("injection {} healed", fault.injection),
-        ),
-        _ => (
-            links::action(&fault.action.to_string(), run.plan.nodes as usize),
-            format!("injection {} healed", fault.injection),
-        ),
+        other => links::action(&other.to_string(), run.plan.nodes as usize),
     };
     let injection = run.injection_in_words(fault.injection);
-    let start_text = format!("{what} ({}, {injection})", fault.name());
-    FaultTexts {
-        start_text,
-        heal_text,
+    format!("{effect} ({}, {injection})", fault.name())
+}
+
+/// Says how a fault ended, such as "n1 restarted".
+fn describe_heal(fault: &InjectionRecord) -> String {
+    let nodes = affected_node_names(&fault.action);
+    match fault.action {
+        Action::Kill { .. } | Action::Upgrade { .. } | Action::PowerLoss { .. } => {
+            format!("{nodes} restarted")
+        }
+        Action::Pause { .. } => format!("{nodes} resumed"),
+        _ => format!("injection {} healed", fault.injection),
     }
+}
+
+/// Lists the nodes that an action may stop, such as "n1, n2".
+fn affected_node_names(action: &Action) -> String {
+    Vec::from_iter(action.lives().into_iter().map(NodeName::as_str)).join(", ")
 }
 
 /// The leader at `start`, and the first node that took over before `end`.

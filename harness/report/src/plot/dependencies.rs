@@ -20,6 +20,11 @@ const TOP: f64 = 34.0;
 const CYCLE_WIDTH: f64 = 320.0;
 const BADGE_RADIUS: f64 = 14.0;
 const ARROW_HEAD_LENGTH: f64 = 8.0;
+/// In pixels: how far above or below the middle of a badge an arrow starts or ends.
+const ARROW_INSET: f64 = 5.0;
+/// In pixels: the room below the middle of the last row, and for the times below that.
+const BOTTOM_PADDING: f64 = 30.0;
+const TIME_AXIS_HEIGHT: f64 = 22.0;
 
 /// The horizontal layout of the drawing.
 struct Places {
@@ -51,39 +56,41 @@ pub(crate) fn dependencies(
     cycle: &[Dependency],
     has_real_time: bool,
 ) -> Option<Markup> {
-    let rows = scene.operations.len();
-    if !(1..=ROWS_MAX).contains(&rows) {
+    let transactions = &scene.operations;
+    if !(1..=ROWS_MAX).contains(&transactions.len()) {
         return None;
     }
 
-    // Calls and returns are placed by their rank. Without real time, all bars have the full width.
-    let mut instants = Vec::new();
-    if has_real_time {
-        for shown in &scene.operations {
-            instants.push((shown.called, shown.from));
-            if let Some(returned) = shown.returned {
-                instants.push((returned, shown.to));
-            }
-        }
-        instants.sort_unstable();
-    }
-    let places = Places {
-        instants,
+    // Without real time the axis stays empty, which gives all bars the full width.
+    let mut layout = Places {
+        instants: Vec::new(),
         bars_end_x: sheet.width() - CYCLE_WIDTH,
         badges_x: sheet.width() - CYCLE_WIDTH / 2.0,
     };
+    if has_real_time {
+        layout.instants = sorted_calls_and_returns(transactions);
+    }
 
-    let bottom = row_y(rows - 1) + 30.0;
+    let bottom = row_y(transactions.len() - 1) + BOTTOM_PADDING;
     let content = html! {
-        (draw_time_axis(scene, &places, bottom))
-        @for shown in &scene.operations { (draw_bar(shown, &places)) }
-        @for (index, edge) in cycle.iter().enumerate() {
-            // A label stands where its arrow starts, and a second one would cover it.
-            @let is_labelled = cycle[..index].iter().all(|other| other.from != edge.from);
-            (draw_arrow(edge, places.badges_x, is_labelled))
-        }
+        (draw_time_axis(scene, &layout, bottom))
+        @for transaction in transactions { (draw_bar(transaction, &layout)) }
+        (draw_cycle(cycle, layout.badges_x))
     };
-    Some(sheet.drawing(&scene.headline, bottom + 22.0, &content))
+    Some(sheet.drawing(&scene.headline, bottom + TIME_AXIS_HEIGHT, &content))
+}
+
+/// The position in the history and the time of each call and return, in order.
+fn sorted_calls_and_returns(transactions: &[Shown]) -> Vec<(u32, Option<u64>)> {
+    let mut events = Vec::new();
+    for transaction in transactions {
+        events.push((transaction.called, transaction.from));
+        if let Some(returned) = transaction.returned {
+            events.push((returned, transaction.to));
+        }
+    }
+    events.sort_unstable();
+    events
 }
 
 fn draw_time_axis(scene: &Scene, places: &Places, bottom: f64) -> Markup {
@@ -140,53 +147,96 @@ fn draw_bar(shown: &Shown, places: &Places) -> Markup {
     }
 }
 
-/// Draws a dependency as a curved arrow between the badges of two transactions. Arrows down swing
-/// to the right and arrows up to the left, so that a cycle looks like one.
-fn draw_arrow(dependency: &Dependency, badges_x: f64, is_labelled: bool) -> Markup {
-    let from_row = row_y(dependency.from as usize);
-    let to_row = row_y(dependency.to as usize);
-    // The sign of all offsets: right and down, or left and up.
-    let side = if from_row < to_row { 1.0 } else { -1.0 };
-    let from = from_row + side * 5.0;
-    let to = to_row - side * 5.0;
+/// Draws each dependency as an arrow between the badges of two transactions.
+fn draw_cycle(cycle: &[Dependency], badges_x: f64) -> Markup {
+    html! {
+        @for (index, dependency) in cycle.iter().enumerate() {
+            @let arrow = CurvedArrow::new(dependency, badges_x);
+            (arrow.draw())
 
-    // The curve leaves the rim of one badge, swings out further the more rows it spans, and ends at
-    // the base of the arrow's head.
-    let rows_apart = dependency.from.abs_diff(dependency.to).min(3);
-    let rim_x = Px(badges_x + side * BADGE_RADIUS);
-    let base_x = Px(badges_x + side * (BADGE_RADIUS + ARROW_HEAD_LENGTH));
-    let bend_x = Px(badges_x + side * (28.0 + 12.0 * f64::from(rows_apart)));
-    let path = format!(
-        "M{rim_x} {from} C{bend_x} {from} {bend_x} {to} {base_x} {to}",
-        from = Px(from),
-        to = Px(to)
-    );
-    let head = format!("M{rim_x} {} L{base_x} {} v8 z", Px(to), Px(to - 4.0));
+            // A label stands where its arrow starts, and a second one would cover it.
+            @let is_first = cycle[..index].iter().all(|other| other.from != dependency.from);
+            @if is_first { (arrow.draw_label(dependency)) }
+        }
+    }
+}
 
-    let label = match dependency.why {
+/// An arrow between two badges. Arrows down swing to the right and arrows up to the left, so that a
+/// cycle looks like one.
+struct CurvedArrow {
+    badges_x: f64,
+    /// The sign of all offsets: 1 for right and down, or -1 for left and up.
+    sign: f64,
+    start_y: f64,
+    end_y: f64,
+    /// How far the curve's control points are from the badges. It grows with the rows spanned.
+    bend: f64,
+}
+
+impl CurvedArrow {
+    /// Lays out the arrow of a dependency.
+    fn new(dependency: &Dependency, badges_x: f64) -> Self {
+        let from_y = row_y(dependency.from as usize);
+        let to_y = row_y(dependency.to as usize);
+        let sign = if from_y < to_y { 1.0 } else { -1.0 };
+        let rows_apart = dependency.from.abs_diff(dependency.to).min(3);
+        CurvedArrow {
+            badges_x,
+            sign,
+            start_y: from_y + sign * ARROW_INSET,
+            end_y: to_y - sign * ARROW_INSET,
+            bend: 28.0 + 12.0 * f64::from(rows_apart),
+        }
+    }
+
+    /// The x coordinate at a `distance` from the middle of the badges, on the arrow's side.
+    fn x_at(&self, distance: f64) -> Px {
+        Px(self.badges_x + self.sign * distance)
+    }
+
+    /// Draws a curve from the rim of one badge to the base of the arrow's head, and then the head.
+    fn draw(&self) -> Markup {
+        let rim_x = self.x_at(BADGE_RADIUS);
+        let base_x = self.x_at(BADGE_RADIUS + ARROW_HEAD_LENGTH);
+        let bend_x = self.x_at(self.bend);
+        let start_y = Px(self.start_y);
+        let end_y = Px(self.end_y);
+
+        let curve =
+            format!("M{rim_x} {start_y} C{bend_x} {start_y} {bend_x} {end_y} {base_x} {end_y}");
+        let head = format!("M{rim_x} {end_y} L{base_x} {} v8 z", Px(self.end_y - 4.0));
+        html! {
+            path.because d=(curve) {}
+            g.marked { path.badge d=(head) {} }
+        }
+    }
+
+    /// Draws two lines of text beside the arrow's start, such as "did not see" and "T2, key x".
+    fn draw_label(&self, dependency: &Dependency) -> Markup {
+        let verb = dependency_verb(dependency);
+        let x = self.x_at(56.0);
+        let y = self.start_y + self.sign * (ROW / 2.0 - ARROW_INSET) - 8.0;
+        let points_down = self.start_y < self.end_y;
+        let anchor = if points_down { "start" } else { "end" };
+        html! {
+            text.above x=(x) y=(Px(y)) text-anchor=(anchor) { (verb) }
+            text.above x=(x) y=(Px(y + 13.0)) text-anchor=(anchor) {
+                "T" (dependency.to + 1)
+                @if let Some(key) = &dependency.key {
+                    ", key " (phrase::shorten(&phrase::key_name(key), 7))
+                }
+            }
+        }
+    }
+}
+
+/// Says why the first transaction of a dependency must come before the second.
+fn dependency_verb(dependency: &Dependency) -> &'static str {
+    match dependency.why {
         Why::RealTime => "ended before",
         Why::Session => "ran before",
         Why::ReadsFrom => "was seen by",
         Why::WriteOrder => "wrote before",
         Why::Missed => "did not see",
-    };
-    let key = dependency
-        .key
-        .as_ref()
-        .map(|key| phrase::shorten(&phrase::key_name(key), 7));
-    let label_x = Px(badges_x + side * 56.0);
-    let label_y = from + side * (ROW / 2.0 - 5.0) - 8.0;
-    let anchor = if from < to { "start" } else { "end" };
-
-    html! {
-        path.because d=(path) {}
-        g.marked { path.badge d=(head) {} }
-        @if is_labelled {
-            text.above x=(label_x) y=(Px(label_y)) text-anchor=(anchor) { (label) }
-            text.above x=(label_x) y=(Px(label_y + 13.0)) text-anchor=(anchor) {
-                "T" (dependency.to + 1)
-                @if let Some(key) = key { ", key " (key) }
-            }
-        }
     }
 }

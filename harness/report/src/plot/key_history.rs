@@ -17,6 +17,7 @@ pub(crate) const ANCHOR: &str = "contradiction-in-history";
 
 const ROW: f64 = 26.0;
 const BAR: f64 = 21.0;
+const TIME_AXIS_HEIGHT: f64 = 24.0;
 /// The least distance between two events, and the padding of a label.
 const STEP: f64 = 6.0;
 /// The least distance between two times on the axis.
@@ -96,57 +97,72 @@ impl Strip {
     }
 }
 
-/// Draws the operations on one key as a wide strip of bars, under the faults of that time.
+/// Draws the operations on one key as an SVG Gantt chart, under the faults of that time.
 pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
-    let strip = Strip::lay_out(scene);
-    let faults: Vec<&Band> = faults
-        .iter()
-        .filter(|fault| strip.overlaps(fault))
-        .collect();
+    let layout = Strip::lay_out(scene);
+    let visible_faults = Vec::from_iter(faults.iter().filter(|fault| layout.overlaps(fault)));
 
-    // The faults take the upper lanes. A brief one still needs room for its label.
-    let mut fault_extents = Vec::new();
-    for fault in &faults {
+    // Spread the bars over lanes, so that none covers another. The faults take the upper lanes.
+    let (fault_lanes, fault_lane_count) = lanes::pack(&fault_extents(&layout, &visible_faults));
+    let (operation_lanes, operation_lane_count) = lanes::pack(&operation_extents(&layout));
+    let bottom = lane_top(fault_lane_count + operation_lane_count);
+
+    html! {
+        (scroll_target(scene, &layout))
+        svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="The operations on the key"
+            width=(Px(layout.width)) height=(Px(bottom + TIME_AXIS_HEIGHT)) {
+            (draw_time_axis(&layout, bottom))
+            @for (fault, lane) in visible_faults.iter().zip(fault_lanes) {
+                (fault_bar(&layout, fault, lane_top(lane)))
+            }
+            @for (index, operation) in scene.operations.iter().enumerate() {
+                @let lane = fault_lane_count + operation_lanes[index];
+                (bar(operation, &layout.bars[index], lane_top(lane)))
+            }
+        }
+    }
+}
+
+/// The horizontal extent of each fault. A brief one still needs room for its label.
+fn fault_extents(strip: &Strip, faults: &[&Band]) -> Vec<Extent> {
+    let mut extents = Vec::new();
+    for fault in faults {
         let from = strip.x(fault.from);
         let label_end = from + width(&fault.label, 11.0) + 2.0 * STEP;
         let to = label_end.max(strip.x(fault.to));
-        fault_extents.push(Extent { from, to });
+        extents.push(Extent { from, to });
     }
-    let (lane_of_fault, fault_lane_count) = lanes::pack(&fault_extents);
+    extents
+}
 
-    let extents: Vec<Extent> = strip
+/// The horizontal extent of each operation's bar.
+fn operation_extents(strip: &Strip) -> Vec<Extent> {
+    strip
         .bars
         .iter()
         .map(|bar| Extent {
             from: bar.start,
             to: bar.end,
         })
-        .collect();
-    let (lane_of_bar, bar_lane_count) = lanes::pack(&extents);
-    let bottom = lane_top(fault_lane_count + bar_lane_count);
+        .collect()
+}
 
+/// An empty element at the last operation of the contradiction, to which a link scrolls.
+fn scroll_target(scene: &Scene, strip: &Strip) -> Markup {
+    let last_marked = scene.operations.iter().rposition(|shown| shown.marked);
+    let x = last_marked.map_or(0.0, |index| strip.bars[index].start);
+    html! { span.anchor id=(ANCHOR) style={ "left:" (Px(x)) "px" } {} }
+}
+
+/// Draws vertical grid lines, each with its time below `bottom`.
+fn draw_time_axis(strip: &Strip, bottom: f64) -> Markup {
     let ticks = strip.labelled_ticks();
     let instants = Instants::telling_apart(ticks.iter().map(|tick| tick.time));
-
-    // A link on the page scrolls to the last operation of the contradiction.
-    let last_marked = scene.operations.iter().rposition(|shown| shown.marked);
-    let anchor = last_marked.map_or(0.0, |place| strip.bars[place].start);
-
     html! {
-        span.anchor id=(ANCHOR) style={ "left:" (Px(anchor)) "px" } {}
-        svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="The operations on the key"
-            width=(Px(strip.width)) height=(Px(bottom + 24.0)) {
-            @for tick in ticks {
-                @let x = Px(tick.x);
-                line class="grid" x1=(x) x2=(x) y1="0" y2=(Px(bottom + 4.0)) {}
-                text class="tick" x=(x) y=(Px(bottom + 16.0)) { (instants.say(tick.time)) " s" }
-            }
-            @for (fault, lane) in faults.iter().zip(lane_of_fault) {
-                (fault_bar(&strip, fault, lane_top(lane)))
-            }
-            @for (place, shown) in scene.operations.iter().enumerate() {
-                (bar(shown, &strip.bars[place], lane_top(fault_lane_count + lane_of_bar[place])))
-            }
+        @for tick in ticks {
+            @let x = Px(tick.x);
+            line class="grid" x1=(x) x2=(x) y1="0" y2=(Px(bottom + 4.0)) {}
+            text class="tick" x=(x) y=(Px(bottom + 16.0)) { (instants.say(tick.time)) " s" }
         }
     }
 }

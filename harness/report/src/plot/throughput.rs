@@ -11,44 +11,52 @@ use crate::plot::canvas::label::Px;
 
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 150.0;
+/// The height of the drawing, with the labels below the plot.
+const HEIGHT: f64 = BOTTOM + 26.0;
+/// The factor by which the y axis exceeds the highest value.
+const HEADROOM: f64 = 1.05;
 /// The most bins into which the run's time is divided.
 const BINS_MAX: u64 = 160;
 /// The shortest bin, in nanoseconds.
 const BIN_MIN: u64 = 100_000_000;
 
-/// Draws the throughput over time; `None` if there are no operations.
+/// Draws an SVG chart of operations per second, with a line for each outcome that occurs
+/// (completed, failed or unknown). Returns `None` if there are no operations.
 pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
     if samples.is_empty() {
         return None;
     }
 
-    // The lines of all outcomes share one scale.
-    let rates = Ending::ALL.map(|ending| (ending, rates(frame.end, samples, ending)));
-    let highest = rates
-        .iter()
-        .flat_map(|(_, rates)| rates)
-        .copied()
-        .fold(0.0, f64::max);
-    let scale = Linear::new(0.0, highest * 1.05, BOTTOM, TOP);
+    // The lines share one scale, so it must fit the highest of them.
+    let lines = Ending::ALL.map(|outcome| rates(frame.end, samples, outcome));
+    let highest_rate = lines.iter().flatten().copied().fold(0.0, f64::max);
+    let y_scale = Linear::new(0.0, highest_rate * HEADROOM, BOTTOM, TOP);
 
     let content = html! {
         (frame.seconds(TOP, BOTTOM))
         (frame.shades(TOP, BOTTOM))
-        @for rate in scale.ticks(4) {
-            @let y = scale.place(rate);
-            line class="grid" x1=(Px(LEFT)) x2=(Px(frame.sheet.right())) y1=(Px(y)) y2=(Px(y)) {}
-            text class="tick" x=(Px(LEFT - 6.0)) y=(Px(y + 4.0)) text-anchor="end" {
-                (tick(rate)) "/s"
-            }
-        }
-        @for (ending, rates) in &rates {
-            @if rates.iter().any(|&rate| rate > 0.0) {
-                path class={ "rate " (ending.name()) } d=(steps(frame, rates, &scale)) {}
+        (draw_y_axis(&y_scale, frame.sheet.right()))
+        @for (outcome, line) in Ending::ALL.into_iter().zip(&lines) {
+            @if line.iter().any(|&rate| rate > 0.0) {
+                path class={ "rate " (outcome.name()) } d=(steps(frame, line, &y_scale)) {}
             }
         }
     };
     let label = "Operations per second over time";
-    Some(frame.sheet.drawing(label, BOTTOM + 26.0, &content))
+    Some(frame.sheet.drawing(label, HEIGHT, &content))
+}
+
+/// Draws horizontal grid lines, each labelled with its rate.
+fn draw_y_axis(scale: &Linear, right: f64) -> Markup {
+    html! {
+        @for rate in scale.ticks(4) {
+            @let y = scale.place(rate);
+            line class="grid" x1=(Px(LEFT)) x2=(Px(right)) y1=(Px(y)) y2=(Px(y)) {}
+            text class="tick" x=(Px(LEFT - 6.0)) y=(Px(y + 4.0)) text-anchor="end" {
+                (tick(rate)) "/s"
+            }
+        }
+    }
 }
 
 /// Operations per second with this `ending`, in bins of equal length.

@@ -29,6 +29,11 @@ const GAP_BOUNDS: Bounds = Bounds {
 const VALUE_MAX: usize = 12;
 /// How far open bars reach past the last event.
 const OPEN_BAR_OVERHANG: f64 = 46.0;
+/// The x coordinate of the first event.
+const FIRST_EVENT_X: f64 = LEFT + 14.0;
+/// The room above and below the rows of operations.
+const GAP_BELOW_FAULTS: f64 = 10.0;
+const TIME_AXIS_HEIGHT: f64 = 44.0;
 
 /// The operation or fault that an event of the axis belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,40 +67,37 @@ impl Axis {
     /// Computes the x coordinate of each call, return, and start or end of a fault. Their order is
     /// exact, but the distances stretch so that labels fit into the operations' bars.
     fn lay_out(sheet: Sheet, scene: &Scene) -> Self {
-        let mut events = events(scene);
+        let mut events = operation_events(scene);
+        events.extend(fault_events(&scene.faults));
         events.sort_unstable();
+        let mut axis = Axis::without_coordinates(sheet, &events);
 
-        // A fault keeps its place in the order, but its time outside the operations takes no room.
+        // Start from gaps that reflect the times, and widen the bars as far as the sheet allows.
+        let min_widths = axis.min_width_alternatives(scene);
+        let gaps = elastic::gaps(&axis.instants, GAP_BOUNDS);
+        let last_event_x = sheet.width() - OPEN_BAR_OVERHANG;
+        axis.places = elastic::fitted(FIRST_EVENT_X, last_event_x, &gaps, &min_widths);
+        axis
+    }
+
+    /// An axis with the sorted `events` and a closing [`Mark::End`], none of them placed yet.
+    fn without_coordinates(sheet: Sheet, events: &[AxisEvent]) -> Self {
         let mut operation_times = events
             .iter()
             .filter(|event| matches!(event.mark, Mark::Called(_) | Mark::Returned(_)))
             .map(|event| event.instant);
         let first = operation_times.next().unwrap_or(0);
         let last = operation_times.next_back().unwrap_or(first);
-        let mut instants: Vec<u64> = events
-            .iter()
-            .map(|event| event.instant.clamp(first, last))
-            .collect();
-        let mut marks: Vec<Mark> = events.into_iter().map(|event| event.mark).collect();
-        instants.push(last);
-        marks.push(Mark::End);
-        let mut axis = Axis {
-            sheet,
-            marks,
-            instants,
-            places: Vec::new(),
-        };
 
-        // Start from gaps that reflect the times, and widen the bars as far as the sheet allows.
-        let min_widths = axis.min_width_alternatives(scene);
-        let gaps = elastic::gaps(&axis.instants, GAP_BOUNDS);
-        axis.places = elastic::fitted(
-            LEFT + 14.0,
-            sheet.width() - OPEN_BAR_OVERHANG,
-            &gaps,
-            &min_widths,
-        );
-        axis
+        // Clamp the times, so that a fault's time outside the operations takes no room.
+        let instants = events.iter().map(|event| event.instant.clamp(first, last));
+        let marks = events.iter().map(|event| event.mark);
+        Axis {
+            sheet,
+            marks: marks.chain([Mark::End]).collect(),
+            instants: instants.chain([last]).collect(),
+            places: Vec::new(),
+        }
     }
 
     /// Lists sets of minimum widths for the bars, the most generous first. The first that fits is
@@ -193,42 +195,47 @@ fn labelled_width(shown: &Shown) -> f64 {
     width(&shown.label(VALUE_MAX), 12.0) + BESIDE
 }
 
-/// The calls and returns of a scene, and the starts and ends of its faults, unsorted.
-fn events(scene: &Scene) -> Vec<AxisEvent> {
-    // In a scene without times, the position in the order of events stands for the time.
-    let timed = scene.is_timed();
-    let at = |time: Option<u64>, position: u32| match time {
-        Some(time) if timed => time,
+/// The call and the return of each operation, unsorted.
+fn operation_events(scene: &Scene) -> Vec<AxisEvent> {
+    // In a history without times, the position in the order of events stands for the time.
+    let is_timed = scene.is_timed();
+    let time_or_position = |time: Option<u64>, position: u32| match time {
+        Some(time) if is_timed => time,
         _ => u64::from(position),
     };
 
     let mut events = Vec::new();
-    for (number, shown) in scene.operations.iter().enumerate() {
+    for (index, operation) in scene.operations.iter().enumerate() {
         events.push(AxisEvent {
-            instant: at(shown.from, shown.called),
-            position: shown.called,
-            mark: Mark::Called(number),
+            instant: time_or_position(operation.from, operation.called),
+            position: operation.called,
+            mark: Mark::Called(index),
         });
-        if let Some(returned) = shown.returned {
+        if let Some(returned) = operation.returned {
             events.push(AxisEvent {
-                instant: at(shown.to, returned),
+                instant: time_or_position(operation.to, returned),
                 position: returned,
-                mark: Mark::Returned(number),
+                mark: Mark::Returned(index),
             });
         }
     }
+    events
+}
 
+/// The start and the end of each fault, unsorted.
+fn fault_events(faults: &[Band]) -> Vec<AxisEvent> {
     // At one instant, a fault begins before all calls and returns, and ends after them.
-    for (number, band) in scene.faults.iter().enumerate() {
+    let mut events = Vec::new();
+    for (index, fault) in faults.iter().enumerate() {
         events.push(AxisEvent {
-            instant: band.from,
+            instant: fault.from,
             position: 0,
-            mark: Mark::FaultBegins(number),
+            mark: Mark::FaultBegins(index),
         });
         events.push(AxisEvent {
-            instant: band.to,
+            instant: fault.to,
             position: u32::MAX,
-            mark: Mark::FaultEnds(number),
+            mark: Mark::FaultEnds(index),
         });
     }
     events
@@ -279,39 +286,49 @@ pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     if scene.operations.is_empty() {
         return None;
     }
-
-    // Without times a fault has no place among the operations.
-    let mut scene = scene.clone();
-    if !scene.is_timed() {
-        scene.faults.clear();
-    }
-    let scene = &scene;
+    let scene = &without_faults_if_untimed(scene);
 
     let axis = Axis::lay_out(sheet, scene);
     let rows = assign_rows(scene, &axis);
-    let (fault_names, fault_lanes) = draw_fault_names(scene, &axis);
-    let top = fault_lanes as f64 * FAULT_LANE_HEIGHT + 10.0;
-    let bottom = top + rows.len() as f64 * ROW_HEIGHT;
-    let right = sheet.width();
+    let (fault_names, fault_lane_count) = draw_fault_names(scene, &axis);
+    let rows_top = fault_lane_count as f64 * FAULT_LANE_HEIGHT + GAP_BELOW_FAULTS;
+    let rows_bottom = rows_top + rows.len() as f64 * ROW_HEIGHT;
 
     let content = html! {
         (define_gradients(sheet))
-        (draw_fault_shades(scene, &axis, bottom))
+        (draw_fault_shades(scene, &axis, rows_bottom))
         (fault_names)
-        @for (number, row) in rows.iter().enumerate() {
-            @let middle = top + (number as f64 + 0.5) * ROW_HEIGHT;
-            line class="lane" x1=(Px(LEFT)) x2=(Px(right)) y1=(Px(middle)) y2=(Px(middle)) {}
-            @if row.first {
-                text class="row-name" x="4" y=(Px(middle + 4.0)) { "p" (row.process) }
-            }
-            @for &number in &row.operations { (draw_bar(scene, &axis, number, middle)) }
-        }
-        (draw_time_axis(scene, &axis, bottom, right))
+        (draw_rows(scene, &axis, &rows, rows_top))
+        (draw_time_axis(scene, &axis, rows_bottom, sheet.width()))
     };
 
     let operations = phrase::counted(scene.operations.len() as u64, "operation");
     let label = format!("Timeline of {operations}");
-    Some(sheet.drawing(&label, bottom + 44.0, &content))
+    Some(sheet.drawing(&label, rows_bottom + TIME_AXIS_HEIGHT, &content))
+}
+
+/// Copies a scene. Without times a fault has no place among the operations, so it is dropped.
+fn without_faults_if_untimed(scene: &Scene) -> Scene {
+    let mut copy = scene.clone();
+    if !copy.is_timed() {
+        copy.faults.clear();
+    }
+    copy
+}
+
+/// Draws the rows downwards from `top`, each as a line with the bars of its operations on it.
+fn draw_rows(scene: &Scene, axis: &Axis, rows: &[Row], top: f64) -> Markup {
+    let right = axis.sheet.width();
+    html! {
+        @for (row_index, row) in rows.iter().enumerate() {
+            @let middle = top + (row_index as f64 + 0.5) * ROW_HEIGHT;
+            line class="lane" x1=(Px(LEFT)) x2=(Px(right)) y1=(Px(middle)) y2=(Px(middle)) {}
+            @if row.first {
+                text class="row-name" x="4" y=(Px(middle + 4.0)) { "p" (row.process) }
+            }
+            @for &operation in &row.operations { (draw_bar(scene, axis, operation, middle)) }
+        }
+    }
 }
 
 /// The gradient with which an operation of unknown end fades out.
@@ -331,7 +348,8 @@ fn draw_fault_shades(scene: &Scene, axis: &Axis, bottom: f64) -> Markup {
     html! {
         @for (number, band) in scene.faults.iter().enumerate() {
             @let Extent { from, to } = fault_extent(axis, number);
-            rect class="shade" x=(Px(from)) y="0" width=(Px((to - from).max(2.0))) height=(Px(bottom)) {
+            rect class="shade" x=(Px(from)) y="0" width=(Px((to - from).max(2.0)))
+                height=(Px(bottom)) {
                 title { (band.title) }
             }
         }
@@ -387,36 +405,47 @@ fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Markup, usize) {
 /// Draws the scene's operation `index` as a bar centred on the height `middle`, with a tooltip, a
 /// round badge with its number, and its label.
 fn draw_bar(scene: &Scene, axis: &Axis, index: usize, middle: f64) -> Markup {
-    let shown = &scene.operations[index];
+    let operation = &scene.operations[index];
     let Extent { from, to } = axis.bar_extent(scene, index);
     let top = middle - BAR_HEIGHT / 2.0;
-    let marked = if shown.marked { " marked" } else { "" };
+    let highlight = if operation.marked { " marked" } else { "" };
+    let has_room_for_badge = to - from + 1.0 >= BADGE_WIDTH;
 
     html! {
-        g class={ (shown.class()) (marked) } {
-            title { (tooltip(scene, shown)) }
-            @if shown.is_open() {
-                (open_bar(axis.sheet, shown, from, to, top))
+        g class={ (operation.class()) (highlight) } {
+            title { (tooltip(scene, operation)) }
+            @if operation.is_open() {
+                (open_bar(axis.sheet, operation, from, to, top))
             } @else {
-                rect class={ "bar " (shown.class()) (marked) } x=(Px(from)) y=(Px(top))
+                rect class={ "bar " (operation.class()) (highlight) } x=(Px(from)) y=(Px(top))
                     width=(Px(to - from)) height=(Px(BAR_HEIGHT)) rx="3" {}
             }
-
-            @if shown.is_numbered() && to - from + 1.0 >= BADGE_WIDTH {
-                @let x = Px(from + BADGE_WIDTH / 2.0);
-                circle class="badge" cx=(x) cy=(Px(middle)) r="8.5" {}
-                text class="badge-number" x=(x) y=(Px(middle + 3.8)) text-anchor="middle" {
-                    (shown.number)
-                }
+            @if operation.is_numbered() && has_room_for_badge {
+                (draw_badge(operation.number, from, middle))
             }
+            (draw_bar_label(scene, axis, index, from, middle))
+        }
+    }
+}
 
-            // A label that does not fit into its bar stands above it.
-            @let label = shown.label(VALUE_MAX);
-            @if let Some(above) = axis.label_above_bar(scene, index) {
-                text class="above" x=(Px(above.from)) y=(Px(top - 4.0)) { (label) }
-            } @else {
-                text x=(Px(from + BADGE_WIDTH)) y=(Px(middle + 4.2)) { (label) }
-            }
+/// Draws a number in a circle, at the `left` end of a bar.
+fn draw_badge(number: usize, left: f64, middle: f64) -> Markup {
+    let x = Px(left + BADGE_WIDTH / 2.0);
+    html! {
+        circle class="badge" cx=(x) cy=(Px(middle)) r="8.5" {}
+        text class="badge-number" x=(x) y=(Px(middle + 3.8)) text-anchor="middle" { (number) }
+    }
+}
+
+/// Draws the label of operation `index` inside its bar, or above the bar if it does not fit.
+fn draw_bar_label(scene: &Scene, axis: &Axis, index: usize, left: f64, middle: f64) -> Markup {
+    let label = scene.operations[index].label(VALUE_MAX);
+    let top = middle - BAR_HEIGHT / 2.0;
+    html! {
+        @if let Some(above) = axis.label_above_bar(scene, index) {
+            text class="above" x=(Px(above.from)) y=(Px(top - 4.0)) { (label) }
+        } @else {
+            text x=(Px(left + BADGE_WIDTH)) y=(Px(middle + 4.2)) { (label) }
         }
     }
 }
@@ -482,7 +511,8 @@ fn draw_time_axis(scene: &Scene, axis: &Axis, bottom: f64, right: f64) -> Markup
     html! {
         line class="instant" x1=(Px(LEFT)) x2=(Px(right)) y1=(Px(bottom)) y2=(Px(bottom)) {}
         @for &x in &axis.places[..axis.places.len() - 1] {
-            line class="instant" x1=(Px(x)) x2=(Px(x)) y1=(Px(bottom - 4.0)) y2=(Px(bottom + 4.0)) {}
+            line class="instant" x1=(Px(x)) x2=(Px(x)) y1=(Px(bottom - 4.0))
+                y2=(Px(bottom + 4.0)) {}
         }
         @if timed {
             @for (x, nanos) in labelled(scene, axis) {

@@ -92,17 +92,11 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -
     }
 }
 
-/// Renders the verdict on every isolation level as a table. A level combines a rule, such as
-/// snapshot isolation, with the order that it must respect, such as real time. Each rule is a row,
-/// and each order in use is a column.
+/// Renders a table that shows which isolation levels hold. It has a row for each rule, such as
+/// snapshot isolation, and a column for each ordering requirement, such as real time.
 fn levels(assessment: &Assessment) -> Markup {
     let mut columns = ORDER_COLUMNS.to_vec();
-    columns.retain(|(order, _)| {
-        assessment
-            .levels
-            .iter()
-            .any(|(level, _)| level.precedence() == *order)
-    });
+    columns.retain(|(order, _)| has_level_with_order(assessment, *order));
     let rows = assessment
         .levels
         .chunk_by(|(left, _), (right, _)| left.rule() == right.rule());
@@ -110,22 +104,30 @@ fn levels(assessment: &Assessment) -> Markup {
     html! {
         div.scroll tabindex="0" role="group" aria-label="All levels" {
             table {
-                thead { tr { @for (_, head) in &columns { th { (head) } } } }
+                thead { tr { @for (_, heading) in &columns { th { (heading) } } } }
                 tbody {
                     @for row in rows.rev() {
-                        tr {
-                            @for (order, _) in &columns {
-                                @let entry =
-                                    row.iter().find(|(level, _)| level.precedence() == *order);
-                                td { @if let Some(&(level, standing)) = entry {
-                                    (level_cell(assessment, level, standing))
-                                } }
-                            }
-                        }
+                        tr { @for (order, _) in &columns { (table_cell(assessment, row, *order)) } }
                     }
                 }
             }
         }
+    }
+}
+
+/// Whether any of the checked isolation levels requires this `order`.
+fn has_level_with_order(assessment: &Assessment, order: Precedence) -> bool {
+    assessment
+        .levels
+        .iter()
+        .any(|(level, _)| level.precedence() == order)
+}
+
+/// Renders the cell for the level in `row` that requires `order`. It is empty if there is none.
+fn table_cell(assessment: &Assessment, row: &[(Level, Standing)], order: Precedence) -> Markup {
+    match row.iter().find(|(level, _)| level.precedence() == order) {
+        Some(&(level, standing)) => html! { td { (level_cell(assessment, level, standing)) } },
+        None => html! { td {} },
     }
 }
 

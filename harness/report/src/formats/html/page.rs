@@ -33,31 +33,14 @@ impl Banner {
     }
 }
 
-/// A whole page.
+/// Wraps `content` in a self-contained HTML document, below a banner that states the outcome.
 pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
-    let style = PreEscaped(include_str!("style.css"));
-    let markup = html! {
+    let document = html! {
         (DOCTYPE)
         html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                meta http-equiv="Content-Security-Policy" content=(POLICY);
-                meta name="color-scheme" content="light dark";
-                title { (banner.title) " · " (banner.what) " · Testimony" }
-                style { (style) }
-            }
+            (render_head(banner))
             body {
-                div class={ "banner " (banner.outcome.name()) } {
-                    header {
-                        p.what { (banner.what) }
-                        h1 { (banner.title) }
-                        @for sentence in &banner.meaning { p { (prose(sentence)) } }
-                        @for warning in &banner.warnings {
-                            p.warning { "Warning: " (prose(warning)) }
-                        }
-                    }
-                }
+                (render_banner(banner))
                 main { (content) }
                 footer {
                     "Written by Testimony " (env!("CARGO_PKG_VERSION"))
@@ -68,7 +51,36 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
     };
 
     // Maud escapes markup, but not the control characters that could disguise text.
-    sanitized(&markup.into_string())
+    sanitized(&document.into_string())
+}
+
+/// Renders the `<head>` element, with the style sheet inlined.
+fn render_head(banner: &Banner) -> Markup {
+    let style = PreEscaped(include_str!("style.css"));
+    html! {
+        head {
+            meta charset="utf-8";
+            meta name="viewport" content="width=device-width, initial-scale=1";
+            meta http-equiv="Content-Security-Policy" content=(POLICY);
+            meta name="color-scheme" content="light dark";
+            title { (banner.title) " · " (banner.what) " · Testimony" }
+            style { (style) }
+        }
+    }
+}
+
+/// Renders the banner in the colour of its outcome.
+fn render_banner(banner: &Banner) -> Markup {
+    html! {
+        div class={ "banner " (banner.outcome.name()) } {
+            header {
+                p.what { (banner.what) }
+                h1 { (banner.title) }
+                @for sentence in &banner.meaning { p { (prose(sentence)) } }
+                @for warning in &banner.warnings { p.warning { "Warning: " (prose(warning)) } }
+            }
+        }
+    }
 }
 
 /// Replaces control characters and bidirectional marks in the whole page, wherever they came from.

@@ -5,6 +5,7 @@ use testimony_engine::{InjectionRecord, Nanos};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
+use crate::findings::figures::samples::Sample;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::formats::html::page::{command, legend, prose, section, tiles};
@@ -17,45 +18,67 @@ use crate::plot::latency::latency;
 use crate::plot::roles::roles;
 use crate::plot::space_time::space_time;
 use crate::plot::throughput::throughput;
+use crate::scene::band::Band;
 use crate::words::{links, phrase};
 
 /// Injections listed at most.
 const INJECTIONS_MAX: usize = 400;
 
-/// Renders the sections of a run's page, in the order that suits its outcome.
+/// Renders the body of a test run's HTML report, with the most useful sections first.
 pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let outcome = report.outcome();
-    let coverage = Coverage::measure(report, run);
-    let tested = html! { (numbers(run, report.end(), &coverage)) (overview::coverage(&coverage)) };
+    let coverage = coverage_sections(report, run);
+    let error_section = section("Errors", &errors(report));
+    let analysis = analysis_sections(report, run);
+
     html! {
         (overview::files(run))
         (overview::story(run))
 
-        // A violation leads with its proof, and any other run with what it has tested. The errors
-        // of a broken run move up too.
-        @if outcome != RunOutcome::Violation { (tested) }
-        @if outcome == RunOutcome::Broken { (section("Errors", &errors(report))) }
+        // A violation leads with its proof, and any other run with what it has tested. If the
+        // test itself broke, the errors may say why, so they move up.
+        @match outcome {
+            RunOutcome::Violation => { (analysis) (coverage) }
+            RunOutcome::Broken => { (coverage) (error_section) (analysis) }
+            RunOutcome::Pass | RunOutcome::Undecided => { (coverage) (analysis) }
+        }
+
+        (section("Run it again", &rerun_instructions(report, run)))
+        (section("Operations", &html! { (operations(run)) (notes(report)) }))
+        @if outcome != RunOutcome::Broken { (error_section) }
+        (section("Injections", &injections(run)))
+        (section("Plan", &plan(run)))
+    }
+}
+
+/// Renders how much the run has tested, in numbers and in words.
+fn coverage_sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
+    let coverage = Coverage::measure(report, run);
+    html! { (numbers(run, report.end(), &coverage)) (overview::coverage(&coverage)) }
+}
+
+/// Renders the proof of the verdict, the course of the run, and the guarantees that hold.
+fn analysis_sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
+    html! {
         (proof(report))
         (over_time(report, run))
         (story_section(report))
         (guarantees(report))
-        @if outcome == RunOutcome::Violation { (tested) }
+    }
+}
 
-        (section("Run it again", &html! {
-            (command(&report.command))
-            @if let Some(stop) = report.stop_command() {
-                p.note { "To stop it at the finding, and look inside with a debugger:" }
-                (command(&stop))
-            }
-            @if run.spec.lab_kind().row().repeatable {
-                p.note { "Paths are relative to the run's folder." }
-            }
-            p.note { "The recording is in " code { (report.name) } "." }
-        }))
-        (section("Operations", &html! { (operations(run)) (notes(report)) }))
-        @if outcome != RunOutcome::Broken { (section("Errors", &errors(report))) }
-        (section("Injections", &injections(run)))
-        (section("Plan", &plan(run)))
+/// Renders the commands that repeat and debug the run.
+fn rerun_instructions(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
+    html! {
+        (command(&report.command))
+        @if let Some(debug_command) = report.stop_command() {
+            p.note { "To stop it at the finding, and look inside with a debugger:" }
+            (command(&debug_command))
+        }
+        @if run.spec.lab_kind().row().repeatable {
+            p.note { "Paths are relative to the run's folder." }
+        }
+        p.note { "The recording is in " code { (report.name) } "." }
     }
 }
 
@@ -119,49 +142,67 @@ fn roles_title_and_legend(
 
 /// Renders the section "Over time": plots of the faults, the nodes' roles, throughput and latency.
 fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
-    let end = report.end();
-    let fault_spans = report.bands();
-    let status = run.roles();
-    let figures = report.figures();
-    let samples = &figures.samples.ended;
+    let plotter = TimePlotter {
+        run_end: report.end(),
+        faults: report.bands(),
+    };
+    let node_roles = run.roles();
+    let statistics = report.figures();
+    let calls = &statistics.samples.ended;
 
-    // The legend of throughput and latency lists only what they show.
-    let mut outcome_legend = vec![
+    let calls_legend = outcome_legend(calls, &plotter.faults);
+    let (roles_title, roles_legend) = roles_title_and_legend(run);
+
+    let content = html! {
+        @if let Some(stopped) = run.stopped_early {
+            p { "The first violation ended the run early: " (stopped) "." }
+        }
+        @if calls.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
+        (plotter.plot("Faults", &[], &faults))
+        (plotter.plot(roles_title, roles_legend, &|frame| roles(frame, &node_roles)))
+        (plotter.plot("Throughput", &calls_legend, &|frame| throughput(frame, calls)))
+        (plotter.plot("Latency", &calls_legend, &|frame| latency(frame, calls)))
+    };
+    section("Over time", &content)
+}
+
+/// Renders plots that share one time axis and show the same faults.
+struct TimePlotter {
+    run_end: u64,
+    faults: Vec<Band>,
+}
+
+impl TimePlotter {
+    /// Renders a plot with its title and legend, or nothing if `draw` returns `None`.
+    fn plot(
+        &self,
+        title: &str,
+        legend_entries: &[(&str, &str)],
+        draw: &dyn Fn(&Frame) -> Option<Markup>,
+    ) -> Markup {
+        let drawing =
+            Sheet::both(|sheet| draw(&Frame::new(sheet, self.run_end, self.faults.clone())));
+        html! {
+            @if let Some(drawing) = drawing {
+                h3 { (title) }
+                figure { (legend(legend_entries)) (drawing) }
+            }
+        }
+    }
+}
+
+/// Lists the CSS class and the label of each outcome that occurs, and of faults if there are any.
+fn outcome_legend(calls: &[Sample], fault_spans: &[Band]) -> Vec<(&'static str, &'static str)> {
+    let mut entries = vec![
         ("completed", "completed"),
         ("failed", "failed"),
         ("unknown", "outcome unknown"),
     ];
-    outcome_legend.retain(|(class, _)| samples.iter().any(|sample| sample.ending.name() == *class));
+    entries.retain(|(class, _)| calls.iter().any(|call| call.ending.name() == *class));
     if !fault_spans.is_empty() {
-        outcome_legend.push(("fault", "fault active"));
+        entries.push(("fault", "fault active"));
     }
-    let (roles_title, roles_legend) = roles_title_and_legend(run);
-
-    // All plots share the axis of time and the faults. One with nothing to draw is left out.
-    let figure =
-        |title: &str, entries: &[(&str, &str)], draw: &dyn Fn(&Frame) -> Option<Markup>| {
-            let drawing = Sheet::both(|sheet| draw(&Frame::new(sheet, end, fault_spans.clone())));
-            html! {
-                @if let Some(drawing) = drawing {
-                    h3 { (title) }
-                    figure { (legend(entries)) (drawing) }
-                }
-            }
-        };
-
-    section(
-        "Over time",
-        &html! {
-            @if let Some(stopped) = run.stopped_early {
-                p { "The first violation ended the run early: " (stopped) "." }
-            }
-            @if samples.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
-            (figure("Faults", &[], &faults))
-            (figure(roles_title, roles_legend, &|frame| roles(frame, &status)))
-            (figure("Throughput", &outcome_legend, &|frame| throughput(frame, samples)))
-            (figure("Latency", &outcome_legend, &|frame| latency(frame, samples)))
-        },
-    )
+    entries
 }
 
 fn operations(run: &RunFacts<'_>) -> Markup {
@@ -220,7 +261,27 @@ fn errors(report: &Report<'_>) -> Markup {
 
 /// Renders the table of injected faults, with notes on those that went wrong.
 fn injections(run: &RunFacts<'_>) -> Markup {
-    let heads = [
+    // List only the earliest faults, to keep the page small.
+    let mut listed: Vec<&InjectionRecord> = run.injections.iter().collect();
+    listed.sort_by_key(|injection| (injection.requested_at, injection.injection));
+    listed.truncate(INJECTIONS_MAX);
+    let omitted = run.injections.len() - listed.len();
+
+    html! {
+        p { (phrase::sentence(&run.faults_in_words())) "." }
+        @if !listed.is_empty() { (injection_table(&listed, run.plan.nodes as usize)) }
+        @for problem in run.troubles().iter().take(INJECTIONS_MAX) {
+            p.note { (prose(problem)) "." }
+        }
+        @if omitted > 0 {
+            p.note { (phrase::counted(omitted as u64, "more injection")) " in injections.jsonl." }
+        }
+    }
+}
+
+/// Renders a table with a row for each injected fault.
+fn injection_table(records: &[&InjectionRecord], node_count: usize) -> Markup {
+    let headings = [
         "Kind",
         "What was done",
         "Requested, s",
@@ -232,34 +293,17 @@ fn injections(run: &RunFacts<'_>) -> Markup {
     ];
     let time_columns = 2..=4;
 
-    let nodes = run.plan.nodes as usize;
-    let mut listed: Vec<&InjectionRecord> = run.injections.iter().collect();
-    listed.sort_by_key(|injection| (injection.requested_at, injection.injection));
-    listed.truncate(INJECTIONS_MAX);
-    let left_out = run.injections.len() - listed.len();
-
     html! {
-        p { (phrase::sentence(&run.faults_in_words())) "." }
-        @if !run.injections.is_empty() {
-            div.scroll tabindex="0" role="group" aria-label="Injections" {
-                table {
-                    thead { tr {
-                        th.number { "#" }
-                        @for (column, head) in heads.iter().enumerate() {
-                            th.number[time_columns.contains(&column)] { (head) }
-                        }
-                    } }
-                    tbody {
-                        @for injection in listed { (injection_row(injection, nodes)) }
+        div.scroll tabindex="0" role="group" aria-label="Injections" {
+            table {
+                thead { tr {
+                    th.number { "#" }
+                    @for (column, heading) in headings.iter().enumerate() {
+                        th.number[time_columns.contains(&column)] { (heading) }
                     }
-                }
+                } }
+                tbody { @for record in records { (injection_row(record, node_count)) } }
             }
-        }
-        @for trouble in run.troubles().iter().take(INJECTIONS_MAX) {
-            p.note { (prose(trouble)) "." }
-        }
-        @if left_out > 0 {
-            p.note { (phrase::counted(left_out as u64, "more injection")) " in injections.jsonl." }
         }
     }
 }

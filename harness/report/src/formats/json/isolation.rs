@@ -48,45 +48,52 @@ pub(crate) fn levels(assessment: &Assessment) -> Levels {
     }
 }
 
-fn contradiction(found: &Contradiction) -> Json {
-    let operations = found.evidence.operations.operations();
+/// Converts a violation of isolation levels to JSON, with the transactions that prove it.
+fn contradiction(violation: &Contradiction) -> Json {
+    json!({
+        "levels": names(&violation.levels),
+        "name": violation.name,
+        "anomalies": violation.anomalies,
+        "headline": violation.evidence.explanation.headline,
+        "sentences": violation.evidence.explanation.sentences,
+        "transactions": transactions_to_json(violation),
+        "dependencies": dependencies_to_json(violation),
+        "confirmed_by": violation.evidence.confirmed_by.name(),
+    })
+}
 
-    let mut transactions = Vec::new();
-    for operation in operations {
-        // Only an answer has the values that were read.
-        let (kind, value) = match &operation.outcome {
+/// Converts each transaction of a violation to a JSON object.
+fn transactions_to_json(violation: &Contradiction) -> Vec<Json> {
+    let mut objects = Vec::new();
+    for transaction in violation.evidence.operations.operations() {
+        // Prefer the answer to the request, because only it has the values that were read.
+        let (kind, value) = match &transaction.outcome {
             Outcome::Completed(answer) => ("ok", &answer.value),
-            Outcome::Failed => ("fail", &operation.input.value),
-            Outcome::Unknown => ("info", &operation.input.value),
+            Outcome::Failed => ("fail", &transaction.input.value),
+            Outcome::Unknown => ("info", &transaction.input.value),
         };
-        transactions.push(json!({
-            "index": operation.call.index,
-            "line": operation.call.line,
-            "process": operation.process,
+        objects.push(json!({
+            "index": transaction.call.index,
+            "line": transaction.call.line,
+            "process": transaction.process,
             "type": kind,
             "value": value.as_ref().map(phrase::json),
         }));
     }
+    objects
+}
 
-    // A dependency names transactions by their places in the evidence, and JSON by their `index`.
-    let mut dependencies = Vec::new();
-    for dependency in &found.dependencies {
-        dependencies.push(json!({
-            "from": operations[dependency.from as usize].call.index,
-            "to": operations[dependency.to as usize].call.index,
+/// Converts each dependency to a JSON object that names its two transactions by their `index`.
+fn dependencies_to_json(violation: &Contradiction) -> Vec<Json> {
+    let transactions = violation.evidence.operations.operations();
+    let mut objects = Vec::new();
+    for dependency in &violation.dependencies {
+        objects.push(json!({
+            "from": transactions[dependency.from as usize].call.index,
+            "to": transactions[dependency.to as usize].call.index,
             "why": dependency.why.name(),
             "key": dependency.key.as_ref().map(phrase::json),
         }));
     }
-
-    json!({
-        "levels": names(&found.levels),
-        "name": found.name,
-        "anomalies": found.anomalies,
-        "headline": found.evidence.explanation.headline,
-        "sentences": found.evidence.explanation.sentences,
-        "transactions": transactions,
-        "dependencies": dependencies,
-        "confirmed_by": found.evidence.confirmed_by.name(),
-    })
+    objects
 }

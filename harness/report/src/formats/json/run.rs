@@ -101,50 +101,68 @@ pub(super) fn kind_of_violation(report: &Report<'_>) -> Option<&'static str> {
 }
 
 impl<'a> Run<'a> {
+    /// Copies the results of a test run into the struct that is serialised as `verdict.json`.
     pub(super) fn new(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
         let outcome = report.outcome();
-        let plan = &run.spec;
-        let program = plan.keys().server.ran.as_ref();
-
-        // Simulated runs omit this field, so that their stored files stay byte-identical.
-        let unavailable = if plan.lab_kind().is_simulated() {
-            None
-        } else {
-            run.found(FindingKind::Stall)
-        };
+        let config = &run.spec;
 
         Run {
+            // What was tested, and how to repeat it.
+            name: config.system_name().to_owned(),
+            target: run.target(),
+            program: server_path_and_version(run),
+            bug: config.bug.as_deref(),
+            lab: &config.lab,
+            seed: config.seed,
+            variables: config.variables(),
+            secrets: config.secret_names(),
+            repetition: Repetition::of(config),
+            command: &report.command,
+
+            // Whether the test passed, and if not, why.
             outcome,
             exit_code: outcome.exit_code(),
             finding: kind_of_violation(report),
-            target: run.target(),
-            bug: plan.bug.as_deref(),
-            lab: &plan.lab,
-            seed: plan.seed,
-            judged: report.judgement.map(|judgement| judged(report, judgement)),
-            stopped_early: run.stopped_early,
             findings: &run.findings,
+            judged: report.judgement.map(|judgement| judged(report, judgement)),
+            levels: report.detail.levels.as_ref().map(isolation::levels),
             shortcomings: report.shortcomings(),
             invariant: run.found(FindingKind::Invariant),
-            unavailable,
-            repetition: Repetition::of(plan),
+            unavailable: outage_message(run),
+            harm: Harm::assess(report),
+
+            // What happened during the run.
             summary: run.summary,
             errors: report.errors(),
-            folder: &report.name,
-            command: &report.command,
-            name: plan.system_name().to_owned(),
-            variables: plan.variables(),
-            secrets: plan.secret_names(),
-            program: program.map(|server| json!({"path": server.path, "version": server.version})),
-            harm: Harm::assess(report),
             story: run.recap,
-            logs: run.logs,
+            stopped_early: run.stopped_early,
             coverage: Coverage::measure(report, run),
-            left_out: &plan.keys().left_out,
-            stretched_by_seconds: run
-                .stretch
-                .map(|stretch| stretch.stretched_by.as_secs_f64()),
-            levels: report.detail.levels.as_ref().map(isolation::levels),
+            left_out: &config.keys().left_out,
+            stretched_by_seconds: seconds_behind_schedule(run),
+
+            // Where its files are.
+            folder: &report.name,
+            logs: run.logs,
         }
     }
+}
+
+/// Identifies the third-party server that the run has tested, if any.
+fn server_path_and_version(run: &RunFacts<'_>) -> Option<Json> {
+    let server = run.spec.keys().server.ran.as_ref()?;
+    Some(json!({"path": server.path, "version": server.version}))
+}
+
+/// The text of the finding that the system stalled, if there is one.
+fn outage_message<'a>(run: &'a RunFacts<'_>) -> Option<&'a str> {
+    // Simulated runs omit it, so that their stored files stay byte-identical.
+    if run.spec.lab_kind().is_simulated() {
+        return None;
+    }
+    run.found(FindingKind::Stall)
+}
+
+/// How much longer the faults took than planned.
+fn seconds_behind_schedule(run: &RunFacts<'_>) -> Option<f64> {
+    Some(run.stretch?.stretched_by.as_secs_f64())
 }

@@ -184,41 +184,51 @@ pub(super) struct SaidElsewhere<'a> {
     pub(super) elaboration: Option<&'a [String]>,
 }
 
-/// The contradiction: sentences, the operations as a table, the faults around them.
+/// Prints a counterexample: its explanation, its operations, and the faults around them. A part
+/// that repeats what is `said` elsewhere appears only in the verbose report.
 pub(super) fn print_contradiction(page: &mut Screen, scene: &Scene, said: SaidElsewhere<'_>) {
-    let is_plain = said.elaboration.is_some();
-    let elaboration = said.elaboration.unwrap_or_default();
+    print_explanation(page, scene, said);
+    print_operations_table(page, scene);
+
+    let is_simple_violation = said.elaboration.is_some();
+    page.ranked(Rank::Explanation.verbose_only_if(is_simple_violation));
+    print_ordering_cycle(page, scene);
+
+    page.ranked(Rank::Remark.verbose_only_if(said.has_timeline));
+    print_active_faults(page, scene);
+}
+
+/// Prints the headline of a counterexample, and the sentences that explain it.
+fn print_explanation(page: &mut Screen, scene: &Scene, said: SaidElsewhere<'_>) {
     let mut sentences = Vec::from_iter(&scene.sentences);
     sentences.retain(|sentence| **sentence != scene.headline);
 
-    // Any sentence that stays refers to the headline.
-    let is_told = is_plain
-        && said.has_harm
-        && said.has_timeline
-        && sentences
-            .iter()
-            .all(|sentence| elaboration.contains(sentence));
-    page.ranked(Rank::Claim.verbose_only_if(is_told))
+    page.ranked(Rank::Claim.verbose_only_if(is_headline_redundant(&sentences, said)))
         .strong(&scene.headline);
     page.gap();
+
+    let optional_sentences = said.elaboration.unwrap_or_default();
     for sentence in sentences {
-        page.ranked(Rank::Explanation.verbose_only_if(elaboration.contains(sentence)))
+        page.ranked(Rank::Explanation.verbose_only_if(optional_sentences.contains(sentence)))
             .sentences(sentence);
     }
     page.gap();
-
-    operations(page, scene);
-    cycle(
-        page.ranked(Rank::Explanation.verbose_only_if(is_plain)),
-        scene,
-    );
-    faults(
-        page.ranked(Rank::Remark.verbose_only_if(said.has_timeline)),
-        scene,
-    );
 }
 
-fn operations(page: &mut Screen, scene: &Scene) {
+/// Whether a brief report can do without the headline above these `sentences`.
+fn is_headline_redundant(sentences: &[&String], said: SaidElsewhere<'_>) -> bool {
+    let Some(optional_sentences) = said.elaboration else {
+        return false;
+    };
+    // Any sentence that stays refers to the headline, so all of them must be optional.
+    said.has_harm
+        && said.has_timeline
+        && sentences
+            .iter()
+            .all(|&sentence| optional_sentences.contains(sentence))
+}
+
+fn print_operations_table(page: &mut Screen, scene: &Scene) {
     let lines = lines(scene);
     let paint = page.paint;
     page.ranked(Rank::Claim)
@@ -245,7 +255,7 @@ fn operations(page: &mut Screen, scene: &Scene) {
     page.gap();
 }
 
-fn cycle(page: &mut Screen, scene: &Scene) {
+fn print_ordering_cycle(page: &mut Screen, scene: &Scene) {
     if scene.repeats_headline || scene.cycle.is_empty() {
         return;
     }
@@ -258,7 +268,7 @@ fn cycle(page: &mut Screen, scene: &Scene) {
 }
 
 /// The faults that were under way.
-fn faults(page: &mut Screen, scene: &Scene) {
+fn print_active_faults(page: &mut Screen, scene: &Scene) {
     if scene.faults.is_empty() {
         return;
     }

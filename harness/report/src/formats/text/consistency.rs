@@ -18,46 +18,63 @@ pub(crate) fn consistency(page: &mut Screen, examination: Option<&Result<Examina
     match examination {
         None => {}
         Some(Err(why)) => wrapped(page, "how bad", &not_examined(why)),
-        Some(Ok(examination)) => examined(page, examination),
+        Some(Ok(examination)) => print_severity(page, examination),
     }
 }
 
-/// Prints how stale the answers were, and which weaker guarantees are violated, hold or are
-/// undecided.
-fn examined(page: &mut Screen, examination: &Examination) {
+/// Prints how severe a violation is: how stale the answers were, and which weaker guarantees hold.
+fn print_severity(page: &mut Screen, examination: &Examination) {
+    wrapped(page, "how bad", &describe_staleness(examination));
+
+    let mut holding = Vec::new();
+    let mut violated = Vec::new();
+    let mut undecided = Vec::new();
+    for guarantee in guarantees_worth_listing(examination) {
+        match guarantee.standing {
+            Standing::Holds => holding.push(guarantee.name),
+            Standing::VIOLATED => violated.push(guarantee),
+            Standing::Undecided => undecided.push(guarantee),
+        }
+    }
+
+    print_grouped_by_reason(page, "violated", violated);
+    if !holding.is_empty() {
+        wrapped(page, "holds", &holding.join(", "));
+    }
+    print_grouped_by_reason(page, "undecided", undecided);
+}
+
+/// Says in a paragraph how stale the answers were.
+fn describe_staleness(examination: &Examination) -> String {
     let mut sentences = staleness(examination);
     if delta_tells_more(examination) {
         sentences.push(delta(examination));
     }
-    wrapped(page, "how bad", &sentences.join(" "));
+    sentences.join(" ")
+}
 
-    let mut holds = Vec::new();
-    let mut violated = Vec::new();
-    let mut unknown = Vec::new();
-    let answers = examination
+/// Lists the weaker guarantees. For a tiny history, it omits those that were not tested.
+fn guarantees_worth_listing(examination: &Examination) -> Vec<PromiseRow> {
+    let is_tiny = examination.answers.all <= TINY_HISTORY;
+    let results = examination
         .guarantees
         .by_promise()
-        .map(|(_, answer)| answer);
-    for (promise, answer) in promises(&examination.guarantees).into_iter().zip(answers) {
-        // For a tiny history, do not list the guarantees that it has not tested.
-        if examination.answers.all <= TINY_HISTORY && is_untested(answer) {
+        .map(|(_, result)| result);
+
+    let mut rows = Vec::new();
+    for (row, result) in promises(&examination.guarantees).into_iter().zip(results) {
+        if is_tiny && is_untested(result) {
             continue;
         }
-        match promise.standing {
-            Standing::Holds => holds.push(promise.name),
-            Standing::VIOLATED => violated.push(promise),
-            Standing::Undecided => unknown.push(promise),
-        }
+        rows.push(row);
     }
+    rows
+}
 
-    for (why, names) in by_reason(violated) {
-        wrapped(page, "violated", &format!("{}: {why}", names.join(", ")));
-    }
-    if !holds.is_empty() {
-        wrapped(page, "holds", &holds.join(", "));
-    }
-    for (why, names) in by_reason(unknown) {
-        wrapped(page, "undecided", &format!("{}: {why}", names.join(", ")));
+/// Prints a paragraph for each distinct reason, with the guarantees that share it.
+fn print_grouped_by_reason(page: &mut Screen, label: &str, guarantees: Vec<PromiseRow>) {
+    for (reason, names) in by_reason(guarantees) {
+        wrapped(page, label, &format!("{}: {reason}", names.join(", ")));
     }
 }
 

@@ -63,20 +63,33 @@ pub(super) fn print_counts(page: &mut Screen, report: &Report<'_>, run: &RunFact
     page.ranked(Rank::Diagnosis)
         .entries("operations", &table::align(&operations(run.summary)));
     print_errors(page, report);
+    print_faults(page, run);
+    print_how_run_ended(page, report, run);
 
+    // The exercises for Maelstrom set goals for the number of messages.
+    if let Some(costs) = &run.costs {
+        page.ranked(Rank::Coverage.verbose_only_if(run.spec.lab_kind().is_simulated()))
+            .entry("costs", costs);
+    }
+}
+
+/// Prints which faults were injected, which went wrong, and what the reader must know about them.
+fn print_faults(page: &mut Screen, run: &RunFacts<'_>) {
     page.ranked(Rank::Coverage)
         .entry("faults", &run.faults_in_words());
-    for trouble in run.first_troubles() {
-        page.paragraph("", &trouble, page.room(ERRORS_WIDTH));
+    for problem in run.first_troubles() {
+        page.paragraph("", &problem, page.room(ERRORS_WIDTH));
     }
-
     if let Some(lost_data) = run.forgotten() {
         page.ranked(Rank::Remark).entry("power", &lost_data);
     }
-    if let Some(text) = run.beyond() {
-        page.ranked(Rank::Claim).entry("beyond", &text);
+    if let Some(harsh_faults) = run.beyond() {
+        page.ranked(Rank::Claim).entry("beyond", &harsh_faults);
     }
+}
 
+/// Prints how the run ended, whether it stopped early, and any invariant that it violated.
+fn print_how_run_ended(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
     page.ranked(Rank::Coverage)
         .entry("end", &run.end_in_words());
     if let Some(stopped) = run.stopped_early {
@@ -84,13 +97,9 @@ pub(super) fn print_counts(page: &mut Screen, report: &Report<'_>, run: &RunFact
             .entry("stopped", &stopped.to_string());
     }
     if let Some(invariant) = report.invariant_in_words() {
-        page.ranked(Rank::Remark.verbose_only_if(report.is_about_an_invariant()))
+        let is_already_printed = report.is_about_an_invariant();
+        page.ranked(Rank::Remark.verbose_only_if(is_already_printed))
             .entry("invariant", &invariant);
-    }
-    // The exercises for Maelstrom set goals for the number of messages.
-    if let Some(costs) = &run.costs {
-        page.ranked(Rank::Coverage.verbose_only_if(run.spec.lab_kind().is_simulated()))
-            .entry("costs", costs);
     }
 }
 
@@ -118,9 +127,18 @@ pub(super) fn print_paths_and_commands(page: &mut Screen, report: &Report<'_>, r
         page.verbatim("debug", &command);
     }
 
-    let outcome = report.outcome();
+    print_paths(page, report, run);
+
+    if report.outcome() == RunOutcome::Undecided {
+        let command = recheck_command(run, &report.name);
+        page.ranked(Rank::Claim).verbatim("recheck", &command);
+    }
+}
+
+/// Prints the paths of the nodes' logs, the run's folder and the HTML report.
+fn print_paths(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
     let folder = &report.name;
-    if outcome != RunOutcome::Pass && !run.logs.is_empty() {
+    if report.outcome() != RunOutcome::Pass && !run.logs.is_empty() {
         page.ranked(Rank::Diagnosis)
             .verbatim("logs", &format!("{folder}/nodes"));
     }
@@ -130,15 +148,15 @@ pub(super) fn print_paths_and_commands(page: &mut Screen, report: &Report<'_>, r
     if let Some(path) = &run.page {
         page.ranked(Rank::Claim).verbatim("report", path);
     }
+}
 
-    if outcome == RunOutcome::Undecided {
-        // `check` knows only the history, and so nothing of the scenario's excuses.
-        let recheck = if run.spec.keys().findings.excuses.is_empty() {
-            format!("testimony check {folder}/history.jsonl")
-        } else {
-            format!("testimony report {folder}")
-        };
-        page.ranked(Rank::Claim).verbatim("recheck", &recheck);
+/// The command that checks the run saved in `folder` again.
+fn recheck_command(run: &RunFacts<'_>, folder: &str) -> String {
+    // `check` knows only the history, and so nothing of the scenario's excuses.
+    if run.spec.keys().findings.excuses.is_empty() {
+        format!("testimony check {folder}/history.jsonl")
+    } else {
+        format!("testimony report {folder}")
     }
 }
 

@@ -13,27 +13,10 @@ use crate::formats::text::fitting::Rank;
 use crate::scene::{Scene, Shown};
 use crate::words::{advice, phrase};
 
-/// Prints the reason for any outcome but a pass: the counterexample, why the checker gave up, or
-/// the violation. Then follow the `shortcomings`, which say what else kept the run from passing.
+/// Prints why a test did not pass: first the main reason, then its other `shortcomings`.
 pub(super) fn print_reasons(page: &mut Screen, report: &Report<'_>, shortcomings: &[String]) {
     page.ranked(Rank::Claim);
-    if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
-        print_counterexample(page, report, found, &scene);
-    } else if let Some(exhausted) = report.exhausted() {
-        page.sentences(&report.reason());
-        page.sentences(advice::after_undecided(&exhausted.reason));
-        page.gap();
-    } else if report.is_about_an_invariant()
-        && let Some(invariant) = report.invariant_in_words()
-    {
-        page.sentences(&invariant);
-        page.gap();
-    } else if report.outcome() == RunOutcome::Violation
-        && !report.is_stated_by_finding(&report.reason())
-    {
-        page.sentences(&report.reason());
-        page.gap();
-    }
+    print_main_reason(page, report);
 
     page.ranked(Rank::Coverage);
     for shortcoming in shortcomings {
@@ -45,6 +28,30 @@ pub(super) fn print_reasons(page: &mut Screen, report: &Report<'_>, shortcomings
     if !shortcomings.is_empty() || report.is_broken() {
         page.gap();
     }
+}
+
+/// Prints the counterexample, or else why the checker gave up, or else any other violation.
+fn print_main_reason(page: &mut Screen, report: &Report<'_>) {
+    if let Some((counterexample, scene)) = report.counterexample().zip(report.scene()) {
+        print_counterexample(page, report, counterexample, &scene);
+    } else if let Some(abandoned_search) = report.exhausted() {
+        page.sentences(&report.reason());
+        page.sentences(advice::after_undecided(&abandoned_search.reason));
+        page.gap();
+    } else if report.is_about_an_invariant()
+        && let Some(invariant) = report.invariant_in_words()
+    {
+        page.sentences(&invariant);
+        page.gap();
+    } else if has_unprinted_violation(report) {
+        page.sentences(&report.reason());
+        page.gap();
+    }
+}
+
+/// Whether there is a violation that the findings at the top of the report do not state.
+fn has_unprinted_violation(report: &Report<'_>) -> bool {
+    report.outcome() == RunOutcome::Violation && !report.is_stated_by_finding(&report.reason())
 }
 
 /// Prints a counterexample, where the file has it, what confirmed it, and how stale the answers
@@ -103,27 +110,38 @@ fn lines_in_file(scene: &Scene) -> Option<String> {
     Some(Vec::from_iter(operations.iter().map(place)).join(", "))
 }
 
-/// Says how many operations the counterexample has kept of how many, and what confirmed it.
+/// Says how far a counterexample was shrunk and how it was double-checked, for example:
+/// "3 of 200 operations on key x; a search confirms them".
 pub(crate) fn shrunk(found: &Counterexample) -> String {
-    let operations = found.operations.operations();
-    let kept = operations.len() as u64;
-
-    let original = found.original_operations as u64;
-    let has_transactions = operations
-        .iter()
-        .any(|operation| operation.input.f == Function::Txn);
-    let whole = if has_transactions {
-        phrase::counted(original, "transaction") + ", with all else erased"
-    } else {
-        phrase::counted(original, "operation")
-    };
+    let kept = phrase::count(found.operations.operations().len() as u64);
+    let original_size = describe_original_size(found);
     let on_key = match &found.key {
         Some(key) => format!(" on key {}", phrase::key_name(key)),
         None => String::new(),
     };
+    let confirmation = describe_confirmation(found);
+    format!("{kept} of {original_size}{on_key}; {confirmation}")
+}
 
-    let them = if kept == 1 { "it" } else { "them" };
-    let confirmed = match found.confirmed_by {
+/// Says how many operations or transactions there were before shrinking.
+fn describe_original_size(counterexample: &Counterexample) -> String {
+    let count = counterexample.original_operations as u64;
+    let operations = counterexample.operations.operations();
+    let has_transactions = operations
+        .iter()
+        .any(|operation| operation.input.f == Function::Txn);
+    if has_transactions {
+        phrase::counted(count, "transaction") + ", with all else erased"
+    } else {
+        phrase::counted(count, "operation")
+    }
+}
+
+/// Says which algorithm has double-checked the operations of a counterexample.
+fn describe_confirmation(counterexample: &Counterexample) -> String {
+    let count = counterexample.operations.operations().len();
+    let them = if count == 1 { "it" } else { "them" };
+    match counterexample.confirmed_by {
         ConfirmedBy::Oracle => format!("brute force over every order confirms {them}"),
         ConfirmedBy::Search => format!("a plain search confirms {them}"),
         ConfirmedBy::ThriftySearch => {
@@ -135,9 +153,7 @@ pub(crate) fn shrunk(found: &Counterexample) -> String {
         ConfirmedBy::Finder => format!(
             "only the algorithm that found {them} confirms {them}: any other takes too long"
         ),
-    };
-
-    format!("{} of {whole}{on_key}; {confirmed}", phrase::count(kept))
+    }
 }
 
 /// Describes the judged history. Only JSON names the algorithms.

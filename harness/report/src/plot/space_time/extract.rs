@@ -22,6 +22,10 @@ const TIME_BEFORE_VIOLATION: u64 = 1_000_000_000;
 const FAULTS_MAX: usize = 8;
 /// The most characters of a label.
 const LABEL_MAX: usize = 34;
+/// The CSS classes that identify the lasting states of a node.
+const LEADING: &str = "leads";
+const DOWN: &str = "down";
+const PAUSED: &str = "still";
 
 /// A message.
 #[derive(Clone, Debug)]
@@ -83,17 +87,30 @@ impl Extract {
     /// messages, operations, node states and faults around the violation. Returns `None` if the run
     /// recorded no such events, or has no violation among them to draw.
     pub(super) fn select(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
-        let selected = SelectedOperations::choose(report, run.story);
-        let window = choose_window(report, run.story, &selected)?;
+        let events = run.story;
+        let operations = SelectedOperations::choose(report, events);
+        let window = choose_window(report, events, &operations)?;
+        let mut diagram = Extract::empty(window, lane_names(run, &operations));
 
-        let lanes = run
-            .plan
-            .node_names()
-            .iter()
-            .map(|node| node.as_str().to_owned())
-            .chain(selected.processes())
-            .collect();
-        let mut extract = Extract {
+        let focus = Focus::find(report, events, &operations);
+        for event in events {
+            diagram.add_moment(event, &operations);
+            if let Happening::Says { node, says } = &event.what
+                && focus.is_relevant_remark(event.time.0, node, says)
+            {
+                diagram.add_marker(node, "remark", event.time.0, &remark_in_words(says));
+            }
+        }
+
+        diagram.clip_states_to_window();
+        diagram.limit_arrows();
+        diagram.faults = faults_in_window(report, window);
+        Some(diagram)
+    }
+
+    /// A diagram with nothing in its lanes.
+    fn empty(window: TimeWindow, lanes: Vec<String>) -> Self {
+        Extract {
             window,
             lanes,
             arrows: Vec::new(),
@@ -102,22 +119,7 @@ impl Extract {
             markers: Vec::new(),
             faults: Vec::new(),
             left_out: BTreeMap::new(),
-        };
-
-        let focus = Focus::find(report, run.story, &selected);
-        for moment in run.story {
-            extract.add_moment(moment, &selected);
-            if let Happening::Says { node, says } = &moment.what
-                && focus.is_relevant_remark(moment.time.0, node, says)
-            {
-                extract.add_marker(node, "remark", moment.time.0, &remark_in_words(says));
-            }
         }
-
-        extract.clip_states_to_window();
-        extract.limit_arrows();
-        extract.faults = faults_in_window(report, window);
-        Some(extract)
     }
 
     /// Cuts the nodes' states to the window. A node may lead or be down since before the window, so
@@ -264,37 +266,34 @@ impl Extract {
         bar.title = format!("{}: {ending}", bar.title);
     }
 
-    /// Adds an event to its node's lane. It may begin or end a lasting state, or leave a marker at
-    /// one instant. States go by their CSS classes: "leads", "down", and "still" for a paused node.
-    fn add_node_event(&mut self, moment: &Moment) {
-        let at = moment.time.0;
-        match &moment.what {
+    /// Adds a node's event to the diagram. A lasting state (leading, down or paused) is drawn as a
+    /// bar, and an instant, such as a crash, as a marker.
+    fn add_node_event(&mut self, event: &Moment) {
+        let time = event.time.0;
+        match &event.what {
             Happening::Leads { node, term } => {
-                self.end_state(node, "leads", at);
-                // A system without terms has term 0.
-                let label = match term {
-                    0 => "leads".to_owned(),
-                    term => format!("term {term}"),
-                };
-                self.begin_state(node, "leads", at, label);
+                // Each election term gets a bar of its own.
+                self.end_state(node, LEADING, time);
+                self.begin_state(node, LEADING, time, leader_label(*term));
             }
-            Happening::StepsDown { node } => self.end_state(node, "leads", at),
+            Happening::StepsDown { node } => self.end_state(node, LEADING, time),
             Happening::Crashed { node, .. } => {
-                self.end_state(node, "leads", at);
-                self.end_state(node, "still", at);
-                self.add_marker(node, "crash", at, "crash");
-                self.begin_state(node, "down", at, "down".to_owned());
+                self.end_state(node, LEADING, time);
+                self.end_state(node, PAUSED, time);
+                self.add_marker(node, "crash", time, "crash");
+                self.begin_state(node, DOWN, time, "down".to_owned());
             }
             Happening::Started { node } => {
-                self.end_state(node, "down", at);
-                if at > 0 {
-                    self.add_marker(node, "start", at, "start");
+                self.end_state(node, DOWN, time);
+                // A start at the very beginning of the run is not worth a marker.
+                if time > 0 {
+                    self.add_marker(node, "start", time, "start");
                 }
             }
-            Happening::Paused { node } => self.begin_state(node, "still", at, "paused".to_owned()),
-            Happening::Resumed { node } => self.end_state(node, "still", at),
+            Happening::Paused { node } => self.begin_state(node, PAUSED, time, "paused".to_owned()),
+            Happening::Resumed { node } => self.end_state(node, PAUSED, time),
             Happening::Campaigns { node, term } => {
-                self.add_marker(node, "campaign", at, &format!("candidate in term {term}"));
+                self.add_marker(node, "campaign", time, &format!("candidate in term {term}"));
             }
             _ => {}
         }
@@ -401,19 +400,32 @@ impl Extract {
     }
 }
 
-/// Chooses the time to draw: the whole run if it has few messages. Otherwise it is the time before
-/// a violation without a counterexample, or else that of the `selected` operations, with a margin.
+/// The label of a leader's bar. A system without terms has term 0.
+fn leader_label(term: u64) -> String {
+    match term {
+        0 => "leads".to_owned(),
+        _ => format!("term {term}"),
+    }
+}
+
+/// The names of all nodes, and then of the clients that called the `operations`.
+fn lane_names(run: &RunFacts<'_>, operations: &SelectedOperations) -> Vec<String> {
+    run.plan
+        .node_names()
+        .iter()
+        .map(|node| node.as_str().to_owned())
+        .chain(operations.processes())
+        .collect()
+}
+
+/// Chooses the time to draw: the whole run if it has few messages, or else that of the violation.
 fn choose_window(
     report: &Report<'_>,
-    story: &[Moment],
+    events: &[Moment],
     selected: &SelectedOperations,
 ) -> Option<TimeWindow> {
-    let run_end = story.last()?.time.0;
-    let messages = story
-        .iter()
-        .filter(|moment| matches!(moment.what, Happening::Message { .. }))
-        .count();
-    if messages <= WHOLE_RUN_MESSAGES_MAX {
+    let run_end = events.last()?.time.0;
+    if count_messages(events) <= WHOLE_RUN_MESSAGES_MAX {
         return Some(TimeWindow {
             from: 0,
             to: run_end,
@@ -421,28 +433,49 @@ fn choose_window(
         });
     }
 
-    let invariant_broken_at = story.iter().find_map(|moment| match &moment.what {
-        Happening::Broken { .. } => Some(moment.time.0),
-        _ => None,
-    });
+    // Without a counterexample no operation is to blame, so show what led up to the violation.
+    if report.counterexample().is_none()
+        && let Some(violated_at) = violation_time(report, events, run_end)
+    {
+        let from = violated_at.saturating_sub(TIME_BEFORE_VIOLATION);
+        return Some(window_with_margin(from, violated_at, run_end));
+    }
+
+    let (from, to) = selected.window()?;
+    Some(window_with_margin(from, to, run_end))
+}
+
+/// How many of the events are messages.
+fn count_messages(events: &[Moment]) -> usize {
+    events
+        .iter()
+        .filter(|event| matches!(event.what, Happening::Message { .. }))
+        .count()
+}
+
+/// When an invariant was first broken, or else the time of the report's finding.
+fn violation_time(report: &Report<'_>, events: &[Moment], run_end: u64) -> Option<u64> {
+    let broken_invariant = events
+        .iter()
+        .find(|event| matches!(event.what, Happening::Broken { .. }));
+    if let Some(event) = broken_invariant {
+        return Some(event.time.0);
+    }
     // A finding about the whole run has the time 0.
-    let found_at = report
+    report
         .finding()
         .map(|finding| finding.time.0.min(run_end))
-        .filter(|time| *time > 0);
-    let (from, to) = match invariant_broken_at.or(found_at) {
-        Some(at) if report.counterexample().is_none() => {
-            (at.saturating_sub(TIME_BEFORE_VIOLATION), at)
-        }
-        _ => selected.window()?,
-    };
+        .filter(|time| *time > 0)
+}
 
+/// Widens an interval on each side by a twentieth, or at least `MARGIN_MIN`, within the run.
+fn window_with_margin(from: u64, to: u64, run_end: u64) -> TimeWindow {
     let margin = ((to - from) / 20).max(MARGIN_MIN);
-    Some(TimeWindow {
+    TimeWindow {
         from: from.saturating_sub(margin),
         to: (to + margin).min(run_end),
         is_whole_run: false,
-    })
+    }
 }
 
 /// The first faults that overlap the window, clipped to it.
