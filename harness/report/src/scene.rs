@@ -154,50 +154,40 @@ impl Shown {
 }
 
 impl Scene {
-    /// Prepares a counterexample for display: its explanation, a numbered row for each operation
-    /// worth showing, and the `faults` that were active around them. The rows show the operations
-    /// as `recording` has them, before shrinking.
+    /// Prepares a counterexample for display: an explanation, a table of operations, and the
+    /// faults that were active around them.
     pub(crate) fn new(
-        found: &Counterexample,
+        counterexample: &Counterexample,
         model: Option<Model>,
         recording: &Recording,
         faults: &[Band],
     ) -> Self {
         if model == Some(Model::Txn) {
-            return Scene::from_transactions(found, recording, faults);
+            return Scene::from_transactions(counterexample, recording, faults);
         }
 
-        let records = Records::look_up(found, model, recording);
-        let (selected, omitted_as_unobserved) = select_operations(found, &records);
-        let omitted_for_space =
-            found.operations.operations().len() - omitted_as_unobserved - selected.len();
-        let operations = build_rows(found, &selected, &records);
+        // Shrinking has simplified the operations, so fill the table from the originals.
+        let originals = Records::look_up(counterexample, model, recording);
+        let (selected, omitted_as_unobserved) = select_operations(counterexample, &originals);
+        let rows = build_rows(counterexample, &selected, &originals);
+        let operation_count = counterexample.operations.operations().len();
 
-        let cycle = found.explanation.cycle.as_deref().unwrap_or_default();
-        // The cycle is described only if all its operations are shown.
-        let edges: Option<Vec<Because>> = cycle
-            .iter()
-            .map(|edge| describe_edge(edge, &operations))
-            .collect();
-        // The cycle of a stale answer only says again what the headline and the table show.
-        let repeats_headline = cycle
-            .iter()
-            .map(|edge| edge.why)
-            .eq([Why::RealTime, Why::WriteOrder]);
-
-        let mut sentences = found.explanation.sentences.clone();
-        sentences.extend(records.explain_renamed_processes(&selected));
+        let explanation = &counterexample.explanation;
+        let ordering_cycle = explanation.cycle.as_deref().unwrap_or_default();
+        let mut sentences = explanation.sentences.clone();
+        sentences.extend(originals.explain_renamed_processes(&selected));
 
         Scene {
-            repeats_headline,
-            headline: phrase::sentence(&found.explanation.headline),
+            headline: phrase::sentence(&explanation.headline),
             sentences,
-            cycle: edges.unwrap_or_default(),
+            cycle: describe_cycle(ordering_cycle, &rows).unwrap_or_default(),
+            repeats_headline: cycle_repeats_headline(ordering_cycle),
+            // Only transactions have a letter before their row number, as in "T1".
             letter: "",
             omitted_as_unobserved,
-            omitted_for_space,
-            faults: faults_around(&operations, faults),
-            operations,
+            omitted_for_space: operation_count - omitted_as_unobserved - selected.len(),
+            faults: faults_around(&rows, faults),
+            operations: rows,
         }
     }
 
@@ -240,38 +230,43 @@ impl Scene {
         Instants::telling_apart(times.flatten())
     }
 
-    /// Formats the cells "called" and "returned" of an operation's row. They hold times if the
-    /// scene has usable ones, and otherwise places in the file. An operation that never returned is
-    /// "open".
-    pub(crate) fn span(&self, shown: &Shown) -> (String, String) {
-        if let Some(from) = shown.from
-            && self.is_timed()
-        {
-            let instants = self.instants();
-            let to = match shown.to {
-                Some(to) if !shown.is_open() => instants.say(to),
-                _ => "open".to_owned(),
-            };
-            return (instants.say(from), to);
+    /// Formats the "called" and "returned" cells of a table row: as times if those are usable, and
+    /// otherwise as places in the history file.
+    pub(crate) fn span(&self, row: &Shown) -> (String, String) {
+        match row.from {
+            Some(call_time) if self.is_timed() => self.span_as_times(row, call_time),
+            _ => self.span_as_file_locations(row),
         }
+    }
 
+    /// Formats the times of a call and its return, which is "open" if it never came.
+    fn span_as_times(&self, row: &Shown, call_time: u64) -> (String, String) {
+        let time_format = self.instants();
+        let returned = match row.to {
+            Some(return_time) if !row.is_open() => time_format.say(return_time),
+            _ => "open".to_owned(),
+        };
+        (time_format.say(call_time), returned)
+    }
+
+    /// Says where the history file has a call and its return, which is "open" if it never came.
+    fn span_as_file_locations(&self, row: &Shown) -> (String, String) {
         // Formats without times list whole transactions, and have no events to name.
-        if shown.call.f == Function::Txn && self.is_alone_on_one_line(shown) {
-            let line = shown.invocation.line;
-            return (format!("line {line}"), String::new());
+        if row.call.f == Function::Txn && self.is_alone_on_one_line(row) {
+            return (format!("line {}", row.invocation.line), String::new());
         }
 
         // All rows name their events in the same way, so the naming is chosen from all of them.
-        let origins = self
+        let locations = self
             .operations
             .iter()
             .flat_map(|other| other.end.into_iter().chain([other.invocation]));
-        let naming = Naming::of(origins);
-        let end = match shown.end {
-            Some(end) if !shown.is_open() => naming.name(&end),
+        let naming = Naming::of(locations);
+        let returned = match row.end {
+            Some(end) if !row.is_open() => naming.name(&end),
             _ => "open".to_owned(),
         };
-        (naming.name(&shown.invocation), end)
+        (naming.name(&row.invocation), returned)
     }
 
     /// Whether the operation ends on the line of the file on which it begins, and no other does.
@@ -323,6 +318,17 @@ impl Scene {
     }
 }
 
+/// Describes each edge of a cycle. Returns `None` unless all its operations have a row.
+fn describe_cycle(cycle: &[CycleEdge], rows: &[Shown]) -> Option<Vec<Because>> {
+    cycle.iter().map(|edge| describe_edge(edge, rows)).collect()
+}
+
+/// Whether this is the cycle of a stale answer, which adds nothing to the headline and the table.
+fn cycle_repeats_headline(cycle: &[CycleEdge]) -> bool {
+    let reasons = cycle.iter().map(|edge| edge.why);
+    reasons.eq([Why::RealTime, Why::WriteOrder])
+}
+
 /// An edge of the cycle between numbered rows; `None` if one of its operations is not shown.
 fn describe_edge(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
     let from = operations
@@ -338,39 +344,54 @@ fn describe_edge(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
     })
 }
 
-/// Chooses the operations to show, preferring those that the explanation names. Also returns how
-/// many were left out because their outcome is unknown and no answer shows their effect.
+/// Chooses the operations of a counterexample to show, in the order of their calls. Also returns
+/// how many were left out because no client observed their effect.
 fn select_operations<'a>(
-    found: &'a Counterexample,
-    records: &Records<'_>,
+    counterexample: &'a Counterexample,
+    originals: &Records<'_>,
 ) -> (Vec<&'a Recorded>, usize) {
-    let named = named_by_explanation(found);
-    let all = found.operations.operations();
-    let seen: HashSet<&Value> = all.iter().flat_map(seen).collect();
-    let says_little = |operation: &&Recorded| {
-        let recorded = records.recorded(operation);
-        !named.contains(&operation.call.index) && is_unseen(recorded, &seen)
+    let all = counterexample.operations.operations();
+    let named = named_by_explanation(counterexample);
+    let mut selected = omit_unobserved_if_many(all, &named, originals);
+    let unobserved_count = all.len() - selected.len();
+
+    // Put the operations that the explanation names first, so that truncation spares them.
+    selected.sort_by_key(|operation| (!named.contains(&operation.call.index), operation.called));
+    selected.truncate(row_limit(counterexample, selected.len(), named.len()));
+
+    selected.sort_by_key(|operation| operation.called);
+    (selected, unobserved_count)
+}
+
+/// Leaves out the operations that have an unknown outcome and no observed effect, unless they are
+/// few. The `required_calls` always stay.
+fn omit_unobserved_if_many<'a>(
+    operations: &'a [Recorded],
+    required_calls: &HashSet<u64>,
+    originals: &Records<'_>,
+) -> Vec<&'a Recorded> {
+    let seen_values: HashSet<&Value> = operations.iter().flat_map(seen).collect();
+    let is_informative = |operation: &&Recorded| {
+        required_calls.contains(&operation.call.index)
+            || !is_unseen(originals.recorded(operation), &seen_values)
     };
-    let unobserved = all.iter().filter(says_little).count();
-    let unobserved = if unobserved > UNSEEN_MAX {
-        unobserved
+    let informative: Vec<&Recorded> = operations.iter().filter(is_informative).collect();
+    if operations.len() - informative.len() > UNSEEN_MAX {
+        informative
     } else {
-        0
-    };
-    let mut chosen: Vec<&Recorded> = all
-        .iter()
-        .filter(|operation| unobserved == 0 || !says_little(operation))
-        .collect();
-    chosen.sort_by_key(|operation| (!named.contains(&operation.call.index), operation.called));
-    // A counter's counterexample includes every add. If they are many, show only the operations
-    // that the explanation names.
-    let is_buried = chosen.len() > named.len() + SOURCES_MAX;
-    if found.confirmed_by == ConfirmedBy::SecondCheck && !named.is_empty() && is_buried {
-        chosen.truncate(named.len());
+        operations.iter().collect()
     }
-    chosen.truncate(OPERATIONS_MAX);
-    chosen.sort_by_key(|operation| operation.called);
-    (chosen, unobserved)
+}
+
+/// The most operations to show out of `available`, of which the explanation names `named`.
+fn row_limit(counterexample: &Counterexample, available: usize, named: usize) -> usize {
+    // A counter's counterexample includes every add. If they are many, show only the named ones.
+    let has_many_unnamed = available > named + SOURCES_MAX;
+    if counterexample.confirmed_by == ConfirmedBy::SecondCheck && named > 0 && has_many_unnamed {
+        named.min(OPERATIONS_MAX)
+    } else {
+        OPERATIONS_MAX
+    }
 }
 
 /// The operations that the explanation is about, by the index of the invocation.
@@ -412,34 +433,16 @@ fn is_unseen(operation: &Recorded, seen: &HashSet<&Value>) -> bool {
     }
 }
 
-/// Builds the table of a counterexample, numbered in the order of calls: a row for each `chosen`
-/// operation, and for each failed update that would explain the violation. A row is *marked* if it
-/// is part of the contradiction.
-fn build_rows(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) -> Vec<Shown> {
-    let marked: HashSet<u64> = found.explanation.marked.iter().copied().collect();
+/// Builds the table of a counterexample, numbered in the order of calls: a row for each `selected`
+/// operation, and for each failed update that would explain the violation.
+fn build_rows(found: &Counterexample, selected: &[&Recorded], records: &Records<'_>) -> Vec<Shown> {
+    let contradicting_calls: HashSet<u64> = found.explanation.marked.iter().copied().collect();
 
     let mut rows = Vec::new();
-    for operation in chosen.iter().copied().chain(&records.failed_updates) {
-        // Shrinking drops answers that the proof does not need, so a row shows what was recorded.
-        let recorded = records.recorded(operation);
-        let (outcome, left_out) = records::without_irrelevant_elements(recorded, operation);
-        let (called, returned) = records.call_and_return_positions(recorded);
-        let key = recorded.input.key.clone().or_else(|| found.key.clone());
-        rows.push(Shown {
-            process: operation.process,
-            call: Call {
-                key,
-                ..recorded.input.clone()
-            },
-            outcome,
-            left_out,
-            called,
-            returned,
-            route: records.route(recorded),
-            marked: marked.contains(&operation.call.index),
-            note: records.note(found, operation),
-            ..Shown::of(recorded)
-        });
+    for operation in selected.iter().copied().chain(&records.failed_updates) {
+        let mut row = build_row(found, operation, records);
+        row.marked = contradicting_calls.contains(&operation.call.index);
+        rows.push(row);
     }
 
     // A drain, which empties a queue, was checked as many dequeues. Keep one row for it, and prefer
@@ -451,6 +454,29 @@ fn build_rows(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_
         row.number = number;
     }
     rows
+}
+
+/// Builds the table row for one operation of a counterexample, still without a number.
+fn build_row(found: &Counterexample, shrunk: &Recorded, records: &Records<'_>) -> Shown {
+    // Shrinking drops answers that the proof does not need, so show the original operation.
+    let original = records.recorded(shrunk);
+    let (outcome, left_out) = records::without_irrelevant_elements(original, shrunk);
+    let (called, returned) = records.call_and_return_positions(original);
+    let key = original.input.key.clone().or_else(|| found.key.clone());
+    Shown {
+        process: shrunk.process,
+        call: Call {
+            key,
+            ..original.input.clone()
+        },
+        outcome,
+        left_out,
+        called,
+        returned,
+        route: records.route(original),
+        note: records.note(found, shrunk),
+        ..Shown::of(original)
+    }
 }
 
 /// The faults that were active while the marked operations ran, or had just ended.

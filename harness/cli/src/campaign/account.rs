@@ -147,51 +147,52 @@ impl Account {
         }
     }
 
-    /// Merges the accounts of several attempts at a shard, so that each seed counts once. A
-    /// violation, an undecided run or an unexplained symptom of any attempt is kept. A run that
+    /// Merges the results of several attempts at the same shard, so that each seed counts once.
+    ///
+    /// A violation, an undecided run or an unexplained symptom of any attempt is kept. A run that
     /// only tested too little is replaced by a pass of the same seed.
     pub(crate) fn merge_attempts(mut attempts: Vec<Account>) -> Option<Account> {
-        // The attempt that got furthest is the base, to which the others add.
-        if attempts.len() > 1 {
-            // The debug text only breaks ties, so that the order of the files changes nothing.
-            attempts.sort_by_cached_key(|attempt| {
-                (
-                    attempt.runs,
-                    attempt.finished,
-                    attempt.passed,
-                    format!("{attempt:?}"),
-                )
-            });
-        }
-        let mut best = attempts.pop()?;
+        // Start from the attempt that got furthest, because it covers the most seeds.
+        sort_by_progress(&mut attempts);
+        let mut merged = attempts.pop()?;
 
         for other in attempts.iter().rev() {
-            best.clear_broken_runs(other);
-            for (signature, runs) in &other.further_signatures {
-                best.further_signatures
-                    .entry(signature.clone())
-                    .or_insert(*runs);
-            }
-            best.kinds.adopt_findings(&other.kinds);
-            best.warnings.add_all(&other.warnings);
-            best.panics.extend(other.panics.clone());
-            best.coverage.assertions.extend(&other.coverage.assertions);
+            merged.clear_broken_runs(other);
+            merged.merge_diagnostics(other);
         }
+        merged.adopt_worst_outcomes(&attempts);
 
-        // A seed counts for its worst outcome in any attempt.
-        for outcome in [
+        merged.causes.retain(|cause| cause.count > 0);
+        Some(merged)
+    }
+
+    /// Adds what another attempt saw besides the outcomes of its runs, such as warnings and panics.
+    fn merge_diagnostics(&mut self, other: &Account) {
+        for (signature, runs) in &other.further_signatures {
+            self.further_signatures
+                .entry(signature.clone())
+                .or_insert(*runs);
+        }
+        self.kinds.adopt_findings(&other.kinds);
+        self.warnings.add_all(&other.warnings);
+        self.panics.extend(other.panics.clone());
+        self.coverage.assertions.extend(&other.coverage.assertions);
+    }
+
+    /// Gives each seed its worst outcome in any attempt, apart from failures that a retry clears.
+    fn adopt_worst_outcomes(&mut self, attempts: &[Account]) {
+        let worst_first = [
             RunOutcome::Violation,
             RunOutcome::Undecided,
             RunOutcome::Broken,
-        ] {
-            let causes = attempts.iter().rev().flat_map(|attempt| &attempt.causes);
-            for cause in causes.filter(|cause| cause.outcome == outcome && cause.survives_retry()) {
-                best.adopt(cause);
+        ];
+        for outcome in worst_first {
+            for cause in attempts.iter().rev().flat_map(|attempt| &attempt.causes) {
+                if cause.outcome == outcome && cause.survives_retry() {
+                    self.adopt(cause);
+                }
             }
         }
-
-        best.causes.retain(|cause| cause.count > 0);
-        Some(best)
     }
 
     /// Counts a run that only tested too little as passed if `other`, a complete attempt, has
@@ -210,60 +211,84 @@ impl Account {
         }
     }
 
-    /// Copies a group of failed runs from another attempt, for the seeds that had a better outcome
-    /// in this attempt.
+    /// Copies a group of failed runs from another attempt, except those that failed at least as
+    /// badly in this attempt.
     fn adopt(&mut self, cause: &Cause) {
-        // Leave out the runs that have failed at least as badly in this attempt. A hunt's first
-        // runs are identified by their names, and all others by their seeds.
-        let at_least_as_bad = self
-            .causes
-            .iter()
-            .filter(|known| known.outcome >= cause.outcome && known.survives_retry());
-        let counted_seeds: BTreeSet<&u64> = at_least_as_bad
-            .clone()
-            .flat_map(|known| &known.seeds)
-            .collect();
-        let worsened_seeds: BTreeSet<u64> = cause
-            .seeds
-            .iter()
-            .filter(|seed| !counted_seeds.contains(seed))
-            .copied()
-            .collect();
-        let mut first_runs = cause.first_runs.clone();
-        first_runs.retain(|name| {
-            !at_least_as_bad
-                .clone()
-                .any(|known| known.first_runs.contains(name))
-        });
-        if worsened_seeds.is_empty() && first_runs.is_empty() {
+        // A hunt's first runs are identified by their names, and all others by their seeds.
+        let seeds = self.seeds_worsened_by(cause);
+        let first_runs = self.first_runs_worsened_by(cause);
+        if seeds.is_empty() && first_runs.is_empty() {
             return;
         }
 
-        self.first_runs
-            .extend(first_runs.iter().map(|name| (*name, cause.outcome)));
-
-        // Each seed counts once, so it leaves its milder cause, or else the passes.
-        let mut from_milder_causes = 0;
-        for milder in &mut self.causes {
-            from_milder_causes += milder.drop_seeds(|seed| worsened_seeds.contains(&seed));
+        // Each run counts once, so the new outcome replaces the old one.
+        self.remove_outcomes_of(&seeds);
+        for name in &first_runs {
+            self.first_runs.insert(*name, cause.outcome);
         }
-        let count = worsened_seeds.len() as u64;
-        self.passed = self
-            .passed
-            .saturating_sub(count.saturating_sub(from_milder_causes));
 
-        // The counts of settings, faults and log lines cannot be split by seed, so they are copied
-        // only if all seeds are.
+        // These statistics cannot be split by seed, so copy them only if all seeds are copied.
         let mut circumstances = CircumstanceCounts::default();
-        if worsened_seeds.len() == cause.seeds.len() {
+        if seeds.len() == cause.seeds.len() {
             circumstances.add(&cause.circumstances);
         }
         self.note(Cause {
             circumstances,
-            count: count + first_runs.len() as u64,
-            seeds: worsened_seeds.into_iter().collect(),
+            count: (seeds.len() + first_runs.len()) as u64,
+            seeds: seeds.into_iter().collect(),
             first_runs,
             ..cause.clone()
+        });
+    }
+
+    /// The groups of failed runs with this outcome or a worse one, which no retry can clear.
+    fn causes_at_least_as_bad(&self, outcome: RunOutcome) -> impl Iterator<Item = &Cause> {
+        self.causes
+            .iter()
+            .filter(move |cause| cause.outcome >= outcome && cause.survives_retry())
+    }
+
+    /// The seeds of `cause` that have not failed as badly in this attempt.
+    fn seeds_worsened_by(&self, cause: &Cause) -> BTreeSet<u64> {
+        let already_failed: BTreeSet<&u64> = self
+            .causes_at_least_as_bad(cause.outcome)
+            .flat_map(|own| &own.seeds)
+            .collect();
+        cause
+            .seeds
+            .iter()
+            .filter(|seed| !already_failed.contains(seed))
+            .copied()
+            .collect()
+    }
+
+    /// The first runs of `cause` that have not failed as badly in this attempt.
+    fn first_runs_worsened_by(&self, cause: &Cause) -> BTreeSet<FirstRun> {
+        let mut names = cause.first_runs.clone();
+        for own in self.causes_at_least_as_bad(cause.outcome) {
+            names.retain(|name| !own.first_runs.contains(name));
+        }
+        names
+    }
+
+    /// Removes each seed from its group of failed runs, or else from the count of passes.
+    fn remove_outcomes_of(&mut self, seeds: &BTreeSet<u64>) {
+        let mut removed_failures = 0;
+        for cause in &mut self.causes {
+            removed_failures += cause.drop_seeds(|seed| seeds.contains(&seed));
+        }
+        let removed_passes = (seeds.len() as u64).saturating_sub(removed_failures);
+        self.passed = self.passed.saturating_sub(removed_passes);
+    }
+}
+
+/// Sorts attempts so that the one that got furthest comes last.
+fn sort_by_progress(attempts: &mut [Account]) {
+    if attempts.len() > 1 {
+        attempts.sort_by_cached_key(|attempt| {
+            // Break ties by content, so that the order of the files changes nothing.
+            let content = format!("{attempt:?}");
+            (attempt.runs, attempt.finished, attempt.passed, content)
         });
     }
 }

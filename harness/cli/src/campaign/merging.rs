@@ -11,6 +11,7 @@ use testimony_report::RunOutcome;
 use crate::campaign::account::Account;
 use crate::campaign::results::Results;
 use crate::campaign::schedule::Part;
+use crate::campaign::subject::Subject;
 
 /// The shards that have been read so far.
 #[derive(Default)]
@@ -21,48 +22,41 @@ pub(crate) struct Merger {
 }
 
 impl Merger {
-    /// Adds the results of a shard, or of several, to those of the whole campaign.
+    /// Merges the results of one or more shards into those of the whole test campaign.
     ///
     /// # Errors
     /// If the results are of another campaign than the earlier ones.
     pub(crate) fn add(&mut self, results: Results) -> Result<()> {
-        let whole = self.whole.get_or_insert_with(|| Results {
+        let merged = self.whole.get_or_insert_with(|| Results {
             subject: results.subject.clone(),
             is_whole: true,
             ..Results::default()
         });
+        ensure_same_campaign(&merged.subject, &results.subject)?;
 
-        let earlier = &whole.subject;
-        let later = &results.subject;
-        if earlier != later {
-            ensure!(
-                earlier.to_string() != later.to_string(),
-                "the shards of {earlier} had different scenarios or variables, so they are not parts \
-                 of one campaign"
-            );
-            bail!("{earlier} and {later} are not parts of one campaign");
+        // The shards ran in parallel, so the slowest one gives the total time.
+        merged.seconds = merged.seconds.max(results.seconds);
+        for finding in results.findings.into_values() {
+            merged.list(finding);
         }
-
-        // The shards ran side by side, on machines of their own.
-        whole.seconds = whole.seconds.max(results.seconds);
-        for found in results.findings.into_values() {
-            whole.list(found);
+        for (seed, reason) in results.troubles {
+            merged.list_trouble(seed, reason);
         }
-        for (seed, why) in results.troubles {
-            whole.list_trouble(seed, why);
+        if let Some(earlier_hunts) = results.earlier {
+            merged.remember(earlier_hunts);
         }
-        if let Some(hunts) = results.earlier {
-            whole.remember(hunts);
-        }
-
-        // The same results may come more than once, and are then no further attempt.
-        for account in results.accounts {
-            let attempts = self.attempts.entry(account.part).or_default();
-            if !attempts.contains(&account) {
-                attempts.push(account);
-            }
+        for attempt in results.accounts {
+            self.add_attempt(attempt);
         }
         Ok(())
+    }
+
+    /// Stores an attempt at a shard. The same results may come twice, so a duplicate is ignored.
+    fn add_attempt(&mut self, attempt: Account) {
+        let attempts = self.attempts.entry(attempt.part).or_default();
+        if !attempts.contains(&attempt) {
+            attempts.push(attempt);
+        }
     }
 
     /// # Errors
@@ -94,6 +88,19 @@ impl Merger {
         whole.troubles.retain(|seed, _| is_troubled(seed));
         Ok(whole)
     }
+}
+
+/// Fails unless two shards have tested the same thing.
+fn ensure_same_campaign(earlier: &Subject, later: &Subject) -> Result<()> {
+    if earlier == later {
+        return Ok(());
+    }
+    ensure!(
+        earlier.to_string() != later.to_string(),
+        "the shards of {earlier} had different scenarios or variables, so they are not parts of \
+         one campaign"
+    );
+    bail!("{earlier} and {later} are not parts of one campaign");
 }
 
 #[cfg(test)]

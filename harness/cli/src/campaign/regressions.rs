@@ -10,13 +10,14 @@ use testimony_report::counted;
 use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
-use crate::campaign::repetition::{Goal, Repetition};
+use crate::campaign::repetition::{Goal, Repeated, Repetition};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
 use crate::campaign::schedule::shard::Shard;
 use crate::campaign::subject::caller::Caller;
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
+use crate::judge::decided_run::DecidedRun;
 use crate::running::planning;
 use crate::running::planning::Overrides;
 #[cfg(feature = "cli")]
@@ -113,14 +114,29 @@ impl Regressions<'_> {
     /// Runs the regression plan in `file` as often as the file asks. Returns the run that had a
     /// violation, or `None` if the plan passed or is about another system.
     fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
-        let (plan, required_runs) = read(file).map_err(Failure::usage)?;
+        let (stored_plan, required_runs) = read(file).map_err(Failure::usage)?;
         let name = file.display();
-        let Some(plan) = self.plan_for_today(plan, file)? else {
+        let Some(plan) = self.plan_for_today(stored_plan, file)? else {
             console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
         };
 
         console::progress(&format!("trying {name}: {}", counted(required_runs, "run")));
+        let summary = self.repeat(plan, required_runs)?;
+        if let Some(failed_run) = &summary.red {
+            console::tell(&format!("{name} is red again"));
+            RunFolder::open(failed_run.folder())?.point_latest_here(self.out);
+            return Ok(Some(as_extra_run(failed_run)));
+        }
+
+        self.ensure_conclusive(&summary, required_runs)?;
+        console::progress(&format!("{name} has passed"));
+        summary.remarks().lines().for_each(console::tell);
+        Ok(None)
+    }
+
+    /// Repeats a plan until enough runs have passed, one has a violation, or the time is up.
+    fn repeat(&self, plan: RunSpec, required_runs: u64) -> Result<Repeated, Failure> {
         let repetition = Repetition {
             grace: Duration::ZERO,
             plan: &planning::overridden(plan, self.overrides)?,
@@ -129,49 +145,37 @@ impl Regressions<'_> {
             early_end: None,
             first: 0,
             jobs: self.jobs,
-            duration: self.time_limit.map(|(watch, limit)| watch.left_of(limit)),
+            duration: self.time_left(),
             limits: self.limits,
             simulator: self.simulator,
             out: self.out,
         };
-        let repeated = repetition.until(Goal::Passes(required_runs))?;
+        repetition.until(Goal::Passes(required_runs))
+    }
 
-        if let Some(failed_run) = &repeated.red {
-            console::tell(&format!("{name} is red again"));
-            RunFolder::open(failed_run.folder())?.point_latest_here(self.out);
-            let id = RunId {
-                seed: failed_run.plan().seed,
-                ..RunId::default()
-            };
-            return Ok(Some(RunResult {
-                is_extra: true,
-                ..RunResult::recorded(id, failed_run)
-            }));
-        }
+    /// What remains of the command's time limit, if it has one.
+    fn time_left(&self) -> Option<Duration> {
+        self.time_limit.map(|(watch, limit)| watch.left_of(limit))
+    }
 
-        // Without a violation, the regression passes only if all its runs were made, and none had
-        // an unexplained symptom.
-        if repeated.has_open_run && !repeated.is_interrupted {
-            return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
+    /// Fails unless all required runs were made, and none had an unexplained symptom.
+    fn ensure_conclusive(&self, summary: &Repeated, required_runs: u64) -> Result<(), Failure> {
+        if summary.has_open_run && !summary.is_interrupted {
+            return Err(Failure::Broken(anyhow!("{}", summary.remarks().trim())));
         }
-        // The end of the time interrupts the runs in progress too.
-        let is_late = self
-            .time_limit
-            .is_some_and(|(watch, limit)| watch.left_of(limit).is_zero());
-        if repeated.is_interrupted && !is_late {
+        // The time limit interrupts runs too, but gets its own message below.
+        let is_time_up = self.time_left() == Some(Duration::ZERO);
+        if summary.is_interrupted && !is_time_up {
             return Err(Failure::Broken(anyhow!("interrupted")));
         }
-        if repeated.rate.runs < required_runs {
+        if summary.rate.runs < required_runs {
             return Err(Failure::Broken(anyhow!(
                 "the time of {} was used up after {} of its runs; give more time",
                 Caller::of(self.usual).duration_option(),
-                repeated.rate.runs
+                summary.rate.runs
             )));
         }
-
-        console::progress(&format!("{name} has passed"));
-        repeated.remarks().lines().for_each(console::tell);
-        Ok(None)
+        Ok(())
     }
 
     /// The plan with the system of today's scenario. `None` if the command tests another system.
@@ -190,6 +194,18 @@ impl Regressions<'_> {
             }
         }
         Ok(is_same_system(&stored, self.usual).then_some(stored))
+    }
+}
+
+/// The result of a run that was made in addition to the campaign's seeds.
+fn as_extra_run(run: &DecidedRun) -> RunResult {
+    let id = RunId {
+        seed: run.plan().seed,
+        ..RunId::default()
+    };
+    RunResult {
+        is_extra: true,
+        ..RunResult::recorded(id, run)
     }
 }
 

@@ -26,7 +26,7 @@ use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Subject, Variety};
-use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep, Wanted};
+use crate::campaign::sweep::{Jobs, Perform, Place, StopRule, Sweep, Wanted};
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers::{self, StopRequest, Workers};
 use crate::files::disk;
@@ -107,70 +107,99 @@ pub(crate) struct Repeated {
 }
 
 impl Repetition<'_> {
-    /// Repeats the plan until the goal is reached or the time is up.
+    /// Repeats the plan in worker processes until the goal is reached or the time is up.
     ///
     /// # Errors
     /// If too many runs test nothing, or on a usage error.
     pub(crate) fn until(&self, goal: Goal) -> Result<Repeated, Failure> {
         let mut sweep = self.sweep()?;
-        fs::create_dir_all(self.out)?;
-        let scratch = tempfile::tempdir_in(self.out)?;
-        let runner = Runner {
-            simulator: self.simulator,
-            announces: false,
-            // Only the count matters, and a second run or a backtrace would not change it.
-            repeats_findings: false,
-            ..Runner::new(Runs::unlimited(scratch.path()), self.limits)
-        };
-        let jobs = sweep.jobs.count;
-        let workers = Workers::in_processes(runner, self.earlier.clone(), jobs);
-        let watch = sweep.watch;
-        let hard_time_limit = self.duration.map(|time| time.saturating_add(self.grace));
-        let stop_request = || StopRequest::at(watch, hard_time_limit, self.plan.lab_kind());
-
         if let Goal::Rate(earlier) = goal {
             sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
         }
+
+        // At most one run is kept, so record them in a temporary folder.
+        fs::create_dir_all(self.out)?;
+        let scratch = tempfile::tempdir_in(self.out)?;
+        let runner = self.quiet_runner(scratch.path());
+        let workers = Workers::in_processes(runner, self.earlier.clone(), sweep.jobs.count);
+
+        let stopwatch = sweep.watch;
+        let hard_time_limit = self.duration.map(|time| time.saturating_add(self.grace));
+        let stop_request = || StopRequest::at(stopwatch, hard_time_limit, self.plan.lab_kind());
         let race_search = RaceSearch::new(goal);
         let make_run = |id: RunId| {
             self.run_once(id, goal, &race_search, &|plan| {
                 workers.perform_until(id, plan, &stop_request)
             })
         };
+        self.run_batches(&mut sweep, goal, &make_run)
+    }
 
-        let mut kept_violation = None;
-        let ends_at_violation = !matches!(goal, Goal::Rate(_));
-        let has_ended = |kept: &Option<DecidedRun>| ends_at_violation && kept.is_some();
-        let mut repeated = self.summarize(sweep.results(), goal);
-        // Runs that test nothing are made up for in a further round.
-        while !has_ended(&kept_violation) && !repeated.is_over(goal) && !sweep.is_late() {
-            if let Some(passes) = repeated.passes_wanted(goal) {
-                sweep.end_after(passes - repeated.rate.runs);
-            }
+    /// A runner that records its runs in `folder` without announcing them.
+    fn quiet_runner(&self, folder: &Path) -> Runner<'_> {
+        Runner {
+            simulator: self.simulator,
+            announces: false,
+            // Only the count matters, and a second run or a backtrace would not change it.
+            repeats_findings: false,
+            ..Runner::new(Runs::unlimited(folder), self.limits)
+        }
+    }
 
-            let mut failure = None;
-            sweep.run(&make_run, &mut |results, run| {
-                let so_far = self.summarize(results, goal);
-                if jobs == 1 {
-                    console::progress(&format!("run {}: {}", so_far.made, run.in_brief()));
-                }
-                if let Err(error) = self.keep_or_remove(&run, goal, &mut kept_violation) {
-                    failure.get_or_insert(error);
-                }
-                // The sweep goes on while this is true.
-                failure.is_none() && !has_ended(&kept_violation) && !so_far.is_over(goal)
-            })?;
-            if let Some(failure) = failure {
-                return Err(failure);
+    /// Makes batches of runs until the goal is reached or the time is up. Each further batch makes
+    /// up for runs that tested nothing.
+    fn run_batches(
+        &self,
+        sweep: &mut Sweep,
+        goal: Goal,
+        make_run: &Perform<'_>,
+    ) -> Result<Repeated, Failure> {
+        let mut violation = None;
+        let mut summary = self.summarize(sweep.results(), goal);
+        while !summary.is_over(goal) && !sweep.is_late() {
+            if let Some(passes) = summary.passes_wanted(goal) {
+                sweep.end_after(passes - summary.rate.runs);
             }
-            repeated = self.summarize(sweep.results(), goal);
+            self.run_batch(sweep, goal, make_run, &mut violation)?;
+            summary = self.summarize(sweep.results(), goal);
+
+            if violation.is_some() && goal.ends_at_violation() {
+                summary.red = violation;
+                return Ok(summary);
+            }
         }
 
-        if repeated.is_hopeless() && !has_ended(&kept_violation) && !repeated.is_interrupted {
-            return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
+        if summary.is_hopeless() && !summary.is_interrupted {
+            return Err(Failure::Broken(anyhow!("{}", summary.remarks().trim())));
         }
-        repeated.red = kept_violation;
-        Ok(repeated)
+        summary.red = violation;
+        Ok(summary)
+    }
+
+    /// Makes the scheduled runs, and stops early if the goal allows it. The first failed run that
+    /// is worth keeping goes into `violation`.
+    fn run_batch(
+        &self,
+        sweep: &mut Sweep,
+        goal: Goal,
+        make_run: &Perform<'_>,
+        violation: &mut Option<DecidedRun>,
+    ) -> Result<(), Failure> {
+        let is_sequential = sweep.jobs.count == 1;
+        let mut first_error = None;
+        sweep.run(make_run, &mut |results, run| {
+            let summary = self.summarize(results, goal);
+            if is_sequential {
+                console::progress(&format!("run {}: {}", summary.made, run.in_brief()));
+            }
+            if let Err(error) = self.keep_or_remove(&run, goal, violation) {
+                first_error.get_or_insert(error);
+            }
+            let has_failed = violation.is_some() && goal.ends_at_violation();
+            let should_stop = first_error.is_some() || has_failed || summary.is_over(goal);
+            !should_stop
+        })?;
+        first_error.map_or(Ok(()), Err)
     }
 
     /// Makes one repeat with `perform`. A run that only measures the rate of a finding may end
@@ -293,59 +322,80 @@ impl Repetition<'_> {
         Ok(())
     }
 
-    /// Sums up the runs so far: the finding's rate, other findings, and the runs that tested
-    /// nothing.
+    /// Sums up the runs so far: how many showed the finding that is looked for, how many showed
+    /// another, and how many tested nothing.
     fn summarize(&self, results: &Results, goal: Goal) -> Repeated {
-        let is_other_finding = |cause: &&Cause| {
-            cause.outcome == RunOutcome::Violation && !self.is_the_finding(Some(&cause.signature))
-        };
-        let is_untested = |cause: &&Cause| {
-            let may_hide_finding = matches!(goal, Goal::Absence(_)) && is_other_finding(cause);
-            cause.outcome != RunOutcome::Violation || may_hide_finding
-        };
-
-        let other_findings = results.count_where(is_other_finding);
-        let untested = results.count_where(is_untested);
+        let other_findings = results.count_where(|cause| self.is_other_finding(cause));
+        let untested = results.count_where(|cause| self.is_untested(cause, goal));
         let hits = results.count(RunOutcome::Violation) - other_findings;
+
         let mut rate = Rate::of(hits, results.runs() - untested);
         if let Goal::Rate(earlier) = goal {
             rate = rate.and(earlier);
         }
-
-        // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
-        // a run is tolerated, for up to half of all. It cannot show the finding, so it is no
-        // evidence of a fix.
-        let runs_with_failed_calls = results.sum(|account| account.unserved).min(rate.runs);
-        if matches!(goal, Goal::Rate(_) | Goal::Passes(_)) {
-            rate.runs += runs_with_failed_calls;
-        }
-
-        // Report the main reason for untested runs: an unexplained symptom if there is one, or else
-        // the most frequent reason.
-        let causes = results.accounts.iter().flat_map(|account| &account.causes);
-        let main_untested_cause = causes
-            .clone()
-            .filter(is_untested)
-            .max_by_key(|cause| (cause.open, cause.count));
-        let other_run = causes
-            .clone()
-            .find(is_other_finding)
-            .map(|cause| &cause.smallest);
+        let tolerated = tolerate_runs_with_failed_calls(results, goal, &mut rate);
+        let main_cause = self.main_untested_cause(results, goal);
 
         Repeated {
             rate,
             made: results.runs() + results.unfinished().len() as u64,
             others: other_findings,
-            other_finding: other_run.map(|run| format!("{}: {}", run.finding, run.brief())),
+            other_finding: self.describe_other_finding(results),
             red: None,
             is_interrupted: results.is_interrupted(),
-            has_open_run: main_untested_cause.is_some_and(|cause| cause.open),
-            untested: untested - runs_with_failed_calls,
-            why_untested: main_untested_cause
+            has_open_run: main_cause.is_some_and(|cause| cause.open),
+            untested: untested - tolerated,
+            why_untested: main_cause
                 .map(|cause| cause.smallest.what.clone())
                 .unwrap_or_default(),
             panic: results.panics().into_iter().next(),
         }
+    }
+
+    /// Whether these runs had a violation other than the one that is looked for.
+    fn is_other_finding(&self, cause: &Cause) -> bool {
+        cause.outcome == RunOutcome::Violation && !self.is_the_finding(Some(&cause.signature))
+    }
+
+    /// Whether these failed runs say nothing about the finding that is looked for.
+    fn is_untested(&self, cause: &Cause, goal: Goal) -> bool {
+        let may_hide_finding = matches!(goal, Goal::Absence(_)) && self.is_other_finding(cause);
+        cause.outcome != RunOutcome::Violation || may_hide_finding
+    }
+
+    /// Why runs tested nothing: an unexplained symptom if there is one, or else the most frequent
+    /// cause.
+    fn main_untested_cause<'r>(&self, results: &'r Results, goal: Goal) -> Option<&'r Cause> {
+        let causes = results.accounts.iter().flat_map(|account| &account.causes);
+        causes
+            .filter(|cause| self.is_untested(cause, goal))
+            .max_by_key(|cause| (cause.open, cause.count))
+    }
+
+    /// Describes the first violation other than the one that is looked for.
+    fn describe_other_finding(&self, results: &Results) -> Option<String> {
+        let mut causes = results.accounts.iter().flat_map(|account| &account.causes);
+        let example = &causes.find(|cause| self.is_other_finding(cause))?.smallest;
+        Some(format!("{}: {}", example.finding, example.brief()))
+    }
+}
+
+/// Returns how many runs with too few completed calls are tolerated, which is up to half of all.
+/// Under another seed, a fault may well keep the few calls of a shrunk plan from completing.
+///
+/// They are added to `rate` unless the goal is to prove a fix, since they cannot show the finding.
+fn tolerate_runs_with_failed_calls(results: &Results, goal: Goal, rate: &mut Rate) -> u64 {
+    let tolerated = results.sum(|account| account.unserved).min(rate.runs);
+    if matches!(goal, Goal::Rate(_) | Goal::Passes(_)) {
+        rate.runs += tolerated;
+    }
+    tolerated
+}
+
+impl Goal {
+    /// Whether the repetition stops once it has kept a run with a violation.
+    fn ends_at_violation(self) -> bool {
+        !matches!(self, Goal::Rate(_))
     }
 }
 
@@ -428,6 +478,29 @@ mod tests {
 
     #[test]
     fn a_run_whose_listed_calls_failed_is_no_evidence_of_a_fix() {
+        let results = three_passes_and_three_runs_with_failed_calls();
+
+        assert!(!ends_repetition(&results, Goal::Fix(Rate::of(6, 6))));
+        assert!(ends_repetition(&results, Goal::Passes(6)));
+    }
+
+    fn three_passes_and_three_runs_with_failed_calls() -> Results {
+        let mut results = Results::new(Subject::default(), &Seeds::of(&(0..6), None));
+        for seed in 0..6 {
+            let mut run = RunResult::without_plan(RunId::default(), String::new());
+            run.id.seed = seed;
+            if seed < 3 {
+                run.outcome = RunOutcome::Pass;
+            } else {
+                run.settlement = Some(Settlement::Unserved);
+            }
+            results.add(&run);
+        }
+        results
+    }
+
+    /// Whether a repetition with this goal stops after these results.
+    fn ends_repetition(results: &Results, goal: Goal) -> bool {
         let draft = Draft::from_toml("seed = 1").unwrap();
         let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
         let repetition = Repetition {
@@ -443,25 +516,6 @@ mod tests {
             simulator: Simulator::BUNDLED,
             out: Path::new(""),
         };
-        let mut results = Results::new(Subject::default(), &Seeds::of(&(0..6), None));
-        for seed in 0..6 {
-            let mut run = RunResult::without_plan(RunId::default(), String::new());
-            run.id.seed = seed;
-            if seed < 3 {
-                run.outcome = RunOutcome::Pass;
-            } else {
-                run.settlement = Some(Settlement::Unserved);
-            }
-            results.add(&run);
-        }
-
-        let fix = Goal::Fix(Rate::of(6, 6));
-        assert!(!repetition.summarize(&results, fix).is_over(fix));
-        let regression = Goal::Passes(6);
-        assert!(
-            repetition
-                .summarize(&results, regression)
-                .is_over(regression)
-        );
+        repetition.summarize(results, goal).is_over(goal)
     }
 }

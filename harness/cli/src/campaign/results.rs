@@ -195,40 +195,52 @@ impl Results {
         doubts.fold(self.ruling().outcome(), RunOutcome::worse)
     }
 
-    /// Returns a sentence for each shard that is absent or unfinished, and for each other gap in
-    /// the results. A `part` is shard number `part.part` out of `part.of`, counted from 1.
+    /// Lists the reasons why these results are incomplete, such as an absent or unfinished shard.
     pub(crate) fn missing(&self) -> Vec<String> {
-        let mut missing = Vec::new();
+        let mut reasons = Vec::new();
         if self.is_whole {
             for siblings in self.accounts.chunk_by(|a, b| a.part.is_sibling_of(b.part)) {
-                // The accounts are in the order of their shards, so absent ones are the gaps.
-                let first_part = siblings[0].part;
-                let mut previous_shard = 0;
-                for account in siblings {
-                    missing.extend(absence(first_part, previous_shard, account.part.part - 1));
-                    previous_shard = account.part.part;
-                }
-                missing.extend(absence(first_part, previous_shard, first_part.of));
+                reasons.extend(describe_absent_shards(siblings));
             }
         }
 
-        for account in self.accounts.iter().filter(|account| !account.finished) {
-            let part = account.part;
-            let runs = counted(account.runs, "run");
-            let name = if part.of == 1 {
-                part.seeds()
-            } else {
-                part.to_string()
-            };
-            missing.push(match account.planned {
-                Some(planned) => format!("{name}: ended after {runs} of {planned}"),
-                None => format!("{name}: ended after {runs}, before the time was up"),
-            });
-        }
+        let unfinished = self.accounts.iter().filter(|account| !account.finished);
+        reasons.extend(unfinished.map(describe_unfinished_shard));
+        reasons.extend(self.gaps());
+        reasons.extend(self.doubts.iter().map(|doubt| doubt.why.clone()));
+        reasons
+    }
+}
 
-        missing.extend(self.gaps());
-        missing.extend(self.doubts.iter().map(|doubt| doubt.why.clone()));
-        missing
+/// A sentence for each gap in the numbers of the `present` shards. They are sorted, share one range
+/// of seeds, and are at least one.
+fn describe_absent_shards(present: &[Account]) -> Vec<String> {
+    let first_part = present[0].part;
+    let shard_count = first_part.of;
+    let mut sentences = Vec::new();
+    let mut previous_number = 0;
+    for account in present {
+        let number = account.part.part;
+        sentences.extend(absence(first_part, previous_number, number - 1));
+        previous_number = number;
+    }
+    sentences.extend(absence(first_part, previous_number, shard_count));
+    sentences
+}
+
+/// Says how far a shard got before it ended.
+fn describe_unfinished_shard(account: &Account) -> String {
+    let part = account.part;
+    let is_only_shard = part.of == 1;
+    let name = if is_only_shard {
+        part.seeds()
+    } else {
+        part.to_string()
+    };
+    let runs = counted(account.runs, "run");
+    match account.planned {
+        Some(planned) => format!("{name}: ended after {runs} of {planned}"),
+        None => format!("{name}: ended after {runs}, before the time was up"),
     }
 }
 

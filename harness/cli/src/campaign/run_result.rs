@@ -10,8 +10,8 @@ use testimony_engine::hunt::{Length, Served, failover_in};
 use testimony_engine::proof::Unchecked;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{CodeSample, NodeName, RunSpec, RunSummary};
-use testimony_report::{HarmKind, RunOutcome, Violation, counted};
-use testimony_sim::{SimOptions, Simulator};
+use testimony_report::{HarmKind, Report, RunOutcome, Violation, counted};
+use testimony_sim::{SimOptions, SimRun, Simulator};
 
 use crate::campaign::account::activity::Activity;
 use crate::campaign::account::cause::KnownAs;
@@ -209,9 +209,9 @@ impl RunResult {
         (!is_unsure).then_some(faults)
     }
 
-    /// The activity of this run. `lab` is the campaign's lab, and a run in another counts as one in
-    /// real time.
-    pub(crate) fn activity(&self, lab: &str) -> Activity {
+    /// The statistics of this run, in a form that can be summed over a campaign. A run outside
+    /// `campaign_lab` counts as one in real time.
+    pub(crate) fn activity(&self, campaign_lab: &str) -> Activity {
         let mut activity = Activity {
             operations: self.summary.completed(),
             strikes: self.strikes.injections.len() as u64 + self.unlogged_strikes,
@@ -221,7 +221,24 @@ impl RunResult {
             unchecked: self.unchecked.clone(),
             ..Activity::default()
         };
+        self.count_faults_and_workload(&mut activity);
 
+        // Count the rest only if the system answered, because its settings were untested otherwise.
+        if let Some(plan) = &self.plan
+            && self.has_answered()
+        {
+            activity.runs_with_faults = plan.fault_kinds().next().is_some().into();
+            activity.real_time_runs = (plan.lab != campaign_lab).into();
+            activity.backlog = self.strikes.backlog.unwrap_or(0);
+            activity.called_micros = micros(self.served.length());
+            activity.outage_micros = micros(self.served.outages());
+            activity.fixed_settings = self.drawn.as_ref().map(|drawn| drawn.settings.clone());
+        }
+        activity
+    }
+
+    /// Enters the faults that took effect, the workload, and their combinations into `activity`.
+    fn count_faults_and_workload(&self, activity: &mut Activity) {
         for (kind, counts) in &self.summary.injections {
             if counts.verified > 0 {
                 activity
@@ -236,109 +253,112 @@ impl RunResult {
                 activity.pairs.insert(workload.to_owned(), faults.collect());
             }
         }
-
-        // A run in which nothing was answered has not tested its settings.
-        if let Some(plan) = &self.plan
-            && self.has_answered()
-        {
-            activity.runs_with_faults = plan.fault_kinds().next().is_some().into();
-            activity.real_time_runs = (plan.lab != lab).into();
-            activity.backlog = self.strikes.backlog.unwrap_or(0);
-            activity.called_micros = micros(self.served.length());
-            activity.outage_micros = micros(self.served.outages());
-            activity.fixed_settings = self.drawn.as_ref().map(|drawn| drawn.settings.clone());
-        }
-        activity
     }
 
-    /// Simulates a plan in memory, and judges it. With `measures`, it also measures the failover
-    /// time.
+    /// Simulates a test plan in memory, and checks the run for violations.
     pub(crate) fn simulated(
         simulator: Simulator,
         id: RunId,
         plan: RunSpec,
         limits: &Limits,
-        measures: bool,
+        measures_failover: bool,
     ) -> Self {
-        let mut run = match simulator.run(&plan, SimOptions::default()) {
-            Ok(run) => run,
-            Err(error) => {
-                return RunResult {
-                    plan: Some(plan),
-                    ..RunResult::lost(id, error.to_string())
-                };
+        let mut result = match simulator.run(&plan, SimOptions::default()) {
+            Ok(mut run) => {
+                // Judging consumes the run, so take its measurements first.
+                let mut result = RunResult::take_statistics(id, &mut run);
+                if measures_failover {
+                    let files = &run.simulated;
+                    result.failover = failover_in(&lines(&files.injections), &lines(&files.status));
+                }
+                result.judge_simulation(&plan, run, limits);
+                result
             }
+            Err(error) => RunResult::lost(id, error.to_string()),
         };
-
-        // Judging consumes the run, so its counts are taken first.
-        let mut result = RunResult::lost(id, String::new());
-        let files = &run.simulated;
-        if measures {
-            result.failover = failover_in(&lines(&files.injections), &lines(&files.status));
-        }
-        result.virtual_micros = micros(files.costs.length.into());
-        result.summary = files.summary.clone();
-        result.strikes = run.strikes.take().unwrap_or_default();
-        result.served = run.served;
-        result.log = std::mem::take(&mut run.log);
-        let unchecked = run.ending.observations.unchecked.clone();
-
-        let assessed = simulation::judge(&plan, run, limits);
-        result.unchecked = (assessed.outcome == RunOutcome::Pass).then_some(unchecked);
-        result.violations = assessed.violations;
-        result.signatures = assessed.signatures;
-        result.preceded_by = assessed.preceded_by;
-        result.proofs = assessed.proofs;
-        result.has_excused_finding = assessed.has_excused_finding;
-        result.outcome = assessed.outcome;
-        result.signature = assessed.signature;
-        result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
         result.plan = Some(plan);
         result
     }
 
-    /// The result of a run that was recorded in a folder.
-    pub(crate) fn recorded(id: RunId, decided: &DecidedRun) -> Self {
-        let report = decided.report();
+    /// Moves a simulated run's counts and logs into a result that is yet to be judged.
+    fn take_statistics(id: RunId, run: &mut SimRun) -> Self {
+        RunResult {
+            virtual_micros: micros(run.simulated.costs.length.into()),
+            summary: run.simulated.summary.clone(),
+            strikes: run.strikes.take().unwrap_or_default(),
+            served: run.served,
+            log: std::mem::take(&mut run.log),
+            ..RunResult::lost(id, String::new())
+        }
+    }
+
+    /// Checks a simulated run for violations, and stores the verdict.
+    fn judge_simulation(&mut self, plan: &RunSpec, run: SimRun, limits: &Limits) {
+        let skipped_checks = run.ending.observations.unchecked.clone();
+        let verdict = simulation::judge(plan, run, limits);
+        if verdict.outcome == RunOutcome::Pass {
+            self.unchecked = Some(skipped_checks);
+        }
+        self.violations = verdict.violations;
+        self.signatures = verdict.signatures;
+        self.preceded_by = verdict.preceded_by;
+        self.proofs = verdict.proofs;
+        self.has_excused_finding = verdict.has_excused_finding;
+        self.outcome = verdict.outcome;
+        self.signature = verdict.signature;
+        self.cause = verdict.cause.map(|(kind, what)| (kind.to_owned(), what));
+    }
+
+    /// Summarises a run that was recorded in a folder and has been judged.
+    pub(crate) fn recorded(id: RunId, run: &DecidedRun) -> Self {
+        let report = run.report();
+        let mut result = RunResult::from_report(id, &report);
+        result.load_triggered_faults(run);
+
+        RunResult {
+            coverage: run.coverage.clone(),
+            outcome: run.outcome(),
+            proofs: Proofs::of(&run.decision),
+            has_excused_finding: run.decision.has_excused_finding(),
+            served: run.served,
+            is_interrupted: run.is_interrupted(),
+            sample: run.sample(),
+            rendered: Some(RenderedRun::render(run)),
+            ..result
+        }
+    }
+
+    /// A result with only the fields that a run's report provides.
+    fn from_report(id: RunId, report: &Report<'_>) -> Self {
         let run = report.run.as_ref();
-        let panics = run
+        let tolerated_panics = run
             .iter()
             .flat_map(|run| &run.findings)
             .filter(|finding| finding.kind == FindingKind::Panic && !finding.is_violation())
             .map(|panic| (panic.cause.clone(), panic.text.clone()))
             .collect();
 
-        // A run that did not come to its end has no log of strikes, so they are counted from its
-        // injections.
-        let strikes = RunFolder::open(decided.folder())
-            .ok()
-            .and_then(|folder| folder.strikes());
-        let unlogged_strikes = match strikes {
-            Some(_) => 0,
-            None => decided.strikes() as u64,
-        };
-
         RunResult {
             harm: report.harm(),
-            coverage: decided.coverage.clone(),
-            panics,
-            outcome: decided.outcome(),
-            proofs: Proofs::of(&decided.decision),
-            has_excused_finding: decided.decision.has_excused_finding(),
+            panics: tolerated_panics,
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
             signatures: report.signatures(),
             preceded_by: report.preceding_signatures(),
             violations: report.separate_violations(),
-            served: decided.served,
             summary: run.map(|run| run.summary.clone()).unwrap_or_default(),
-            unlogged_strikes,
-            strikes: strikes.unwrap_or_default(),
             failover: run.and_then(|run| failover_in(run.injections, run.status)),
-            is_interrupted: decided.is_interrupted(),
-            sample: decided.sample(),
-            rendered: Some(RenderedRun::render(decided)),
             ..RunResult::lost(id, String::new())
+        }
+    }
+
+    /// Reads the log of the faults that events triggered. A run that ended early has no such log,
+    /// so they are then counted from its injections.
+    fn load_triggered_faults(&mut self, run: &DecidedRun) {
+        let folder = RunFolder::open(run.folder()).ok();
+        match folder.and_then(|folder| folder.strikes()) {
+            Some(log) => self.strikes = log,
+            None => self.unlogged_strikes = run.strikes() as u64,
         }
     }
 

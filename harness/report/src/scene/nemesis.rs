@@ -166,36 +166,45 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
         .collect()
 }
 
-/// The fault that the events of one injection show; `None` if it never started.
-fn injection_band(number: &str, events: &[&Event], nodes: usize) -> Option<Band> {
+/// Builds the shaded band that shows an injected fault on a timeline, from the fault's events.
+/// Returns `None` if the fault never started.
+fn injection_band(number: &str, events: &[&Event], node_count: usize) -> Option<Band> {
     let start = event_in_state(events, "start")?;
-    let from = start.time?;
-    let to = event_in_state(events, "end").and_then(|end| end.time);
-
-    let instants = Instants::telling_apart([]);
-    let begins = instants.say(from);
-    let span = match to {
-        Some(to) => format!("{begins} to {} s", instants.say(to)),
-        None => format!("{begins} s to the end"),
-    };
+    let start_time = start.time?;
+    let end_time = event_in_state(events, "end").and_then(|end| end.time);
 
     let name = phrase::printable(start.f.name());
-    let what = match extra_field(start, "action").or(start.value.as_ref()) {
-        Some(action) => format!(": {}", links::action(&phrase::plainly(action), nodes)),
+    let period = describe_period(start_time, end_time);
+    let details = match extra_field(start, "action").or(start.value.as_ref()) {
+        Some(action) => format!(": {}", links::action(&phrase::plainly(action), node_count)),
         None => String::new(),
-    };
-    let targets = match &start.value {
-        Some(Value::List(targets)) => targets.iter().map(phrase::plainly).collect(),
-        _ => Vec::new(),
     };
 
     Some(Band {
-        from,
-        to: to.unwrap_or(u64::MAX),
+        from: start_time,
+        to: end_time.unwrap_or(u64::MAX),
         verified: true,
-        title: format!("{name} (injection {number}), {span}{what}"),
-        label: links::label(&name, &targets, nodes),
+        title: format!("{name} (injection {number}), {period}{details}"),
+        label: links::label(&name, &target_names(start), node_count),
     })
+}
+
+/// Says in seconds from when to when a fault lasted.
+fn describe_period(start_nanos: u64, end_nanos: Option<u64>) -> String {
+    let time_format = Instants::telling_apart([]);
+    let start = time_format.say(start_nanos);
+    match end_nanos {
+        Some(end) => format!("{start} to {} s", time_format.say(end)),
+        None => format!("{start} s to the end"),
+    }
+}
+
+/// The targets that a fault's start event lists.
+fn target_names(start: &Event) -> Vec<String> {
+    match &start.value {
+        Some(Value::List(targets)) => targets.iter().map(phrase::plainly).collect(),
+        _ => Vec::new(),
+    }
 }
 
 fn event_in_state<'a>(events: &[&'a Event], state: &str) -> Option<&'a Event> {

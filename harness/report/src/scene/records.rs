@@ -40,50 +40,37 @@ pub(super) struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// Recovers the operations of a counterexample as they were before shrinking, by pairing their
-    /// events in `recording` again. It also recovers the failed updates that the explanation
-    /// blames. O(n) for a recording of n events.
+    /// Finds the original versions of a shrunk counterexample's operations, so that the report can
+    /// show what the clients really saw. O(n) for a recording of n events.
     pub(super) fn look_up(
-        found: &Counterexample,
+        counterexample: &Counterexample,
         model: Option<Model>,
         recording: &'a Recording,
     ) -> Self {
-        let operations = found.operations.operations();
-        let blamed_calls = denied::blamed(found);
-        // A drain, which empties a queue, is one call in the recording but many dequeues here.
-        let drains = find_drains_of_dequeues(operations, recording);
+        let shrunk = counterexample.operations.operations();
+        let mut wanted_calls: HashSet<u64> = shrunk.iter().map(|op| op.call.index).collect();
 
-        let wanted_calls: HashSet<u64> = operations
-            .iter()
-            .map(|operation| operation.call.index)
-            .chain(drains.values().copied())
-            .chain(blamed_calls.iter().copied())
-            .collect();
+        // The explanation may blame further updates, which were reported as failed, so add those.
+        let blamed_calls = denied::blamed(counterexample);
+        wanted_calls.extend(&blamed_calls);
+
+        // A call that drains a queue was split into many dequeues, so add the call itself.
+        let drains = find_drains_of_dequeues(shrunk, recording);
+        wanted_calls.extend(drains.values());
+
         let events = events_of_calls(&wanted_calls, &recording.events);
-        let mut recorded_by_call = pair_events(&events, model);
-
-        // If the recording was renumbered, these indices belong to other operations.
-        let is_renumbered = operations.iter().any(|operation| {
-            recorded_by_call
-                .get(&operation.call.index)
-                .is_some_and(|recorded| recorded.call.time != operation.call.time)
-        });
-        if is_renumbered {
-            recorded_by_call.clear();
+        let mut originals = pair_events(&events, model);
+        if was_renumbered(shrunk, &originals) {
+            // The indices have led to unrelated operations, which must not be shown.
+            originals.clear();
         }
-        set_line_numbers(&mut recorded_by_call, recording);
+        set_line_numbers(&mut originals, recording);
 
-        let failed_updates = blamed_calls
-            .iter()
-            .filter_map(|index| recorded_by_call.get(index))
-            .filter(|operation| operation.outcome == Outcome::Failed)
-            .cloned()
-            .collect();
         Records {
-            positions: rank_events(found, &events),
-            failed_updates,
+            positions: rank_events(counterexample, &events),
+            failed_updates: failed_operations(&blamed_calls, &originals),
             events: events.iter().map(|event| (event.index, *event)).collect(),
-            operations: recorded_by_call,
+            operations: originals,
             drains,
         }
     }
@@ -177,6 +164,24 @@ impl<'a> Records<'a> {
         }
         (!notes.is_empty()).then(|| notes.join("; "))
     }
+}
+
+/// Whether the recording numbers its events differently: a call's index leads to another time.
+fn was_renumbered(shrunk: &[Recorded], originals: &HashMap<u64, Recorded>) -> bool {
+    shrunk.iter().any(|operation| {
+        let original = originals.get(&operation.call.index);
+        original.is_some_and(|original| original.call.time != operation.call.time)
+    })
+}
+
+/// The operations of those `calls` that failed.
+fn failed_operations(calls: &HashSet<u64>, by_call: &HashMap<u64, Recorded>) -> Vec<Recorded> {
+    calls
+        .iter()
+        .filter_map(|index| by_call.get(index))
+        .filter(|operation| operation.outcome == Outcome::Failed)
+        .cloned()
+        .collect()
 }
 
 /// The nodes that an operation went through, as far as they are known.

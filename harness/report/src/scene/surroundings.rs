@@ -100,9 +100,8 @@ impl Scene {
         self.with_neighbours(WIDE, found, model, recording)
     }
 
-    /// Builds a scene that shows the contradicting (*marked*) operations in context, among the
-    /// other calls on their key within `window`. Failed calls are left out. Returns `None` if that
-    /// adds no operation to this scene.
+    /// Builds a wider view of a counterexample, with the other calls on its key within `window`.
+    /// Returns `None` if that would show no new operation.
     fn with_neighbours(
         &self,
         window: Window,
@@ -110,42 +109,15 @@ impl Scene {
         model: Model,
         recording: &Recording,
     ) -> Option<Scene> {
-        let calls_on_key: Vec<u64> = recording
-            .events
-            .iter()
-            .filter(|event| {
-                event.kind == Kind::Invoke
-                    && event.key == found.key
-                    && matches!(event.process, Process::Client(_))
-            })
-            .map(|event| event.index)
-            .collect();
-
-        // The contradicting operations are shown even if they lie outside the window.
+        let calls_on_key = client_calls_on_key(found, recording);
         let calls_in_window = window.select_calls(found, &calls_on_key, |&index| index);
-        let marked = self
-            .operations
-            .iter()
-            .filter(|shown| shown.marked)
-            .map(|shown| shown.invocation.index);
-        let calls: HashSet<u64> = calls_in_window.iter().copied().chain(marked).collect();
+        let mut calls: HashSet<u64> = calls_in_window.iter().copied().collect();
 
-        let events = events_of_calls(&calls, &recording.events);
-        let recorded_by_call = pair_events(&events, Some(model));
-        let events_by_index: HashMap<u64, &Event> =
-            events.iter().map(|event| (event.index, *event)).collect();
+        // Add the contradicting operations, because they may lie outside the window.
+        let contradicting = self.operations.iter().filter(|row| row.marked);
+        calls.extend(contradicting.map(|row| row.invocation.index));
 
-        let mut operations = Vec::new();
-        for operation in recorded_by_call.values() {
-            if operation.outcome != Outcome::Failed {
-                operations.push(self.with_number_and_mark(Shown {
-                    route: Route::of(operation, |index| events_by_index.get(&index).copied()),
-                    ..Shown::of(operation)
-                }));
-            }
-        }
-        operations.sort_by_key(|shown| shown.called);
-
+        let operations = self.rows_for_calls(&calls, model, recording);
         let adds_nothing = operations.iter().all(Shown::is_numbered);
         if adds_nothing {
             return None;
@@ -154,6 +126,30 @@ impl Scene {
             operations,
             ..Scene::default()
         })
+    }
+
+    /// Builds a row for each of `calls` that did not fail, in the order in which they were made.
+    fn rows_for_calls(
+        &self,
+        calls: &HashSet<u64>,
+        model: Model,
+        recording: &Recording,
+    ) -> Vec<Shown> {
+        let events = events_of_calls(calls, &recording.events);
+        let operations = pair_events(&events, Some(model));
+        let events_by_index: HashMap<u64, &Event> =
+            events.iter().map(|event| (event.index, *event)).collect();
+
+        let mut rows = Vec::new();
+        for operation in operations.values() {
+            if operation.outcome != Outcome::Failed {
+                let mut row = Shown::of(operation);
+                row.route = Route::of(operation, |index| events_by_index.get(&index).copied());
+                rows.push(self.with_number_and_mark(row));
+            }
+        }
+        rows.sort_by_key(|row| row.called);
+        rows
     }
 
     /// Gives `other` its number, mark and note if this scene shows it too. It keeps its positions.
@@ -168,4 +164,15 @@ impl Scene {
             None => other,
         }
     }
+}
+
+/// The event indices of all calls that clients made on the counterexample's key.
+fn client_calls_on_key(found: &Counterexample, recording: &Recording) -> Vec<u64> {
+    recording
+        .events
+        .iter()
+        .filter(|event| event.kind == Kind::Invoke && event.key == found.key)
+        .filter(|event| matches!(event.process, Process::Client(_)))
+        .map(|event| event.index)
+        .collect()
 }

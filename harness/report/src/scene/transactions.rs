@@ -7,7 +7,7 @@ use testimony_core::{Event, Recording};
 
 use super::band::Band;
 use super::{OPERATIONS_MAX, Route, Scene, Shown, faults_around};
-use crate::words::phrase;
+use crate::words::phrase::{self, Recorded};
 
 /// The most characters of an error in a note.
 const ERROR_MAX: usize = 60;
@@ -22,41 +22,53 @@ impl Scene {
     ) -> Self {
         let transactions = found.operations.operations();
 
-        // The nodes and errors of the transactions stand only in their recorded events.
-        let indices: HashSet<u64> = transactions
-            .iter()
-            .flat_map(|operation| operation.end.into_iter().chain([operation.call]))
-            .map(|origin| origin.index)
+        // Look up the recorded events, because only they have the nodes and the error messages.
+        let events = events_by_index(transactions, recording);
+        let rows: Vec<Shown> = (1..=OPERATIONS_MAX)
+            .zip(transactions)
+            .map(|(number, transaction)| build_row(number, transaction, &events))
             .collect();
-        let events: HashMap<u64, &Event> = recording
-            .events
-            .iter()
-            .filter(|event| indices.contains(&event.index))
-            .map(|event| (event.index, event))
-            .collect();
-
-        let mut operations = Vec::new();
-        for (number, operation) in (1..=OPERATIONS_MAX).zip(transactions) {
-            let error = operation
-                .end
-                .and_then(|end| events.get(&end.index)?.error.as_ref());
-            operations.push(Shown {
-                number,
-                marked: true,
-                route: Route::of(operation, |index| events.get(&index).copied()),
-                note: error.map(|error| phrase::shorten(&phrase::plainly(error), ERROR_MAX)),
-                ..Shown::of(operation)
-            });
-        }
 
         Scene {
             headline: phrase::sentence(&found.explanation.headline),
             sentences: found.explanation.sentences.clone(),
             letter: "T",
-            omitted_for_space: transactions.len() - operations.len(),
-            faults: faults_around(&operations, faults),
-            operations,
+            omitted_for_space: transactions.len() - rows.len(),
+            faults: faults_around(&rows, faults),
+            operations: rows,
             ..Scene::default()
         }
+    }
+}
+
+/// Finds the events that begin and end these transactions.
+fn events_by_index<'a>(
+    transactions: &[Recorded],
+    recording: &'a Recording,
+) -> HashMap<u64, &'a Event> {
+    let indices: HashSet<u64> = transactions
+        .iter()
+        .flat_map(|transaction| transaction.end.into_iter().chain([transaction.call]))
+        .map(|origin| origin.index)
+        .collect();
+    recording
+        .events
+        .iter()
+        .filter(|event| indices.contains(&event.index))
+        .map(|event| (event.index, event))
+        .collect()
+}
+
+/// Builds a transaction's table row, with its error message as a note.
+fn build_row(number: usize, transaction: &Recorded, events: &HashMap<u64, &Event>) -> Shown {
+    let error = transaction
+        .end
+        .and_then(|end| events.get(&end.index)?.error.as_ref());
+    Shown {
+        number,
+        marked: true,
+        route: Route::of(transaction, |index| events.get(&index).copied()),
+        note: error.map(|error| phrase::shorten(&phrase::plainly(error), ERROR_MAX)),
+        ..Shown::of(transaction)
     }
 }

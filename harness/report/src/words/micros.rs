@@ -2,47 +2,61 @@
 
 use testimony_core::{Answer, Call, Function, Micro, Outcome, Predicate, Value, Verb};
 
-/// A phrase for each micro-operation; `None` if the call is no transaction. `key` and `value`
-/// format its keys and values.
+/// Describes the steps of a transaction, for example `["read x → ?", "write y=2", "failed"]`.
+/// Returns `None` if the call is no transaction.
 pub(crate) fn phrases(
     call: &Call,
     outcome: &Outcome<Answer>,
-    key: &dyn Fn(&Value) -> String,
-    value: &dyn Fn(&Value) -> String,
+    format_key: &dyn Fn(&Value) -> String,
+    format_value: &dyn Fn(&Value) -> String,
 ) -> Option<Vec<String>> {
     if call.f != Function::Txn {
         return None;
     }
 
-    // Only an answer has the values that were read. Without one, a read shows `?`.
-    let (encoded, ending) = match outcome {
-        Outcome::Completed(answer) => (&answer.value, None),
-        Outcome::Failed => (&call.value, Some("failed")),
-        Outcome::Unknown => (&call.value, Some("outcome unknown")),
+    // Prefer the answer to the call, because only the answer has the values that were read.
+    let encoded_steps = match outcome {
+        Outcome::Completed(answer) => &answer.value,
+        Outcome::Failed | Outcome::Unknown => &call.value,
     };
-    let micros = Micro::decode(encoded.as_ref()?)?;
-
     let mut phrases = Vec::new();
-    for micro in &micros {
-        let name = key(&micro.key);
-        let what = value(&micro.value);
-        let answer = if ending.is_some() { "?" } else { &what };
-        phrases.push(match (micro.verb, Predicate::of(&micro.key)) {
-            (Verb::Delete, _) => format!("delete {name}"),
-            (Verb::Select, Some(Predicate::Unstated)) => format!("select → {answer}"),
-            (Verb::Read, _) => format!("read {name} → {answer}"),
-            (Verb::Select, Some(Predicate::Equals(wanted))) => {
-                format!("select = {} → {answer}", value(&wanted))
-            }
-            (Verb::Select, _) => format!("select {name} → {answer}"),
-            (Verb::Append, _) => format!("append {what} to {name}"),
-            (Verb::Write, _) => format!("write {name}={what}"),
-            (Verb::Insert, _) => format!("insert {name}={what}"),
-        });
+    for step in &Micro::decode(encoded_steps.as_ref()?)? {
+        phrases.push(describe_step(step, outcome, format_key, format_value));
     }
 
-    if let Some(ending) = ending {
-        phrases.push(ending.to_owned());
+    match outcome {
+        Outcome::Completed(_) => {}
+        Outcome::Failed => phrases.push("failed".to_owned()),
+        Outcome::Unknown => phrases.push("outcome unknown".to_owned()),
     }
     Some(phrases)
+}
+
+/// Describes one step of a transaction. A read shows `?` unless the transaction completed.
+fn describe_step(
+    step: &Micro,
+    outcome: &Outcome<Answer>,
+    format_key: &dyn Fn(&Value) -> String,
+    format_value: &dyn Fn(&Value) -> String,
+) -> String {
+    let key = format_key(&step.key);
+    let value = format_value(&step.value);
+    let answer = match outcome {
+        Outcome::Completed(_) => value.as_str(),
+        Outcome::Failed | Outcome::Unknown => "?",
+    };
+    match step.verb {
+        Verb::Read => format!("read {key} → {answer}"),
+        Verb::Write => format!("write {key}={value}"),
+        Verb::Insert => format!("insert {key}={value}"),
+        Verb::Append => format!("append {value} to {key}"),
+        Verb::Delete => format!("delete {key}"),
+        Verb::Select => match Predicate::of(&step.key) {
+            Some(Predicate::Unstated) => format!("select → {answer}"),
+            Some(Predicate::Equals(wanted)) => {
+                format!("select = {} → {answer}", format_value(&wanted))
+            }
+            _ => format!("select {key} → {answer}"),
+        },
+    }
 }

@@ -46,29 +46,11 @@ impl Activity {
         *self == Activity::default()
     }
 
+    /// Merges the statistics of other runs into these.
     pub(crate) fn add(&mut self, other: &Activity) {
-        self.operations = self.operations.saturating_add(other.operations);
-        add_all(&mut self.faults, &other.faults);
-        add_all(&mut self.workloads, &other.workloads);
-        for (workload, faults) in &other.pairs {
-            add_all(self.pairs.entry(workload.clone()).or_default(), faults);
-        }
-
-        self.runs_with_faults = self.runs_with_faults.saturating_add(other.runs_with_faults);
-        self.real_time_runs = self.real_time_runs.saturating_add(other.real_time_runs);
-        self.excused_runs = self.excused_runs.saturating_add(other.excused_runs);
-
-        self.strikes = self.strikes.saturating_add(other.strikes);
-        self.failovers = self.failovers.saturating_add(other.failovers);
-        for (event, counts) in &other.rare_events {
-            let sum = self.rare_events.entry(event.clone()).or_default();
-            sum.seen = sum.seen.saturating_add(counts.seen);
-            sum.struck = sum.struck.saturating_add(counts.struck);
-        }
-
+        self.add_totals(other);
+        self.add_counts_by_name(other);
         self.backlog = self.backlog.max(other.backlog);
-        self.called_micros = self.called_micros.saturating_add(other.called_micros);
-        self.outage_micros = self.outage_micros.saturating_add(other.outage_micros);
 
         // Fixed settings and missing checks have to hold for all runs, so they are intersected.
         if let Some(theirs) = &other.fixed_settings {
@@ -76,11 +58,42 @@ impl Activity {
             fixed.retain(|name, value| theirs.get(name) == Some(value));
         }
         if let Some(theirs) = &other.unchecked {
-            let unchecked = self.unchecked.get_or_insert_with(|| theirs.clone());
-            // Only a run whose members change can notice that voters are not shown.
-            unchecked.retain(|check| theirs.contains(check) || *check == Unchecked::Voters);
-            unchecked.extend(theirs.get(&Unchecked::Voters).cloned());
+            self.merge_missing_checks(theirs);
         }
+    }
+
+    /// Adds the plain counters and durations of `other`.
+    fn add_totals(&mut self, other: &Activity) {
+        self.operations = self.operations.saturating_add(other.operations);
+        self.runs_with_faults = self.runs_with_faults.saturating_add(other.runs_with_faults);
+        self.real_time_runs = self.real_time_runs.saturating_add(other.real_time_runs);
+        self.excused_runs = self.excused_runs.saturating_add(other.excused_runs);
+        self.strikes = self.strikes.saturating_add(other.strikes);
+        self.failovers = self.failovers.saturating_add(other.failovers);
+        self.called_micros = self.called_micros.saturating_add(other.called_micros);
+        self.outage_micros = self.outage_micros.saturating_add(other.outage_micros);
+    }
+
+    /// Adds the counts that `other` has for each fault, workload and rare event.
+    fn add_counts_by_name(&mut self, other: &Activity) {
+        add_all(&mut self.faults, &other.faults);
+        add_all(&mut self.workloads, &other.workloads);
+        for (workload, faults) in &other.pairs {
+            add_all(self.pairs.entry(workload.clone()).or_default(), faults);
+        }
+        for (event, counts) in &other.rare_events {
+            let sum = self.rare_events.entry(event.clone()).or_default();
+            sum.seen = sum.seen.saturating_add(counts.seen);
+            sum.struck = sum.struck.saturating_add(counts.struck);
+        }
+    }
+
+    /// Keeps the checks that both sides missed. For the check of voters one side is enough, because
+    /// only a run whose members change can notice that voters are not shown.
+    fn merge_missing_checks(&mut self, theirs: &BTreeSet<Unchecked>) {
+        let ours = self.unchecked.get_or_insert_with(|| theirs.clone());
+        ours.retain(|check| theirs.contains(check) || *check == Unchecked::Voters);
+        ours.extend(theirs.get(&Unchecked::Voters).cloned());
     }
 
     /// The availability, if any client has called.

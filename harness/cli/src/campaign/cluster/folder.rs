@@ -111,8 +111,7 @@ impl CampaignFolder {
         }
     }
 
-    /// Reads what the log of a shard's attempt has gained since the last call. Its results and its
-    /// end go into `attempt`, and the recordings of its runs are unpacked.
+    /// Updates `attempt` from the lines that were appended to its log since the last call.
     fn read_log(
         &mut self,
         path: &Path,
@@ -125,28 +124,12 @@ impl CampaignFolder {
         let offset = self.read.entry((shard, attempt_number)).or_default();
         file.seek(SeekFrom::Start(*offset))?;
 
-        // A line without its newline is still being written, and is left for the next call.
+        // A line without its newline is still being written, so leave it for the next call.
         let mut reader = BufReader::new(file);
         let mut line = Vec::new();
         while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             *offset += line.len() as u64;
-            let text = String::from_utf8_lossy(&line);
-            match Frame::parse(&text) {
-                Some(Frame::Results(json)) => attempt.results = Some(Results::from_json(&json)?),
-                // Only warn if unpacking fails, so that the results after it are still read.
-                Some(Frame::Run(run)) => {
-                    let unpacked = pack::extract(&mut &run[..], &runs_folder).with_context(|| {
-                        format!("a run cannot be unpacked in {}", runs_folder.display())
-                    });
-                    console::warn_on_error(unpacked.map_err(Failure::Broken));
-                }
-                Some(Frame::End(end)) => attempt.end = Some(end),
-                None => {
-                    if let Some(text) = log::text_of(&text) {
-                        text.clone_into(&mut attempt.last_line);
-                    }
-                }
-            }
+            apply_log_line(&String::from_utf8_lossy(&line), attempt, &runs_folder)?;
             line.clear();
         }
         Ok(())
@@ -155,4 +138,26 @@ impl CampaignFolder {
     pub(crate) fn runs_of(&self, shard: u64, attempt: u32) -> PathBuf {
         self.path.join("runs").join(format!("{shard}.{attempt}"))
     }
+}
+
+/// Stores what a line of a shard's log carries: a run in `runs_folder`, and all else in `attempt`.
+fn apply_log_line(line: &str, attempt: &mut Attempt, runs_folder: &Path) -> Result<()> {
+    match Frame::parse(line) {
+        Some(Frame::Results(json)) => attempt.results = Some(Results::from_json(&json)?),
+        Some(Frame::Run(archive)) => unpack_or_warn(&archive, runs_folder),
+        Some(Frame::End(end)) => attempt.end = Some(end),
+        None => {
+            if let Some(text) = log::text_of(line) {
+                text.clone_into(&mut attempt.last_line);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Unpacks a run. A failure is only a warning, so that the results after it are still read.
+fn unpack_or_warn(mut archive: &[u8], folder: &Path) {
+    let unpacked = pack::extract(&mut archive, folder)
+        .with_context(|| format!("a run cannot be unpacked in {}", folder.display()));
+    console::warn_on_error(unpacked.map_err(Failure::Broken));
 }

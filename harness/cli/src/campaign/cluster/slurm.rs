@@ -54,59 +54,15 @@ impl Slurm<'_> {
 }
 
 impl Engine for Slurm<'_> {
-    /// The batch script. The user's text comes after the first command, where Slurm no longer reads
-    /// `#SBATCH` lines. The script skips attempts whose logs exist, so a task that Slurm requeues
-    /// makes the next attempt.
+    /// The batch script that runs all shards, or only the shard of `retry`.
     fn text(&self, retry: Option<Retry>) -> String {
         let Slurm(job) = self;
-        let tasks = match retry {
-            Some(retry) => (retry.shard - 1).to_string(),
-            None => format!("0-{}%{}", job.shards - 1, job.parallel),
-        };
 
-        let mut exports = String::new();
-        for (name, value) in job.environment() {
-            let _ = writeln!(exports, "export {}", quoted(&format!("{name}={value}")));
-        }
-        let words = [vec![job.slurm.program.clone()], job.arguments("auto")].concat();
-        let command = words
-            .iter()
-            .map(|word| quoted(word))
-            .collect::<Vec<_>>()
-            .join(" ");
-        let attempts = (1..=ATTEMPTS)
-            .map(|number| number.to_string())
-            .collect::<Vec<_>>()
-            .join(" ");
-        let directory = quoted(&job.slurm.directory);
-        let logs = quoted(&job.slurm.logs);
-        let name = &job.name;
-        let cpus = job.cpus;
-
-        format!(
-            r#"#!/bin/sh
-#SBATCH --job-name={name}
-#SBATCH --array={tasks}
-#SBATCH --ntasks=1
-#SBATCH --cpus-per-task={cpus}
-#SBATCH --output=/dev/null
-set -u
-{exports}logs={logs}
-mkdir -p "$logs" || exit 4
-# When Slurm ends the task, the shard gets the time to say what it has found.
-cancelled=false
-trap cancelled=true TERM
-for attempt in {attempts}; do
-    log=$logs/$((SLURM_ARRAY_TASK_ID + 1)).$attempt.log
-    [ ! -e "$log" ] || continue
-    (cd {directory} && exec {command}) >"$log" 2>&1
-    code=$?
-    # A verdict or a usage error stands. A shard that was killed or broken runs again.
-    if [ "$code" -le 3 ] || $cancelled; then exit "$code"; fi
-done
-exit 4
-"#
-        )
+        // Put the user's text after the first command, where Slurm no longer reads `#SBATCH` lines.
+        let header = sbatch_header(job, retry);
+        let exports = export_lines(job);
+        let retry_loop = retry_loop(job);
+        format!("{header}set -u\n{exports}{retry_loop}")
     }
 
     fn submitter(&self) -> Vec<String> {
@@ -157,6 +113,68 @@ exit 4
     fn keeps_jobs(&self) -> bool {
         false
     }
+}
+
+/// The first lines of the batch script, which ask Slurm for one array task for each shard to run.
+fn sbatch_header(job: &Job, retry: Option<Retry>) -> String {
+    let Job { name, cpus, .. } = job;
+    // Shards are counted from 1, and tasks from 0. `%N` runs at most N tasks at once.
+    let tasks = match retry {
+        Some(retry) => (retry.shard - 1).to_string(),
+        None => format!("0-{}%{}", job.shards - 1, job.parallel),
+    };
+    format!(
+        "#!/bin/sh
+#SBATCH --job-name={name}
+#SBATCH --array={tasks}
+#SBATCH --ntasks=1
+#SBATCH --cpus-per-task={cpus}
+#SBATCH --output=/dev/null
+"
+    )
+}
+
+/// A line of shell code for each of the job's environment variables.
+fn export_lines(job: &Job) -> String {
+    let mut exports = String::new();
+    for (name, value) in job.environment() {
+        let _ = writeln!(exports, "export {}", quoted(&format!("{name}={value}")));
+    }
+    exports
+}
+
+/// The shell command that runs one shard.
+fn shard_command(job: &Job) -> String {
+    let words = [vec![job.slurm.program.clone()], job.arguments("auto")].concat();
+    let quoted_words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
+    quoted_words.join(" ")
+}
+
+/// The shell code that runs a shard up to [`ATTEMPTS`] times. It skips attempts whose logs exist,
+/// so a task that Slurm requeues makes the next attempt.
+fn retry_loop(job: &Job) -> String {
+    let attempt_numbers: Vec<String> = (1..=ATTEMPTS).map(|number| number.to_string()).collect();
+    let attempts = attempt_numbers.join(" ");
+    let command = shard_command(job);
+    let directory = quoted(&job.slurm.directory);
+    let logs = quoted(&job.slurm.logs);
+    format!(
+        r#"logs={logs}
+mkdir -p "$logs" || exit 4
+# When Slurm ends the task, the shard gets the time to say what it has found.
+cancelled=false
+trap cancelled=true TERM
+for attempt in {attempts}; do
+    log=$logs/$((SLURM_ARRAY_TASK_ID + 1)).$attempt.log
+    [ ! -e "$log" ] || continue
+    (cd {directory} && exec {command}) >"$log" 2>&1
+    code=$?
+    # A verdict or a usage error stands. A shard that was killed or broken runs again.
+    if [ "$code" -le 3 ] || $cancelled; then exit "$code"; fi
+done
+exit 4
+"#
+    )
 }
 
 /// The state of each shard, from the output of `squeue`. A task that is not listed has ended.

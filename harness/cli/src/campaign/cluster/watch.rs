@@ -80,51 +80,75 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Polls the campaign once: asks the cluster's scheduler for the states of the shards, reads
-    /// their logs, prints what is new, and submits the retries that are needed.
+    /// Polls the cluster once: updates the shards' states, prints what is new, and submits retries.
     pub(crate) fn look(&mut self, engine: &mut dyn Engine) -> Result<()> {
-        // Ask for the states before reading the logs, so that an ended shard's log is read to its
-        // end.
+        // Ask for the states first, so that the log of a shard that has ended is read to its end.
         let states = engine.look(self.folder);
         self.folder.read_logs(&mut self.shards);
         self.states = states?;
-
-        // A cancelled campaign submits no retries.
         if self.folder.is_cancelled() {
-            use ShardState::{Ended, Failed, Passed};
-            for state in self.states.values_mut() {
-                if matches!(state, Ended | Passed | Failed) {
-                    *state = ShardState::Cancelled;
-                }
-            }
+            self.cancel_ended_shards();
         }
 
-        let is_idle = !self
-            .states
-            .values()
-            .any(|state| *state == ShardState::Running);
+        let is_idle = self.running_shards() == 0;
         for shard in 1..=self.job.shards {
-            let need = self.need(shard);
-            let is_attempt_over = need != Need::Wait;
-            for trouble in self.shards[&shard].troubles(is_attempt_over) {
-                self.tell_once(format!("shard {shard}/{}, {trouble}", self.job.shards));
+            for problem in self.describe_problems(shard) {
+                self.tell_once(problem);
             }
             // Print why shards wait only if none runs. Otherwise the cluster is usually just full.
-            if let Some(ShardState::Waiting(Some(why))) = self.states.get(&shard)
-                && is_idle
-            {
+            if is_idle && let Some(ShardState::Waiting(Some(why))) = self.states.get(&shard) {
                 self.tell_once(format!("shards are waiting: {why}"));
             }
-            if let Need::Retry(attempt) = need
-                && interrupts::count() == 0
-            {
-                engine.submit(Some(Retry { shard, attempt }))?;
-                self.retries.push(Retry { shard, attempt });
-                self.states.insert(shard, ShardState::Waiting(None));
-            }
+            self.retry_if_needed(shard, engine)?;
         }
 
         self.tell_findings();
+        Ok(())
+    }
+
+    /// Marks the shards that have ended as cancelled, so that none is retried.
+    fn cancel_ended_shards(&mut self) {
+        use ShardState::{Ended, Failed, Passed};
+        for state in self.states.values_mut() {
+            if matches!(state, Ended | Passed | Failed) {
+                *state = ShardState::Cancelled;
+            }
+        }
+    }
+
+    /// How many shards are running now.
+    fn running_shards(&self) -> usize {
+        self.states
+            .values()
+            .filter(|state| **state == ShardState::Running)
+            .count()
+    }
+
+    /// A shard's name in messages, such as "shard 2/8".
+    fn shard_name(&self, shard: u64) -> String {
+        format!("shard {shard}/{}", self.job.shards)
+    }
+
+    /// A message for each thing that went wrong with the attempts at a shard.
+    fn describe_problems(&self, shard: u64) -> Vec<String> {
+        let is_attempt_over = self.need(shard) != Need::Wait;
+        let problems = self.shards[&shard].troubles(is_attempt_over);
+        problems
+            .iter()
+            .map(|problem| format!("{}, {problem}", self.shard_name(shard)))
+            .collect()
+    }
+
+    /// Submits a shard again if it needs another attempt, unless the user has interrupted.
+    fn retry_if_needed(&mut self, shard: u64, engine: &dyn Engine) -> Result<()> {
+        if let Need::Retry(attempt) = self.need(shard)
+            && interrupts::count() == 0
+        {
+            let retry = Retry { shard, attempt };
+            engine.submit(Some(retry))?;
+            self.retries.push(retry);
+            self.states.insert(shard, ShardState::Waiting(None));
+        }
         Ok(())
     }
 
@@ -178,11 +202,7 @@ impl<'a> Watch<'a> {
     /// a line is due.
     fn show(&self, bar: Option<&Bar>, line_due: &mut f64) {
         let settled = self.job.shards - self.unsettled();
-        let running = self
-            .states
-            .values()
-            .filter(|state| **state == ShardState::Running)
-            .count();
+        let running = self.running_shards();
         let runs = self.sum_over_shards(Results::runs);
         let findings = self.sum_over_shards(|results| results.count(RunOutcome::Violation));
         let words = format!(
@@ -220,49 +240,59 @@ impl<'a> Watch<'a> {
         attempts.any(|attempt| attempt.is_refused())
     }
 
-    /// Merges the results of all attempts, with the paths that their runs have on this machine.
+    /// Merges the results of all shards, together with any reasons to doubt that they are complete.
     pub(crate) fn results(&self) -> Result<Results> {
         let mut merger = Merger::default();
         let mut doubts = Vec::new();
         let mut notes = Vec::new();
-        for (&shard, attempts) in &self.shards {
-            let name = format!("shard {shard}/{}", self.job.shards);
-            for (&number, attempt) in &attempts.0 {
-                let Some(mut results) = attempt.results.clone() else {
-                    continue;
-                };
-                let runs = self.folder.runs_of(shard, number);
-                results.relocate(&|folder| run_by_name(folder, &runs));
-
-                // Merging fails if the hunt chose another lab on this machine. The shard's outcome
-                // still counts.
-                let outcome = results.outcome();
-                let text = results.to_text();
-                if let Err(error) = merger.add(results) {
-                    let why = format!("{name} is left out: {error}\n{}", text.trim());
-                    doubts.push(ForcedOutcome { outcome, why });
-                }
-            }
-
-            if let Some(state) = self.states.get(&shard)
-                && attempts.may_hide_a_finding(state)
-            {
-                let why = "may have ended with a finding, but no log shows whether it did";
-                doubts.push(ForcedOutcome {
-                    outcome: RunOutcome::Broken,
-                    why: format!("{name} {why}"),
-                });
-            }
-            let is_attempt_over = self.need(shard) != Need::Wait;
-            let troubles = attempts.troubles(is_attempt_over);
-            notes.extend(troubles.iter().map(|trouble| format!("{name}, {trouble}")));
+        for &shard in self.shards.keys() {
+            let rejected_attempts = self.merge_shard(shard, &mut merger);
+            doubts.extend(rejected_attempts);
+            doubts.extend(self.possibly_lost_finding(shard));
+            notes.extend(self.describe_problems(shard));
         }
 
-        let whole = merger.finish()?;
+        let merged = merger.finish()?;
         Ok(Results {
             doubts,
             notes,
-            ..whole
+            ..merged
+        })
+    }
+
+    /// Adds a shard's attempts to `merger`, with the paths that their runs have on this machine.
+    /// Returns the outcomes of the attempts that it rejects, because those still count.
+    fn merge_shard(&self, shard: u64, merger: &mut Merger) -> Vec<ForcedOutcome> {
+        let name = self.shard_name(shard);
+        let mut rejected = Vec::new();
+        for (&number, attempt) in &self.shards[&shard].0 {
+            let Some(mut results) = attempt.results.clone() else {
+                continue;
+            };
+            let local_runs = self.folder.runs_of(shard, number);
+            results.relocate(&|folder| run_by_name(folder, &local_runs));
+
+            // Merging fails if the hunt chose another lab on the shard's machine.
+            let outcome = results.outcome();
+            let text = results.to_text();
+            if let Err(error) = merger.add(results) {
+                let why = format!("{name} is left out: {error}\n{}", text.trim());
+                rejected.push(ForcedOutcome { outcome, why });
+            }
+        }
+        rejected
+    }
+
+    /// A reason against a pass, if the shard may have found a bug that its logs do not show.
+    fn possibly_lost_finding(&self, shard: u64) -> Option<ForcedOutcome> {
+        let state = self.states.get(&shard)?;
+        if !self.shards[&shard].may_hide_a_finding(state) {
+            return None;
+        }
+        let name = self.shard_name(shard);
+        Some(ForcedOutcome {
+            outcome: RunOutcome::Broken,
+            why: format!("{name} may have ended with a finding, but no log shows whether it did"),
         })
     }
 }

@@ -49,62 +49,91 @@ impl RaceSearch {
         }
     }
 
-    /// Makes repeat `number` of a plan. If the plan provokes a race with breakpoints, they are
-    /// chosen anew, because a rebuild moves every instruction.
+    /// Runs a test plan once. If the plan pauses threads at breakpoints to provoke a data race, it
+    /// gets new breakpoints first, because rebuilding the program moves every instruction.
     ///
-    /// The candidates come from sampling runs, which single-step the program and are made at
-    /// growing intervals. A sampling run that does not pass is returned in place of the repeat.
+    /// Choosing them can take extra runs. If one of those fails, it is returned instead.
     pub(super) fn perform(
         &self,
         plan: RunSpec,
-        number: u64,
-        perform: Perform<'_>,
+        run_number: u64,
+        run_plan: Perform<'_>,
     ) -> Result<RunResult, Failure> {
-        if plan.virtual_lab().breakpoints().is_empty() {
-            return perform(plan);
-        }
-
         let old_breakpoints = plan.virtual_lab().breakpoints().to_vec();
-        let plan = races::searching(plan)?;
+        if old_breakpoints.is_empty() {
+            return run_plan(plan);
+        }
+        let search_plan = races::searching(plan)?;
 
-        // The other jobs wait for the sample, since they have no breakpoints without it.
+        // Now and then, sample which instructions the program executes, to find candidates for
+        // breakpoints. Hold the lock meanwhile, because the other jobs need those candidates too.
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         if progress.runs >= progress.next_sample_at {
-            console::progress("preparing the search for races");
-            let run = perform(races::sampling(&plan, SAMPLE_STEPS, None))?;
-            let Some(sample) = &run.sample else {
-                return Ok(run);
-            };
-            if sample.lacks_debug_registers {
-                return Err(Failure::Broken(anyhow!(
-                    "this plan shows a race at a breakpoint, but this machine has no debug \
-                     registers, so no run could show it; use another machine"
-                )));
-            }
-
-            progress.candidates.add(sample);
             let is_first_sample = progress.next_sample_at == 0;
-            progress.next_sample_at = FIRST_SAMPLE_SERVES.max(2 * progress.runs);
-            if run.outcome != RunOutcome::Pass {
-                return Ok(run);
+            if let Some(failed_run) = progress.sample_instructions(&search_plan, run_plan)? {
+                return Ok(failed_run);
             }
-            discard(&run)?;
 
-            // Where one finding settles the matter, first look near the old address.
+            // The race may have moved only a little, so begin near its old address.
             if is_first_sample
-                && self.looks_nearby
-                && let [old_address] = &old_breakpoints[..]
                 && let Some(failed_run) =
-                    look_nearby(&plan, old_address, &progress.candidates, perform)?
+                    self.try_near(&old_breakpoints, &search_plan, &progress, run_plan)?
             {
                 return Ok(failed_run);
             }
         }
 
         progress.runs += 1;
-        let with_breakpoints = progress.candidates.deal(&plan, number);
+        let plan_with_new_breakpoints = progress.candidates.deal(&search_plan, run_number);
         drop(progress);
-        perform(with_breakpoints)
+        run_plan(plan_with_new_breakpoints)
+    }
+
+    /// Looks for the race near the old breakpoint, if there is only one and a single finding would
+    /// end the repetition. Returns the first run that has a violation or was interrupted.
+    fn try_near(
+        &self,
+        old_breakpoints: &[CodeAddress],
+        plan: &RunSpec,
+        progress: &Progress,
+        run_plan: Perform<'_>,
+    ) -> Result<Option<RunResult>, Failure> {
+        match old_breakpoints {
+            [address] if self.looks_nearby => {
+                look_nearby(plan, address, &progress.candidates, run_plan)
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+impl Progress {
+    /// Single-steps the program in an extra run, to collect candidates for breakpoints. Returns
+    /// that run if it did not pass or gave no sample.
+    fn sample_instructions(
+        &mut self,
+        plan: &RunSpec,
+        run_plan: Perform<'_>,
+    ) -> Result<Option<RunResult>, Failure> {
+        console::progress("preparing the search for races");
+        let run = run_plan(races::sampling(plan, SAMPLE_STEPS, None))?;
+        let Some(sample) = &run.sample else {
+            return Ok(Some(run));
+        };
+        if sample.lacks_debug_registers {
+            return Err(Failure::Broken(anyhow!(
+                "this plan shows a race at a breakpoint, but this machine has no debug \
+                 registers, so no run could show it; use another machine"
+            )));
+        }
+
+        self.candidates.add(sample);
+        self.next_sample_at = FIRST_SAMPLE_SERVES.max(2 * self.runs);
+        if run.outcome != RunOutcome::Pass {
+            return Ok(Some(run));
+        }
+        discard(&run)?;
+        Ok(None)
     }
 }
 

@@ -155,39 +155,43 @@ impl Results {
 
     /// Builds the record of a run that did not pass, with the command that repeats it.
     fn found(&self, run: &RunResult) -> Found {
-        let unnamed = || (run.outcome.name().to_owned(), String::new());
-        let (mut finding, mut what) = run.cause.clone().unwrap_or_else(unnamed);
-        if let Some(settlement) = run.settlement {
-            what = with_settlement(&what, settlement);
-            finding = settlement.outcome().name().to_owned();
-        }
+        let (kind, description) = failure_kind_and_description(run);
         let lab = run.plan.as_ref().map(|plan| plan.lab.clone());
-        let drawn = run.drawn.as_ref().map(|drawn| drawn.unusual.clone());
-        let mut found = Found {
+        let random_settings = run.drawn.as_ref().map(|drawn| drawn.unusual.clone());
+
+        let mut record = Found {
             seed: run.id.seed,
-            finding,
-            what,
+            interleaving: run.id.interleaving,
+            first_run: run.id.first_run,
+            folder: run.folder().unwrap_or_default().to_owned(),
+            finding: kind,
+            what: description,
             harm: run.rendered.as_ref().and_then(|run| run.harm.clone()),
+            operations: Some(run.summary.completed()),
+            has_other_findings: run.drawn.is_some() && run.signatures.len() > 1,
+            // Of the configuration, keep only what sets this run apart from the others.
+            lab: lab.filter(|lab| *lab != self.subject.lab),
+            drawn: random_settings.unwrap_or_default(),
             faults: match self.subject.variety() {
                 Variety::Drawn => run.certain_faults(),
                 Variety::Seeds => None,
             },
-            shrunk_faults: None,
-            command: String::new(),
-            folder: run.folder().unwrap_or_default().to_owned(),
-            interleaving: run.id.interleaving,
-            first_run: run.id.first_run,
-            lab: lab.filter(|lab| *lab != self.subject.lab),
-            drawn: drawn.unwrap_or_default(),
-            operations: Some(run.summary.completed()),
-            has_other_findings: run.drawn.is_some() && run.signatures.len() > 1,
-            shrunk: None,
-            is_partly_shrunk: false,
-            continued: None,
+            ..Found::default()
         };
-        found.command = self.subject.repeat_command(&found);
-        found
+        record.command = self.subject.repeat_command(&record);
+        record
     }
+}
+
+/// Names and describes a run's failure, as it counts in view of the other runs of its plan.
+fn failure_kind_and_description(run: &RunResult) -> (String, String) {
+    let unnamed = || (run.outcome.name().to_owned(), String::new());
+    let (mut kind, mut description) = run.cause.clone().unwrap_or_else(unnamed);
+    if let Some(settlement) = run.settlement {
+        description = with_settlement(&description, settlement);
+        kind = settlement.outcome().name().to_owned();
+    }
+    (kind, description)
 }
 
 /// Appends the sentence on how the run is counted to the first line of its failure text.

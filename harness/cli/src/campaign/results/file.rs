@@ -13,6 +13,7 @@ use testimony_report::RunOutcome;
 use super::Results;
 use crate::campaign::account::Account;
 use crate::campaign::account::cause::{Cause, Found};
+use crate::campaign::account::counts::total;
 use crate::campaign::account::record::HuntRecord;
 use crate::campaign::schedule::Part;
 use crate::campaign::subject::{Method, Subject};
@@ -62,28 +63,7 @@ impl Results {
     /// add up.
     pub(crate) fn from_json(json: &[u8]) -> Result<Self> {
         let mut file: ResultsFile = serde_json::from_slice(&as_utf8(json))?;
-        ensure!(!file.parts.is_empty(), "it names no seeds");
-        if let Some(part) = file.parts.iter().find(|part| !part.is_valid()) {
-            anyhow::bail!("there is no {part}");
-        }
-
-        // The files of older releases have only sums, and no account for each shard.
-        let has_accounts = file
-            .shards
-            .iter()
-            .map(|account| &account.part)
-            .eq(&file.parts);
-        let accounts = if has_accounts {
-            std::mem::take(&mut file.shards)
-        } else {
-            file.accounts_from_sums()
-        };
-        if let Some(account) = accounts.iter().find(|account| !account.adds_up()) {
-            anyhow::bail!(
-                "it does not say what became of all runs of {}",
-                account.part
-            );
-        }
+        let accounts = file.take_validated_accounts()?;
 
         let mut results = Results {
             subject: Subject {
@@ -100,79 +80,95 @@ impl Results {
             troubles: file.troubles,
             ..Results::default()
         };
-
-        for hunt in file.earlier_hunts.iter_mut().flatten() {
-            if hunt.kinds.is_empty() {
-                hunt.kinds = results.estimated_kinds(hunt);
-            }
+        if let Some(hunts) = file.earlier_hunts {
+            results.restore_earlier_hunts(hunts);
         }
-        results.earlier = file.earlier_hunts;
-        for found in file.findings {
-            results.list(found);
+        for finding in file.findings {
+            results.list(finding);
         }
         Ok(results)
+    }
+
+    /// Stores a file's earlier hunts, with estimates for the counts that older releases lack.
+    fn restore_earlier_hunts(&mut self, mut hunts: Vec<HuntRecord>) {
+        for hunt in &mut hunts {
+            if hunt.kinds.is_empty() {
+                hunt.kinds = self.estimated_kinds(hunt);
+            }
+        }
+        self.earlier = Some(hunts);
     }
 }
 
 impl ResultsFile {
-    /// Rebuilds the accounts of an older file, which has only sums over its parts and a list of
+    /// Takes each shard's counts out of the file. Fails if a shard is invalid or does not add up.
+    fn take_validated_accounts(&mut self) -> Result<Vec<Account>> {
+        ensure!(!self.parts.is_empty(), "it names no seeds");
+        if let Some(part) = self.parts.iter().find(|part| !part.is_valid()) {
+            anyhow::bail!("there is no {part}");
+        }
+
+        // The files of older releases have only sums, and no account for each shard.
+        let parts_with_accounts = self.shards.iter().map(|account| &account.part);
+        let accounts = if parts_with_accounts.eq(&self.parts) {
+            std::mem::take(&mut self.shards)
+        } else {
+            self.accounts_from_sums()
+        };
+        if let Some(account) = accounts.iter().find(|account| !account.adds_up()) {
+            anyhow::bail!(
+                "it does not say what became of all runs of {}",
+                account.part
+            );
+        }
+        Ok(accounts)
+    }
+
+    /// Rebuilds each shard's counts from an older file, which has only totals and a list of
     /// violations.
     fn accounts_from_sums(&self) -> Vec<Account> {
-        // A part is one shard of a range of seeds. A failed run belongs to the part that has its
-        // seed, or to the first part if the file lacks that one.
-        let mut ranges = self.parts.clone();
-        ranges.dedup_by(|part, other| part.is_sibling_of(*other));
+        let mut failures_by_shard = self.failures_by_shard();
+
+        // The file does not say which shard had which passes, so they fill the shards in order.
+        let mut passes_left = self.passed;
+        let mut accounts = Vec::new();
+        for shard in &self.parts {
+            let failures = failures_by_shard.remove(shard).unwrap_or_default();
+            let account = rebuild_account(*shard, &failures, passes_left);
+            passes_left -= account.passed;
+            accounts.push(account);
+        }
+
+        // The other totals cannot be split either, so they go to the first shard.
+        let time = Duration::try_from_secs_f64(self.virtual_seconds).unwrap_or_default();
+        accounts[0].virtual_micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        accounts[0].operations = self.operations;
+        accounts
+    }
+
+    /// Assigns each failed run to the shard that has its seed, or to the first shard if the file
+    /// lacks that one.
+    fn failures_by_shard(&self) -> BTreeMap<Part, Vec<Cause>> {
+        let mut seed_ranges = self.parts.clone();
+        seed_ranges.dedup_by(|part, other| part.is_sibling_of(*other));
         let present: BTreeSet<&Part> = self.parts.iter().collect();
-        let owner_of = |seed| {
-            ranges
+        let shard_of = |seed| {
+            seed_ranges
                 .iter()
                 .find_map(|range| range.owner_of(seed))
                 .filter(|part| present.contains(part))
                 .unwrap_or(self.parts[0])
         };
 
-        let mut causes: BTreeMap<Part, Vec<Cause>> = BTreeMap::new();
+        let mut failures: BTreeMap<Part, Vec<Cause>> = BTreeMap::new();
         for found in &self.findings {
-            let causes_of_part = causes.entry(owner_of(found.seed)).or_default();
-            match causes_of_part.last_mut() {
-                Some(cause) if is_just_one_more(cause, found) => {
-                    cause.count += 1;
-                    cause.seeds.push(found.seed);
-                }
-                _ => causes_of_part.push(cause_of(found)),
-            }
+            add_violation(failures.entry(shard_of(found.seed)).or_default(), found);
         }
         for cause in self.troubles_from_sums() {
-            causes
-                .entry(owner_of(cause.smallest.seed))
-                .or_default()
-                .push(cause);
+            let shard = shard_of(cause.smallest.seed);
+            failures.entry(shard).or_default().push(cause);
         }
-
-        // The file does not say which part had which passes, so they fill the parts in order.
-        let mut passes_left = self.passed;
-        let mut accounts = Vec::new();
-        for part in &self.parts {
-            let planned = part.share_of(part.end - part.first);
-            let mut account = Account::new(*part, Some(planned));
-            account.causes = Cause::grouped(&causes.remove(part).unwrap_or_default());
-            let failed = account
-                .causes
-                .iter()
-                .map(|cause| cause.count)
-                .fold(0, u64::saturating_add);
-            account.passed = passes_left.min(planned.saturating_sub(failed));
-            passes_left -= account.passed;
-            account.runs = account.passed + failed;
-            account.finished = account.runs >= planned;
-            accounts.push(account);
-        }
-
-        // The other sums cannot be split either, and go to the first part.
-        let time = Duration::try_from_secs_f64(self.virtual_seconds).unwrap_or_default();
-        accounts[0].virtual_micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        accounts[0].operations = self.operations;
-        accounts
+        failures
     }
 
     /// Rebuilds the broken and undecided runs of an older file: a cause for each listed seed, and
@@ -221,6 +217,29 @@ impl ResultsFile {
             ..Found::default()
         };
         Cause::of(outcome, None, found)
+    }
+}
+
+/// Builds a shard's account from its failures, and fills its other runs from `available_passes`.
+fn rebuild_account(shard: Part, failures: &[Cause], available_passes: u64) -> Account {
+    let planned = shard.share_of(shard.end - shard.first);
+    let mut account = Account::new(shard, Some(planned));
+    account.causes = Cause::grouped(failures);
+    let failed = total(account.causes.iter().map(|cause| cause.count));
+    account.passed = available_passes.min(planned.saturating_sub(failed));
+    account.runs = account.passed + failed;
+    account.finished = account.runs >= planned;
+    account
+}
+
+/// Counts a violation under the last of `causes` if it fits there, or else appends a new cause.
+fn add_violation(causes: &mut Vec<Cause>, found: &Found) {
+    match causes.last_mut() {
+        Some(cause) if is_just_one_more(cause, found) => {
+            cause.count += 1;
+            cause.seeds.push(found.seed);
+        }
+        _ => causes.push(cause_of(found)),
     }
 }
 

@@ -16,33 +16,26 @@ impl Results {
     /// Estimates how many runs of each kind a hunt had, if its release did not count them. `hunt`
     /// is this hunt, or an earlier one that it remembers.
     ///
-    /// The length of a run follows from its seed. Each finding is assumed to need the longest of
-    /// those lengths, and breakpoints if this hunt had any.
+    /// Each finding is assumed to need the longest runs, and breakpoints if this hunt had any.
     pub(crate) fn estimated_kinds(&self, hunt: &HuntRecord) -> RunsByKind {
         let races = self.hunt_facts().and_then(|facts| facts.races);
-        let mut kind = RunKind {
+        let base_kind = RunKind {
             has_breakpoints: races.is_some_and(|races| races.instructions > 0),
             ..RunKind::default()
         };
+        let has_one_length =
+            LabKind::of(&self.subject.lab).is_simulated() || hunt.scope.contains_key(FIXED_TIME);
 
         let mut kinds = RunsByKind::default();
-        if LabKind::of(&self.subject.lab).is_simulated() || hunt.scope.contains_key(FIXED_TIME) {
-            kinds.entry(kind).passed = hunt.passed;
+        let longest_kind = if has_one_length {
+            kinds.entry(base_kind).passed = hunt.passed;
+            base_kind
         } else {
-            // It is not known which seeds failed, so all failures are subtracted from each length.
-            let all_seeds = hunt.seeds.end.saturating_sub(hunt.seeds.start);
-            let failed = all_seeds.saturating_sub(hunt.passed);
-            for length in Length::ALL {
-                let seeds = count_seeds(&hunt.seeds, length);
-                if seeds > 0 {
-                    kind.length = Some(length);
-                    kinds.entry(kind).passed = seeds.saturating_sub(failed);
-                }
-            }
-        }
+            split_passes_by_length(hunt, base_kind, &mut kinds)
+        };
 
         // The rate stays that of the whole hunt, since shorter runs may have had the finding too.
-        let longest = kinds.entry(kind);
+        let longest = kinds.entry(longest_kind);
         longest.judged = hunt.judged;
         longest.findings.clone_from(&hunt.findings);
         longest
@@ -50,6 +43,22 @@ impl Results {
             .clone_from(&hunt.further_signatures);
         kinds
     }
+}
+
+/// Enters a hunt's passes into `kinds` by the runs' lengths, which follow from their seeds. Returns
+/// `kind` with the longest length that occurred.
+fn split_passes_by_length(hunt: &HuntRecord, mut kind: RunKind, kinds: &mut RunsByKind) -> RunKind {
+    // It is not known which seeds failed, so all failures are subtracted from each length.
+    let all_seeds = hunt.seeds.end.saturating_sub(hunt.seeds.start);
+    let failed = all_seeds.saturating_sub(hunt.passed);
+    for length in Length::ALL {
+        let seeds = count_seeds(&hunt.seeds, length);
+        if seeds > 0 {
+            kind.length = Some(length);
+            kinds.entry(kind).passed = seeds.saturating_sub(failed);
+        }
+    }
+    kind
 }
 
 fn count_seeds(seeds: &Range<u64>, length: Length) -> u64 {

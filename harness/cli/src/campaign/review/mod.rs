@@ -15,6 +15,7 @@ use testimony_report::RunOutcome;
 use crate::campaign::account::cause::Cause;
 use crate::campaign::account::circumstances::CircumstanceCounts;
 use crate::campaign::account::counts::{add_to, count_of, total};
+use crate::campaign::account::kinds::Sighting;
 use crate::campaign::account::record::HuntRecord;
 use crate::campaign::results::Results;
 use crate::campaign::subject::Variety;
@@ -122,38 +123,14 @@ impl<'a> Review<'a> {
     /// hunt lacks.
     fn compare_with(&mut self, earlier: &[HuntRecord]) {
         let this_hunt = self.record();
-        let hunts: Vec<&HuntRecord> = earlier.iter().chain([&this_hunt]).collect();
+        let all_hunts: Vec<&HuntRecord> = earlier.iter().chain([&this_hunt]).collect();
+        self.set_trends(&all_hunts);
 
-        // An entry of `hunt.known` splits the runs of a signature into the known bug and the rest,
-        // and each part has its own trend.
-        let outside_known_bugs = match &self.reach {
-            Some(reach) => RunsOf::NoEntry(&reach.facts.known_entries),
-            None => RunsOf::All,
-        };
-        for finding in self.findings.iter_mut().chain(&mut self.known) {
-            let counted_runs = match &finding.cause.known {
-                Some(known) => RunsOf::Entry(&known.entry),
-                None => outside_known_bugs,
-            };
-            finding.trend = TrackedFinding::new(&finding.cause.signature, counted_runs, &hunts)
-                .trend_over(&hunts);
-        }
-
-        // This hunt also lacks an earlier finding if `hunt.known` now covers all runs that have it.
-        let sightings: BTreeMap<_, _> = earlier.iter().flat_map(|hunt| &hunt.findings).collect();
-        for (signature, sighting) in sightings {
-            let counted_runs = match this_hunt.findings.get(signature) {
-                None => RunsOf::All,
-                Some(current) if current.runs == total(current.known.values().copied()) => {
-                    outside_known_bugs
-                }
-                Some(_) => continue,
-            };
-            if let Some(trend) =
-                TrackedFinding::new(signature, counted_runs, &hunts).trend_over(&hunts)
-            {
+        let old_findings: BTreeMap<_, _> = earlier.iter().flat_map(|hunt| &hunt.findings).collect();
+        for (signature, finding) in old_findings {
+            if let Some(trend) = self.trend_if_absent(signature, &this_hunt, &all_hunts) {
                 self.earlier_findings.push(EarlierFinding {
-                    kind: sighting.kind.clone(),
+                    kind: finding.kind.clone(),
                     signature: signature.clone(),
                     trend,
                 });
@@ -161,6 +138,37 @@ impl<'a> Review<'a> {
         }
         self.earlier_findings
             .sort_by_key(|finding| finding.trend.mark);
+    }
+
+    /// Gives each finding of this hunt its trend over `hunts`.
+    fn set_trends(&mut self, hunts: &[&HuntRecord]) {
+        for finding in self.findings.iter_mut().chain(&mut self.known) {
+            // An entry of `hunt.known` splits the runs of a signature into the known bug and the
+            // rest, and each part has its own trend.
+            let runs = match &finding.cause.known {
+                Some(known) => RunsOf::Entry(&known.entry),
+                None => runs_outside_known_bugs(self.reach.as_ref()),
+            };
+            finding.trend =
+                TrackedFinding::new(&finding.cause.signature, runs, hunts).trend_over(hunts);
+        }
+    }
+
+    /// The trend of an earlier finding, if this hunt lacks it or has it only as a known bug.
+    fn trend_if_absent(
+        &self,
+        signature: &str,
+        this_hunt: &HuntRecord,
+        all_hunts: &[&HuntRecord],
+    ) -> Option<Trend> {
+        let runs = match this_hunt.findings.get(signature) {
+            None => RunsOf::All,
+            Some(current) if current.runs == total(current.known.values().copied()) => {
+                runs_outside_known_bugs(self.reach.as_ref())
+            }
+            Some(_) => return None,
+        };
+        TrackedFinding::new(signature, runs, all_hunts).trend_over(all_hunts)
     }
 
     /// The summary of this hunt that later hunts are compared with.
@@ -174,28 +182,35 @@ impl<'a> Review<'a> {
             passed: results.count(RunOutcome::Pass),
             open: results.open_runs().saturating_add(undecided),
             subject: format!("{} {:?}", results.subject, results.subject.scenario),
+            findings: self.count_findings_by_signature(),
             further_signatures: results.further_signatures(),
             ..HuntRecord::default()
         };
-        if let Some(reach) = &self.reach {
-            record.started.clone_from(&reach.facts.started);
-            record.commit = reach.facts.commit();
-            record.scope.clone_from(&reach.facts.scope);
+        if let Some(Reach { facts, .. }) = &self.reach {
+            record.started.clone_from(&facts.started);
+            record.commit = facts.commit();
+            record.scope.clone_from(&facts.scope);
         }
 
-        for Group { cause, .. } in self.findings.iter().chain(&self.known) {
-            let sighting = record.findings.entry(cause.signature.clone()).or_default();
-            sighting.kind.clone_from(&cause.smallest.finding);
-            sighting.runs = sighting.runs.saturating_add(cause.count);
-            if let Some(known) = &cause.known {
-                add_to(&mut sighting.known, &known.entry, cause.count);
-            }
-        }
-
+        // Older releases did not count their runs by kind, so fall back on an estimate.
         record.kinds = results
             .kinds()
             .unwrap_or_else(|| results.estimated_kinds(&record));
         record
+    }
+
+    /// Counts the runs of each finding, and how many of them each known bug explains.
+    fn count_findings_by_signature(&self) -> BTreeMap<String, Sighting> {
+        let mut findings: BTreeMap<String, Sighting> = BTreeMap::new();
+        for Group { cause, .. } in self.findings.iter().chain(&self.known) {
+            let finding = findings.entry(cause.signature.clone()).or_default();
+            finding.kind.clone_from(&cause.smallest.finding);
+            finding.runs = finding.runs.saturating_add(cause.count);
+            if let Some(known) = &cause.known {
+                add_to(&mut finding.known, &known.entry, cause.count);
+            }
+        }
+        findings
     }
 
     /// How many findings are new, ongoing, unseen and gone. `None` if the hunt was not compared
@@ -216,6 +231,14 @@ impl<'a> Review<'a> {
             *counts.entry(mark).or_default() += 1;
         }
         Some(counts)
+    }
+}
+
+/// Selects the runs that no entry of `hunt.known` covers.
+fn runs_outside_known_bugs(reach: Option<&Reach>) -> RunsOf<'_> {
+    match reach {
+        Some(reach) => RunsOf::NoEntry(&reach.facts.known_entries),
+        None => RunsOf::All,
     }
 }
 

@@ -107,47 +107,56 @@ fn candidates(all: &CircumstanceCounts) -> Vec<Circumstance> {
     candidates
 }
 
-/// The sets of a setting's values that are worth testing, given how many runs had each value. They
-/// are each word, each frequent number, and the numbers on either side of a few cuts: a cut between
-/// 10 and 20 in 5, 10, 20, 40 gives the ranges 5 to 10 and 20 to 40.
-fn value_sets(values: &Counts) -> Vec<ValueSet> {
-    let runs_per_part = total(values.values().copied()).div_ceil(PARTS);
+/// Chooses which values of a setting to test for a correlation with failures: each word, each
+/// frequent number, and a few ranges of numbers.
+fn value_sets(runs_by_value: &Counts) -> Vec<ValueSet> {
+    let bucket_size = total(runs_by_value.values().copied()).div_ceil(PARTS);
     let mut sets = Vec::new();
-    let mut numbers_by_unit: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
-    for (value, runs) in values {
+    let mut histograms_by_unit: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
+    for (value, &runs) in runs_by_value {
         let quantity = Quantity::of(value);
-        if quantity.is_none() || *runs >= runs_per_part {
+        if quantity.is_none() || runs >= bucket_size {
             sets.push(ValueSet::One(value.clone()));
         }
         if let Some(Quantity { number, unit }) = quantity {
-            numbers_by_unit
-                .entry(unit)
-                .or_default()
-                .insert(number, *runs);
+            let histogram = histograms_by_unit.entry(unit).or_default();
+            histogram.insert(number, runs);
         }
     }
 
-    for (unit, runs_by_number) in numbers_by_unit {
-        let numbers: Vec<u64> = runs_by_number.keys().copied().collect();
-        let least = numbers[0];
-        let most = numbers[numbers.len() - 1];
-        let mut ranges = vec![ValueSet::between(least, most, unit)];
-
-        // The cuts leave about equally many runs between them, and set a frequent number apart.
-        let mut runs_since_cut: u64 = 0;
-        for pair in numbers.windows(2) {
-            runs_since_cut = runs_since_cut.saturating_add(runs_by_number[&pair[0]]);
-            if runs_since_cut >= runs_per_part || runs_by_number[&pair[1]] >= runs_per_part {
-                runs_since_cut = 0;
-                ranges.push(ValueSet::between(least, pair[0], unit));
-                ranges.push(ValueSet::between(pair[1], most, unit));
-            }
-        }
-
+    for (unit, histogram) in histograms_by_unit {
+        let mut ranges = candidate_ranges(&histogram, unit, bucket_size);
         ranges.retain(|range| !sets.contains(range));
         sets.extend(ranges);
     }
     sets
+}
+
+/// The whole range of some numbers, and the ranges on either side of a few cuts. For example, a cut
+/// in the middle of 5, 10, 20, 40 gives 5 to 10 and 20 to 40.
+fn candidate_ranges(
+    runs_by_number: &BTreeMap<u64, u64>,
+    unit: &str,
+    bucket_size: u64,
+) -> Vec<ValueSet> {
+    let numbers: Vec<u64> = runs_by_number.keys().copied().collect();
+    let min = numbers[0];
+    let max = numbers[numbers.len() - 1];
+    let mut ranges = vec![ValueSet::between(min, max, unit)];
+
+    // Cut after each full bucket of runs, and before a number that fills a bucket alone.
+    let mut runs_since_cut: u64 = 0;
+    for pair in numbers.windows(2) {
+        let below = pair[0];
+        let above = pair[1];
+        runs_since_cut = runs_since_cut.saturating_add(runs_by_number[&below]);
+        if runs_since_cut >= bucket_size || runs_by_number[&above] >= bucket_size {
+            runs_since_cut = 0;
+            ranges.push(ValueSet::between(min, below, unit));
+            ranges.push(ValueSet::between(above, max, unit));
+        }
+    }
+    ranges
 }
 
 /// Compares how often failing and passing runs had a circumstance. `None` if the difference is too

@@ -123,101 +123,120 @@ impl<'f> TrackedFinding<'f> {
         }
     }
 
-    /// Classifies the finding as new, ongoing, unseen or gone at the last of `hunts`, and adds the
-    /// counts behind that. Returns `None` if no hunt had it, or if it has been gone or untested for
-    /// too long to be listed.
+    /// Works out how a bug has developed over a series of hunts, such as nightly ones. Returns
+    /// `None` if no hunt found it, or if it is too old to be listed.
     pub(super) fn trend_over(self, hunts: &[&HuntRecord]) -> Option<Trend> {
         let episode = self.last_episode(hunts);
-        let latest = *hunts.last()?;
-        let first = *episode.present.first()?;
-        let (last_with_finding, earlier_hunts) = episode.present.split_last()?;
-
-        // The finding is gone once enough runs have passed without it.
-        let is_gone = episode.hunts_gone > 0;
-        if episode.hunts_gone > GONE_LISTED || (!is_gone && episode.hunts_untested > GONE_LISTED) {
+        if episode.is_too_old_to_list() {
             return None;
         }
-        let mark = if is_gone {
+        let latest = *hunts.last()?;
+        let (last_with_finding, earlier_hunts) = episode.present.split_last()?;
+
+        let mark = self.classify(&episode, latest);
+        let rates = self.rates_by_kind(&episode);
+        let runs_since = RunsSince::of(&episode.absent, &rates);
+        let mut trend = self.basic_trend(mark, &episode, &runs_since)?;
+        match mark {
+            Mark::New | Mark::Gone => {}
+            Mark::Ongoing => trend.risen_from = self.earlier_rate_if_risen(earlier_hunts, latest),
+            Mark::Unseen => {
+                // It is too early to call the bug gone, so say what evidence is missing.
+                let earlier_rate = self.rate_to_beat(&episode, &rates);
+                trend.passes_needed = earlier_rate.passes_needed_beside(runs_since.open);
+                trend.differences = latest.differences_from(last_with_finding);
+                if trend.differences.is_empty() {
+                    trend.differences.extend(rates.lack_in(&latest.kinds));
+                }
+            }
+        }
+        Some(trend)
+    }
+
+    /// The finding's status as of the `latest` hunt.
+    fn classify(self, episode: &Episode<'_>, latest: &HuntRecord) -> Mark {
+        if episode.is_gone() {
             Mark::Gone
         } else if !self.shows_in(latest) {
             Mark::Unseen
-        } else if earlier_hunts.is_empty() {
+        } else if episode.present.len() == 1 {
             Mark::New
         } else {
             Mark::Ongoing
-        };
+        }
+    }
 
-        let rates = self.rates_by_kind(&episode);
-        let runs_since = RunsSince::of(&episode.absent, &rates);
-        let mut trend = Trend {
+    /// A trend with the fields that apply to every mark. `None` if no hunt had the finding.
+    fn basic_trend(
+        self,
+        mark: Mark,
+        episode: &Episode<'_>,
+        runs_since: &RunsSince,
+    ) -> Option<Trend> {
+        let first_hunt = episode.present.first()?;
+        Some(Trend {
             mark,
             rate: self.rate_over(&episode.present),
             hunts: episode.present.len() as u64,
-            first_commit: first.commit.clone(),
-            first_seen: first.started.clone(),
+            first_commit: first_hunt.commit.clone(),
+            first_seen: first_hunt.started.clone(),
             has_returned: episode.has_returned,
             risen_from: None,
             passes_since: runs_since.passed,
             other_findings_since: runs_since.with_other_findings,
             passes_needed: None,
             differences: Vec::new(),
-        };
-
-        if mark == Mark::Ongoing {
-            let earlier_rate = self.rate_over(&independent(earlier_hunts));
-            let latest_rate = self.rate_over(&[latest]);
-            let is_higher = latest_rate.share() > RISE_MIN * earlier_rate.share();
-            if is_higher && latest_rate.chance_of_lead_over(earlier_rate) <= RISE_CHANCE {
-                trend.risen_from = Some(earlier_rate);
-            }
-        } else if mark == Mark::Unseen {
-            trend.passes_needed = self
-                .rate_to_beat(&episode, &rates)
-                .passes_needed_beside(runs_since.open);
-            trend.differences = latest.differences_from(last_with_finding);
-            if trend.differences.is_empty() {
-                trend.differences.extend(rates.lack_in(&latest.kinds));
-            }
-        }
-        Some(trend)
+        })
     }
 
-    /// Follows the finding through the hunts, oldest first, and returns the stretch since it first
+    /// The finding's rate in the `earlier` hunts, if it is significantly higher in the `latest`.
+    fn earlier_rate_if_risen(self, earlier: &[&HuntRecord], latest: &HuntRecord) -> Option<Rate> {
+        let earlier_rate = self.rate_over(&independent(earlier));
+        let latest_rate = self.rate_over(&[latest]);
+        let is_higher = latest_rate.share() > RISE_MIN * earlier_rate.share();
+        if is_higher && latest_rate.chance_of_lead_over(earlier_rate) <= RISE_CHANCE {
+            Some(earlier_rate)
+        } else {
+            None
+        }
+    }
+
+    /// Follows the finding through the hunts, oldest first, and returns its history since it first
     /// appeared or last came back.
     fn last_episode<'a>(self, hunts: &[&'a HuntRecord]) -> Episode<'a> {
         let mut episode = Episode::default();
         for &hunt in hunts {
             if self.shows_in(hunt) {
-                // A finding that shows after it was gone is new again.
-                if episode.hunts_gone > 0 {
-                    episode = Episode::default();
-                    episode.has_returned = true;
-                }
-                // The bug was there in the hunts that missed it, so they count for its rate.
-                episode.present.append(&mut episode.absent);
-                episode.present.push(hunt);
-                episode.hunts_untested = 0;
-            } else if episode.hunts_gone > 0 {
+                episode.add_hunt_with_finding(hunt);
+            } else if episode.is_gone() {
                 episode.hunts_gone += 1;
-            } else if let Some(last) = episode.present.last() {
-                // A hunt with another scenario or other options cannot count against the finding.
-                if !hunt.differences_from(last).is_empty() {
-                    episode.hunts_untested += 1;
-                    continue;
-                }
-                episode.hunts_untested = 0;
-                episode.absent.push(hunt);
-
-                // The finding is gone once too many runs have passed for its earlier rate.
-                let rates = self.rates_by_kind(&episode);
-                let since = RunsSince::of(&episode.absent, &rates);
-                let rate = self.rate_to_beat(&episode, &rates);
-                if rate.has_fallen_after(since.passed, since.open) {
-                    episode.hunts_gone = 1;
-                }
+            } else {
+                self.add_hunt_without_finding(&mut episode, hunt);
             }
         }
         episode
+    }
+
+    /// Counts a hunt that missed the finding as evidence that it is gone.
+    fn add_hunt_without_finding<'a>(self, episode: &mut Episode<'a>, hunt: &'a HuntRecord) {
+        let Some(last_with_finding) = episode.present.last() else {
+            return;
+        };
+        // A hunt with another scenario or other options cannot count against the finding.
+        if !hunt.differences_from(last_with_finding).is_empty() {
+            episode.hunts_untested += 1;
+            return;
+        }
+        episode.hunts_untested = 0;
+        episode.absent.push(hunt);
+
+        // The finding is gone once too many runs have passed for its earlier rate.
+        let rates = self.rates_by_kind(episode);
+        let runs_since = RunsSince::of(&episode.absent, &rates);
+        let earlier_rate = self.rate_to_beat(episode, &rates);
+        if earlier_rate.has_fallen_after(runs_since.passed, runs_since.open) {
+            episode.hunts_gone = 1;
+        }
     }
 
     fn shows_in(self, hunt: &HuntRecord) -> bool {
@@ -294,6 +313,36 @@ impl<'f> TrackedFinding<'f> {
     }
 }
 
+impl<'a> Episode<'a> {
+    /// Whether enough runs have passed without the finding to call it gone.
+    fn is_gone(&self) -> bool {
+        self.hunts_gone > 0
+    }
+
+    /// Whether the finding has been gone or untested for more than [`GONE_LISTED`] hunts.
+    fn is_too_old_to_list(&self) -> bool {
+        if self.is_gone() {
+            self.hunts_gone > GONE_LISTED
+        } else {
+            self.hunts_untested > GONE_LISTED
+        }
+    }
+
+    /// Records a hunt that showed the finding. If the finding was gone, it is new again.
+    fn add_hunt_with_finding(&mut self, hunt: &'a HuntRecord) {
+        if self.is_gone() {
+            *self = Episode {
+                has_returned: true,
+                ..Episode::default()
+            };
+        }
+        // The bug was there in the hunts that missed it, so they count for its rate.
+        self.present.append(&mut self.absent);
+        self.present.push(hunt);
+        self.hunts_untested = 0;
+    }
+}
+
 /// The runs of the hunts that did not have a finding.
 struct RunsSince {
     /// The passes that count against the finding.
@@ -357,12 +406,33 @@ pub(crate) fn short_commit(commits: &str) -> String {
 
 /// Describes the trend, without its mark.
 impl fmt::Display for Trend {
+    /// Writes, for example, "3 of 200 runs in 2 hunts; first seen on 2026-05-01".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let runs = counted(self.rate.runs, "run");
         let hunts = counted(self.hunts, "hunt");
         write!(f, "{} of {runs} in {hunts}", self.rate.hits)?;
 
-        if let Some((day, _)) = self.first_seen.split_once('T') {
+        self.write_first_appearance(f)?;
+        if let Some(earlier_rate) = self.risen_from {
+            write!(f, "; its rate has risen from {earlier_rate}")?;
+        }
+        if matches!(self.mark, Mark::Unseen | Mark::Gone) {
+            write!(f, "; {} passed since", counted(self.passes_since, "run"))?;
+        }
+        match self.mark {
+            Mark::Unseen => self.write_why_not_gone(f),
+            Mark::Gone if self.other_findings_since > 0 => {
+                write!(f, ", and {} had other findings", self.other_findings_since)
+            }
+            Mark::New | Mark::Ongoing | Mark::Gone => Ok(()),
+        }
+    }
+}
+
+impl Trend {
+    /// Writes the day and the commit at which the finding appeared, as far as they are known.
+    fn write_first_appearance(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some((day, _time)) = self.first_seen.split_once('T') {
             let verb = if self.has_returned {
                 "came back"
             } else {
@@ -373,24 +443,16 @@ impl fmt::Display for Trend {
         if let Some(commit) = &self.first_commit {
             write!(f, " at commit {}", short_commit(commit))?;
         }
-        if let Some(was) = self.risen_from {
-            write!(f, "; its rate has risen from {was}")?;
-        }
-        if matches!(self.mark, Mark::New | Mark::Ongoing) {
-            return Ok(());
-        }
+        Ok(())
+    }
 
-        write!(f, "; {} passed since", counted(self.passes_since, "run"))?;
-        if self.mark == Mark::Gone {
-            if self.other_findings_since > 0 {
-                write!(f, ", and {} had other findings", self.other_findings_since)?;
-            }
-            Ok(())
-        } else if !self.differences.is_empty() {
+    /// Writes why the passes so far do not show that the finding is gone.
+    fn write_why_not_gone(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.differences.is_empty() {
+            let differences = self.differences.join(", ");
             write!(
                 f,
-                "; this hunt does not count, as it differs in {}",
-                self.differences.join(", ")
+                "; this hunt does not count, as it differs in {differences}"
             )
         } else if let Some(needed) = self.passes_needed {
             write!(

@@ -13,47 +13,62 @@ pub(super) const SHARD: &str = "testimony-shard";
 pub(super) const FIRST_ATTEMPT: &str = "testimony-attempt";
 /// The name of the container that runs the shard.
 pub(super) const CONTAINER: &str = "shard";
+/// The exit codes of a violation, a usage error and an undecided run, which are not retried.
+pub(super) const NO_RETRY_EXIT_CODES: [u64; 3] = [1, 2, 3];
 
 /// The time that a terminated shard gets to heal its cluster, judge its runs and have its log read.
 const GRACE_SECONDS: u32 = 90;
 
 /// The manifest of the Kubernetes job that runs all shards, or only the shard of `retry`.
 pub(super) fn build(job: &Job, retry: Option<Retry>) -> Value {
-    let mut labels = json!({ CAMPAIGN: job.name });
-    let mut name = job.name.clone();
-    let mut shard = "auto".to_owned();
-    // A retry is a job of its own, for a single shard.
-    if let Some(retry) = retry {
-        name = format!("{name}-{}-{}", retry.shard, retry.attempt);
-        shard = format!("{}/{}", retry.shard, job.shards);
-        labels[SHARD] = retry.shard.to_string().into();
-        labels[FIRST_ATTEMPT] = retry.attempt.to_string().into();
-    }
+    let name = match retry {
+        Some(retry) => format!("{}-{}-{}", job.name, retry.shard, retry.attempt),
+        None => job.name.clone(),
+    };
+    let first_attempt = retry.map_or(1, |retry| retry.attempt);
 
     json!({
         "apiVersion": "batch/v1",
         "kind": "Job",
-        "metadata": { "name": name, "labels": labels },
+        "metadata": { "name": name, "labels": labels(job, retry) },
         "spec": {
             "completionMode": "Indexed",
             "completions": retry.map_or(job.shards, |_| 1),
             "parallelism": retry.map_or(job.parallel, |_| 1),
-            "backoffLimitPerIndex": ATTEMPTS - retry.map_or(1, |retry| retry.attempt),
-            // A violation, a usage error and an undecided run are not retried.
+            "backoffLimitPerIndex": ATTEMPTS - first_attempt,
             "podFailurePolicy": { "rules": [{
                 "action": "FailIndex",
-                "onExitCodes": { "operator": "In", "values": [1, 2, 3] },
+                "onExitCodes": { "operator": "In", "values": NO_RETRY_EXIT_CODES },
             }] },
-            "template": {
-                "metadata": { "labels": labels },
-                "spec": {
-                    "restartPolicy": "Never",
-                    "terminationGracePeriodSeconds": GRACE_SECONDS,
-                    "automountServiceAccountToken": false,
-                    "enableServiceLinks": false,
-                    "containers": [container(job, &shard)],
-                },
-            },
+            "template": pod_template(job, retry),
+        },
+    })
+}
+
+/// The labels by which a job and its pods are recognised later.
+fn labels(job: &Job, retry: Option<Retry>) -> Value {
+    let mut labels = json!({ CAMPAIGN: job.name });
+    if let Some(retry) = retry {
+        labels[SHARD] = retry.shard.to_string().into();
+        labels[FIRST_ATTEMPT] = retry.attempt.to_string().into();
+    }
+    labels
+}
+
+/// The template of a pod that runs one shard.
+fn pod_template(job: &Job, retry: Option<Retry>) -> Value {
+    let shard = match retry {
+        Some(retry) => format!("{}/{}", retry.shard, job.shards),
+        None => "auto".to_owned(),
+    };
+    json!({
+        "metadata": { "labels": labels(job, retry) },
+        "spec": {
+            "restartPolicy": "Never",
+            "terminationGracePeriodSeconds": GRACE_SECONDS,
+            "automountServiceAccountToken": false,
+            "enableServiceLinks": false,
+            "containers": [container(job, &shard)],
         },
     })
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::manifest::{CONTAINER, FIRST_ATTEMPT, SHARD};
+use super::manifest::{CONTAINER, FIRST_ATTEMPT, NO_RETRY_EXIT_CODES, SHARD};
 use crate::campaign::cluster::attempts::ShardState;
 
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
@@ -26,59 +26,83 @@ pub(super) struct Pod {
 }
 
 /// Parses the `items` of `kubectl get jobs,pods` into the state of each shard and the list of pods.
-/// The jobs give the states first, and the pods correct those that are out of date.
 pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Vec<Pod>) {
-    // A shard that has no job any more was cancelled.
-    let mut states: BTreeMap<u64, ShardState> = (1..=shards)
-        .map(|shard| (shard, ShardState::Cancelled))
-        .collect();
-
-    // A retry overrides what the earlier jobs say of its shard.
+    // Read the oldest job first, so that a retry overrides what earlier jobs say of its shard.
     let mut jobs: Vec<&Value> = items.iter().filter(|item| item["kind"] == "Job").collect();
-    jobs.sort_by_key(|job| number(&job["metadata"]["labels"][FIRST_ATTEMPT]));
-    let mut first_attempts = BTreeMap::new();
-    for job in jobs {
-        let labels = &job["metadata"]["labels"];
-        let Some(shard) = number(&labels[SHARD]) else {
-            // This is the original job, which has an index for each shard.
-            states.extend((1..=shards).map(|shard| (shard, state_in(job, shard - 1))));
-            continue;
-        };
-        first_attempts.insert(shard, number(&labels[FIRST_ATTEMPT]));
-        // Report `Ended`, because `Passed` without a log would submit this retry again, under a job
-        // name that is taken.
-        let state = match state_in(job, 0) {
-            ShardState::Passed => ShardState::Ended,
-            state => state,
-        };
-        states.insert(shard, state);
-    }
+    jobs.sort_by_key(|job| numeric_label(job, FIRST_ATTEMPT));
+    let mut states = states_from_jobs(shards, &jobs);
 
-    // A job never learns that a shard has exited while a sidecar keeps its pod running.
+    // A job's status can be out of date, so correct it from the pods.
     let pods: Vec<Pod> = items
         .iter()
         .filter(|item| item["kind"] == "Pod")
         .filter_map(pod)
         .collect();
-    for pod in &pods {
-        let first_attempt = first_attempts.get(&pod.shard).copied().flatten();
-        let is_of_latest_job = match first_attempt {
-            Some(first_attempt) => u64::from(pod.attempt) >= first_attempt,
-            None => true,
-        };
+    apply_unnoticed_exits(&mut states, &jobs, &pods);
+    apply_live_pods(&mut states, &pods);
+    (states, pods)
+}
+
+/// The value of a job's label, if it is a number.
+fn numeric_label(job: &Value, label: &str) -> Option<u64> {
+    number(&job["metadata"]["labels"][label])
+}
+
+/// The state of each shard according to the last of `jobs` that covers it.
+fn states_from_jobs(shards: u64, jobs: &[&Value]) -> BTreeMap<u64, ShardState> {
+    // A shard that has no job any more was cancelled.
+    let mut states: BTreeMap<u64, ShardState> = (1..=shards)
+        .map(|shard| (shard, ShardState::Cancelled))
+        .collect();
+    for job in jobs {
+        if let Some(retried_shard) = numeric_label(job, SHARD) {
+            states.insert(retried_shard, state_of_retry(job));
+        } else {
+            // This is the original job, which has an index for each shard.
+            states.extend((1..=shards).map(|shard| (shard, state_in(job, shard - 1))));
+        }
+    }
+    states
+}
+
+/// The state of the only shard of a retry job.
+fn state_of_retry(job: &Value) -> ShardState {
+    match state_in(job, 0) {
+        // `Passed` without a log would submit this retry again, under a job name that is taken.
+        ShardState::Passed => ShardState::Ended,
+        state => state,
+    }
+}
+
+/// Ends each shard that has exited while a sidecar keeps its pod running, since its job never
+/// learns of that. The `jobs` are sorted from oldest to newest.
+fn apply_unnoticed_exits(states: &mut BTreeMap<u64, ShardState>, jobs: &[&Value], pods: &[Pod]) {
+    let mut latest_retries = BTreeMap::new();
+    for job in jobs {
+        if let Some(shard) = numeric_label(job, SHARD) {
+            latest_retries.insert(shard, numeric_label(job, FIRST_ATTEMPT));
+        }
+    }
+
+    for pod in pods {
+        let first_attempt = latest_retries.get(&pod.shard).copied().flatten();
+        let is_of_latest_job = first_attempt.is_none_or(|first| u64::from(pod.attempt) >= first);
         if is_of_latest_job
             && let Some(code) = pod.unnoticed_exit
             && let Some(state) = states.get_mut(&pod.shard)
         {
-            *state = match code {
-                // A violation, a usage error and an undecided run are not retried.
-                1..=3 => ShardState::Failed,
-                _ => ShardState::Ended,
+            *state = if NO_RETRY_EXIT_CODES.contains(&code) {
+                ShardState::Failed
+            } else {
+                ShardState::Ended
             };
         }
     }
+}
 
-    // A pod of a deleted job may still be running and writing its log.
+/// Gives each shard the state of its waiting or running pod. Even a pod of a deleted job may still
+/// be writing its log.
+fn apply_live_pods(states: &mut BTreeMap<u64, ShardState>, pods: &[Pod]) {
     for pod in pods.iter().filter(|pod| pod.state != ShardState::Ended) {
         if let Some(state) = states.get_mut(&pod.shard)
             && *state != ShardState::Running
@@ -86,7 +110,6 @@ pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>,
             *state = pod.state.clone();
         }
     }
-    (states, pods)
 }
 
 fn state_in(job: &Value, index: u64) -> ShardState {
