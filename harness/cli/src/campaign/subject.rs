@@ -124,39 +124,19 @@ impl Subject {
         }
     }
 
-    /// The command that repeats a run.
-    pub(crate) fn repeat_command(&self, found: &Found) -> String {
-        let seed = found.seed;
+    /// The shell command that repeats a run, from its recording if possible, or else from its seed.
+    pub(crate) fn repeat_command(&self, run: &Found) -> String {
         if self.caller == Caller::RustTest {
-            return if found.folder.is_empty() {
-                format!("{SEED}={seed} cargo test")
-            } else {
-                format!("{REPLAY}={} cargo test", quoted(&found.folder))
-            };
+            return cargo_test_command(run);
         }
 
-        let lab = found.lab.as_ref().unwrap_or(&self.lab);
-        if self.method != Method::Simulate && !found.folder.is_empty() {
-            // In real time, a violation may take several tries.
-            let tries = if LabKind::of(lab).row().repeatable {
-                ""
-            } else {
-                " --until-violation 5"
-            };
-            return format!("testimony replay {}{tries}", quoted(&found.folder));
+        let lab = run.lab.as_ref().unwrap_or(&self.lab);
+        let is_recorded = !run.folder.is_empty();
+        if is_recorded && self.method != Method::Simulate {
+            return replay_command(&run.folder, LabKind::of(lab));
         }
 
-        let options = match (self.method, found.interleaving) {
-            (Method::Simulate, _) => format!("--seeds {seed}..{}", seed.saturating_add(1)),
-            (Method::Hunt, _) => format!("--lab {lab} --seed {seed} --runs 1"),
-            (Method::Run, None) => format!("--lab {lab} --seed {seed}"),
-            (Method::Run, Some(interleaving)) => {
-                format!(
-                    "--seed {seed} --interleavings {interleaving}..{}",
-                    interleaving.saturating_add(1)
-                )
-            }
-        };
+        let options = options_selecting_run(self.method, run, lab);
         let command = format!("testimony {} {options} {}", self.method.name(), self.with);
         command.trim_end().to_owned()
     }
@@ -167,6 +147,39 @@ impl Subject {
             Some(bug) => format!("{} with the planted bug {bug}", self.target),
             None => self.target.clone(),
         }
+    }
+}
+
+/// The command that repeats a run of a Rust test.
+fn cargo_test_command(run: &Found) -> String {
+    if run.folder.is_empty() {
+        format!("{SEED}={} cargo test", run.seed)
+    } else {
+        format!("{REPLAY}={} cargo test", quoted(&run.folder))
+    }
+}
+
+/// The command that replays the run that is recorded in `folder`.
+fn replay_command(folder: &str, lab: LabKind) -> String {
+    let mut command = format!("testimony replay {}", quoted(folder));
+    if !lab.row().repeatable {
+        // In real time, a violation may take several tries.
+        command += " --until-violation 5";
+    }
+    command
+}
+
+/// The options that limit a command to this one run, such as `--seeds 7..8`.
+fn options_selecting_run(method: Method, run: &Found, lab: &str) -> String {
+    let seed = run.seed;
+    let range_of_one = |start: u64| format!("{start}..{}", start.saturating_add(1));
+    match method {
+        Method::Simulate => format!("--seeds {}", range_of_one(seed)),
+        Method::Hunt => format!("--lab {lab} --seed {seed} --runs 1"),
+        Method::Run => match run.interleaving {
+            Some(number) => format!("--seed {seed} --interleavings {}", range_of_one(number)),
+            None => format!("--lab {lab} --seed {seed}"),
+        },
     }
 }
 

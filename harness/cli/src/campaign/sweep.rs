@@ -213,7 +213,7 @@ impl Sweep {
         }
     }
 
-    /// Makes runs until the seeds or the time are used up, or something ends the sweep.
+    /// Calls `make` for each seed, until the seeds or the time run out, or the sweep is stopped.
     ///
     /// # Errors
     /// The first failure of `make`. The results still have the other runs.
@@ -225,16 +225,36 @@ impl Sweep {
         self.listen_for_interrupts();
         self.schedule.open();
 
-        let planned = self
-            .seeds()
-            .planned()
-            .and_then(|runs| usize::try_from(runs).ok());
-        let jobs = self.jobs.count.min(planned.unwrap_or(usize::MAX));
+        let thread_count = self.thread_count();
+        let is_sequential = self.jobs.place == Place::Here;
+        let shared = Mutex::new(self.shared_state(after_run));
+        let mut report_progress = || lock(&shared).tick();
 
-        // A run in this process shows its own progress, so the sweep then shows none.
-        let runs_in_this_process = self.jobs.place == Place::Here;
+        report_progress();
+        if is_sequential {
+            work(&shared, make);
+        } else {
+            pool::run_on_threads(thread_count, &|| work(&shared, make), &mut report_progress);
+        }
+
+        let final_state = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+        final_state.end()
+    }
+
+    /// One thread for each job, but no more threads than runs.
+    fn thread_count(&self) -> usize {
+        match self.seeds().planned().map(usize::try_from) {
+            Some(Ok(runs)) => self.jobs.count.min(runs),
+            _ => self.jobs.count,
+        }
+    }
+
+    /// Creates the state that the threads share, and starts to show the progress.
+    fn shared_state<'a, 'b>(&'a mut self, after_run: &'a mut AfterRun<'b>) -> Shared<'a, 'b> {
+        const NEVER: f64 = f64::MAX;
+
         let now = self.watch.seconds();
-        let shared = Mutex::new(Shared {
+        let mut shared = Shared {
             runs_before: self.results.runs(),
             sweep: self,
             after_run,
@@ -242,31 +262,18 @@ impl Sweep {
             is_timed_out: false,
             running: 0,
             processor: Processor::watch(),
-            bar: if runs_in_this_process {
-                None
-            } else {
-                Bar::of(BAR_STEPS.into())
-            },
+            bar: None,
             begun_at: now,
-            line_due: if runs_in_this_process {
-                f64::MAX
-            } else {
-                now + PROGRESS_SECONDS
-            },
+            line_due: NEVER,
             file_due: 0.0,
-        });
+        };
 
-        lock(&shared).tick();
-        if runs_in_this_process {
-            work(&shared, make);
-        } else {
-            pool::run_on_threads(jobs, &|| work(&shared, make), &mut || lock(&shared).tick());
+        // A run in this process shows its own progress, so the sweep then shows none.
+        if shared.sweep.jobs.place != Place::Here {
+            shared.bar = Bar::of(BAR_STEPS.into());
+            shared.line_due = now + PROGRESS_SECONDS;
         }
-
         shared
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner)
-            .end()
     }
 
     /// Writes the files of the results. If that fails, the outcome stays as it is.
@@ -387,50 +394,64 @@ impl Shared<'_, '_> {
         }
     }
 
-    /// The share of the work that is done, and the same in words.
+    /// The fraction of the work done, and a label such as "3 of 9 runs, 1 finding, 8s left".
     fn progress(&self, now: f64) -> (f64, String) {
-        let runs = self.sweep.results.runs();
-        let planned = self.sweep.expected_runs();
-
-        // The sweep ends with its last run or at its time limit, whichever comes first.
-        let spent = now - self.begun_at;
-        let made = runs - self.runs_before;
-        let left_by_runs = match planned {
-            Some(all) if made > 0 => Some(spent * all.saturating_sub(runs) as f64 / made as f64),
-            _ => None,
-        };
-        let left_by_time = self
-            .sweep
-            .stop
-            .duration
-            .map(|limit| (limit.as_secs_f64() - now).max(0.0));
-        let left = left_by_runs
-            .into_iter()
-            .chain(left_by_time)
-            .reduce(f64::min);
-
-        let done = match planned {
-            Some(planned) if matches!(self.sweep.wanted, Some(Wanted::Findings(_))) => {
-                format!("{runs} of about {}", counted(planned, "run"))
-            }
-            Some(planned) => format!("{runs} of {}", counted(planned, "run")),
-            None => counted(runs, "run"),
-        };
         let findings = counted(self.sweep.results.count(RunOutcome::Violation), "finding");
-        let is_closed =
-            self.sweep.schedule.is_closed() || left_by_time.is_some_and(|seconds| seconds <= 0.0);
-        if is_closed && self.running > 0 {
-            let words = format!("{done}, {findings}; waiting for the last runs to end");
-            return (1.0, words);
+        let counts = format!("{}, {findings}", self.describe_run_count());
+
+        let is_time_up = self
+            .seconds_to_time_limit(now)
+            .is_some_and(|seconds| seconds <= 0.0);
+        let is_ending = self.sweep.schedule.is_closed() || is_time_up;
+        if is_ending && self.running > 0 {
+            return (1.0, format!("{counts}; waiting for the last runs to end"));
         }
 
-        let Some(left) = left.and_then(|seconds| Duration::try_from_secs_f64(seconds.ceil()).ok())
-        else {
-            return (0.0, format!("{done}, {findings}"));
+        let Some(left) = self.estimate_time_left(now) else {
+            return (0.0, counts);
         };
-        let share = spent / (spent + left.as_secs_f64()).max(f64::MIN_POSITIVE);
+        let spent = now - self.begun_at;
+        let fraction = spent / (spent + left.as_secs_f64()).max(f64::MIN_POSITIVE);
         let time = humantime::format_duration(left);
-        (share, format!("{done}, {findings}, {time} left"))
+        (fraction, format!("{counts}, {time} left"))
+    }
+
+    /// Says how many runs are done, such as "3 of about 9 runs".
+    fn describe_run_count(&self) -> String {
+        let runs = self.sweep.results.runs();
+        let is_estimate = matches!(self.sweep.wanted, Some(Wanted::Findings(_)));
+        match self.sweep.expected_runs() {
+            Some(all) if is_estimate => format!("{runs} of about {}", counted(all, "run")),
+            Some(all) => format!("{runs} of {}", counted(all, "run")),
+            None => counted(runs, "run"),
+        }
+    }
+
+    /// The time until the last run ends or the time limit is reached, whichever comes first.
+    fn estimate_time_left(&self, now: f64) -> Option<Duration> {
+        let estimates = [
+            self.seconds_for_remaining_runs(now),
+            self.seconds_to_time_limit(now),
+        ];
+        let seconds = estimates.into_iter().flatten().reduce(f64::min)?;
+        Duration::try_from_secs_f64(seconds.ceil()).ok()
+    }
+
+    /// How long the remaining runs take at the pace so far, if their number and the pace are known.
+    fn seconds_for_remaining_runs(&self, now: f64) -> Option<f64> {
+        let runs = self.sweep.results.runs();
+        let remaining = self.sweep.expected_runs()?.saturating_sub(runs);
+        let made = runs - self.runs_before;
+        if made == 0 {
+            return None;
+        }
+        Some((now - self.begun_at) * remaining as f64 / made as f64)
+    }
+
+    /// What is left of the time limit, if there is one.
+    fn seconds_to_time_limit(&self, now: f64) -> Option<f64> {
+        let limit = self.sweep.stop.duration?;
+        Some((limit.as_secs_f64() - now).max(0.0))
     }
 
     fn end(self) -> Result<(), Failure> {

@@ -168,37 +168,30 @@ impl<'a> Workers<'a> {
         #[cfg(feature = "cli")]
         crate::running::machine::check(&plan)?;
 
-        let result = if self.uses_processes {
-            let idle_slots = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let slot = idle_slots().pop().unwrap_or_default();
-            let result = self.delegate(id, &plan, slot, stop_request);
-            idle_slots().push(slot);
-            result
+        let attempt = if self.uses_processes {
+            let job = self.idle_jobs().pop().unwrap_or_default();
+            let attempt = self.delegate(id, &plan, job, stop_request);
+            self.idle_jobs().push(job);
+            attempt
         } else {
             perform_here(&mut self.runner(), id, &plan, self.earlier.as_ref())
         };
-        let mut result = match result {
-            Err(ref failure @ Failure::Broken(ref error)) => {
-                let broke_off = failure.broke_off().cloned().unwrap_or_default();
-                let mut lost = RunResult::lost(id, format!("{error:#}"));
-                lost.refuses_value_size = broke_off.refuses_value_size;
-                lost.died_at_start = broke_off.died_at_start;
-                if broke_off.was_interrupted {
-                    lost.proofs.open = None;
-                }
-                lost
-            }
-            result => result?,
-        };
+
+        let mut result = attempt.or_else(|failure| result_of_broken_run(id, failure))?;
         result.plan = Some(plan);
         Ok(result)
+    }
+
+    fn idle_jobs(&self) -> MutexGuard<'_, Vec<usize>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn runner(&self) -> MutexGuard<'_, Runner<'a>> {
         self.runner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs a plan in a worker process, forwards its warnings, and reads back its result.
+    /// Runs a test plan in a child process, and returns its result. The two processes communicate
+    /// through files in a temporary folder.
     fn delegate(
         &self,
         id: RunId,
@@ -206,51 +199,25 @@ impl<'a> Workers<'a> {
         job: usize,
         stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
-        // The order is a file, so it names the secrets, and their values go in the environment.
-        let mut spec = plan.clone();
-        let secrets = secrets::settle(&mut spec)?;
-        let folder = tempfile::tempdir()?;
-        let order = serde_json::to_vec(&self.order(id, &spec, job))
-            .map_err(|error| Failure::Broken(error.into()))?;
-        fs::write(folder.path().join(ORDER), order)?;
+        // Pass the task in a file, but the secrets in the environment, to keep them off the disk.
+        let mut worker_plan = plan.clone();
+        let secrets = secrets::settle(&mut worker_plan)?;
+        let temp_dir = tempfile::tempdir()?;
+        let folder = temp_dir.path();
+        write_work_order(folder, &self.order(id, &worker_plan, job))?;
+        let mut command = worker_command(folder)?;
+        command.envs(secrets.values());
 
-        let mut command = bound_to_this_thread()?;
-        let color = if console::installed().has_colours() {
-            "always"
-        } else {
-            "never"
-        };
-        let failure_file = folder.path().join(stored::FILE);
-        command.arg("--failure-file").arg(&failure_file);
-        if !console::installed().layout().is_brief() {
-            command.arg("--whole-report");
-        }
-        command.args(["--quiet", "--color", color, "__run"]);
-        command.arg(folder.path()).envs(secrets.values());
-        command.stderr(File::create(folder.path().join(STDERR))?);
+        // Run the child, and meanwhile show its warnings and its progress to the user.
+        let mut warnings = Warnings::in_file(folder.join(STDERR));
+        let _progress_guard = activity::WatchedFile::on(&folder.join(ACTIVITY));
+        let mut forward_warnings = || print_new_warnings(&mut warnings);
+        let status = wait_for(command.spawn()?, stop_request, &mut forward_warnings)?;
+        let result = read_worker_result(folder, status)?;
 
-        let mut warnings = Warnings::in_file(folder.path().join(STDERR));
-        let _watch = activity::WatchedFile::on(&folder.path().join(ACTIVITY));
-        let status = wait_for(command.spawn()?, stop_request, &mut || {
-            for line in warnings.fresh() {
-                console::pass_on(&line);
-            }
-        })?;
-
-        if let Some(failure) = StoredFailure::take(&failure_file) {
-            return Err(failure.into());
-        }
-        let answer = fs::read(folder.path().join(ANSWER)).unwrap_or_default();
-        let Ok(result) = serde_json::from_slice::<RunResult>(&answer) else {
-            let stderr = fs::read(folder.path().join(STDERR)).unwrap_or_default();
-            let said = String::from_utf8_lossy(&stderr).trim().to_owned();
-            let why = format!("the run's process ended without a result ({status})\n{said}");
-            return Err(Failure::Broken(anyhow!("{}", why.trim_end())));
-        };
-
-        // A worker leaves the pruning of old runs to this process.
-        if let Some(folder) = result.folder() {
-            self.runner().runs.make_room(Path::new(folder));
+        // Prune old recordings here, because the child leaves that to its parent.
+        if let Some(recording) = result.folder() {
+            self.runner().runs.make_room(Path::new(recording));
         }
         Ok(result)
     }
@@ -269,6 +236,68 @@ impl<'a> Workers<'a> {
             require_recovery: runner.require_recovery,
         }
     }
+}
+
+/// Writes a worker's task to the file in `folder` from which the worker reads it.
+fn write_work_order(folder: &Path, order: &WorkOrder) -> Result<(), Failure> {
+    let json = serde_json::to_vec(order).map_err(|error| Failure::Broken(error.into()))?;
+    Ok(fs::write(folder.join(ORDER), json)?)
+}
+
+/// The command for a worker that has its files in `folder`, and formats text as this process does.
+fn worker_command(folder: &Path) -> Result<Command, Failure> {
+    let mut command = bound_to_this_thread()?;
+    let color = if console::installed().has_colours() {
+        "always"
+    } else {
+        "never"
+    };
+    command.arg("--failure-file").arg(folder.join(stored::FILE));
+    if !console::installed().layout().is_brief() {
+        command.arg("--whole-report");
+    }
+    command.args(["--quiet", "--color", color, "__run"]);
+    command.arg(folder);
+    command.stderr(File::create(folder.join(STDERR))?);
+    Ok(command)
+}
+
+/// Prints the warnings that a worker has written since the last call.
+fn print_new_warnings(warnings: &mut Warnings) {
+    for line in warnings.fresh() {
+        console::pass_on(&line);
+    }
+}
+
+/// Reads the result or failure that a worker left. If it left neither, the error quotes its stderr.
+fn read_worker_result(folder: &Path, status: ExitStatus) -> Result<RunResult, Failure> {
+    if let Some(failure) = StoredFailure::take(&folder.join(stored::FILE)) {
+        return Err(failure.into());
+    }
+    let json = fs::read(folder.join(ANSWER)).unwrap_or_default();
+    if let Ok(result) = serde_json::from_slice::<RunResult>(&json) {
+        return Ok(result);
+    }
+
+    let bytes = fs::read(folder.join(STDERR)).unwrap_or_default();
+    let stderr = String::from_utf8_lossy(&bytes).trim().to_owned();
+    let why = format!("the run's process ended without a result ({status})\n{stderr}");
+    Err(Failure::Broken(anyhow!("{}", why.trim_end())))
+}
+
+/// Turns the failure of a run that broke off into a result. Any other failure stays an error.
+fn result_of_broken_run(id: RunId, failure: Failure) -> Result<RunResult, Failure> {
+    let Failure::Broken(error) = &failure else {
+        return Err(failure);
+    };
+    let details = failure.broke_off().cloned().unwrap_or_default();
+    let mut result = RunResult::lost(id, format!("{error:#}"));
+    result.refuses_value_size = details.refuses_value_size;
+    result.died_at_start = details.died_at_start;
+    if details.was_interrupted {
+        result.proofs.open = None;
+    }
+    Ok(result)
 }
 
 fn perform_here(

@@ -89,48 +89,83 @@ pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
     }
 }
 
-/// Finds out which shard this process is, from the environment variables in which a job scheduler
-/// gives a job's index and the number of jobs.
+/// Finds out which shard this process is, from the environment variables of a job scheduler. For
+/// example, GitLab's `CI_NODE_INDEX=3` and `CI_NODE_TOTAL=4` mean the third of four shards.
 fn from_environment(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
     for scheduler in &SCHEDULERS {
-        let Some(index) = number_in(scheduler.index, variable)? else {
-            continue;
-        };
-
-        let mut count_variable = scheduler.count;
-        let mut first_index = scheduler.first;
-        let mut step = 1;
-        // A Slurm array may have any first index and step. One that reruns a few tasks does not
-        // show the number of shards, so `TESTIMONY_SHARDS` has to give it.
-        if scheduler.name == "Slurm" && variable(SHARDS).is_some() {
-            count_variable = SHARDS;
-        } else if scheduler.name == "Slurm" {
-            first_index = number_in("SLURM_ARRAY_TASK_MIN", variable)?.unwrap_or(first_index);
-            step = number_in("SLURM_ARRAY_TASK_STEP", variable)?
-                .unwrap_or(step)
-                .max(1);
+        if let Some(job_index) = number_in(scheduler.index, variable)? {
+            return shard_of_job(scheduler, job_index, variable);
         }
-
-        let name = scheduler.name;
-        let index_variable = scheduler.index;
-        let Some(parts) = number_in(count_variable, variable)? else {
-            return Err(format!(
-                "{index_variable} is set, as under {name}, but {count_variable} is not"
-            ));
-        };
-        return match index.checked_sub(first_index).map(|offset| offset / step) {
-            Some(part) if part < parts => Ok(Shard { part, parts }),
-            _ => Err(format!(
-                "{index_variable} is {index} and {count_variable} is {parts}, but the first job \
-                 has {first_index}"
-            )),
-        };
     }
 
     let names = SCHEDULERS.map(|scheduler| scheduler.index).join(", ");
     Err(format!(
         "no scheduler says which shard this is: none of {names} is set; give K/N instead"
     ))
+}
+
+/// Converts a scheduler's job index to a shard, and checks it against the number of jobs.
+fn shard_of_job(
+    scheduler: &Scheduler,
+    index: u64,
+    variable: &dyn Fn(&str) -> Option<String>,
+) -> Result<Shard, String> {
+    let JobNumbering {
+        count_variable,
+        first,
+        step,
+    } = job_numbering(scheduler, variable)?;
+    let Some(parts) = number_in(count_variable, variable)? else {
+        return Err(format!(
+            "{} is set, as under {}, but {count_variable} is not",
+            scheduler.index, scheduler.name
+        ));
+    };
+
+    match index.checked_sub(first).map(|offset| offset / step) {
+        Some(part) if part < parts => Ok(Shard { part, parts }),
+        _ => Err(format!(
+            "{} is {index} and {count_variable} is {parts}, but the first job has {first}",
+            scheduler.index
+        )),
+    }
+}
+
+/// How a scheduler numbers its jobs: `first`, `first + step`, and so on.
+struct JobNumbering {
+    /// The environment variable with the number of jobs.
+    count_variable: &'static str,
+    first: u64,
+    step: u64,
+}
+
+/// Finds out how the jobs are numbered. Only Slurm lets the user choose that.
+fn job_numbering(
+    scheduler: &Scheduler,
+    variable: &dyn Fn(&str) -> Option<String>,
+) -> Result<JobNumbering, String> {
+    let mut numbering = JobNumbering {
+        count_variable: scheduler.count,
+        first: scheduler.first,
+        step: 1,
+    };
+    if scheduler.name != "Slurm" {
+        return Ok(numbering);
+    }
+
+    // Prefer our own variable, because an array that reruns a few tasks counts only those.
+    if variable(SHARDS).is_some() {
+        numbering.count_variable = SHARDS;
+        return Ok(numbering);
+    }
+
+    if let Some(first) = number_in("SLURM_ARRAY_TASK_MIN", variable)? {
+        numbering.first = first;
+    }
+    if let Some(step) = number_in("SLURM_ARRAY_TASK_STEP", variable)? {
+        numbering.step = step.max(1);
+    }
+    Ok(numbering)
 }
 
 /// The number in the variable `name`. `None` if that is not set.

@@ -265,69 +265,93 @@ impl Results {
 }
 
 impl Review<'_> {
+    /// Builds the output of `--json`: the outcome, its main reason, and the detailed results.
     pub(crate) fn to_answer(&self, lists: Lists, files: &ResultFiles) -> Answer {
+        let details = self.results_json(lists, files);
+        let reason = match self.findings.first() {
+            Some(finding) => Some(finding.cause.smallest.what.clone()),
+            None => self.why_no_pass(),
+        };
+        let mut answer = Answer::new(self.results.outcome(), details, self.next()).about(reason);
+        answer.warnings = self.results.warnings();
+        answer
+    }
+
+    /// Copies the results of a batch of test runs into the struct that is serialised for `--json`.
+    fn results_json(&self, list_format: Lists, files: &ResultFiles) -> ResultsJson<'_> {
         let results = self.results;
         let subject = &results.subject;
+        let shards = &results.accounts;
+        let hunt_coverage = self.reach.as_ref();
 
-        let mut causes: Vec<_> = self.findings.iter().map(CauseJson::of).collect();
-        causes.sort_by_key(|row| (std::cmp::Reverse(row.count), row.kind, row.cause));
-        causes.extend(self.troubles.iter().map(CauseJson::of));
-
-        let json = ResultsJson {
+        ResultsJson {
+            // What was tested.
             command: subject.method,
             target: &subject.target,
             bug: subject.bug.as_deref(),
             lab: &subject.lab,
             with: &subject.with,
             scenario: subject.scenario.as_deref(),
+
+            // Where the reports are.
             page: files.page.as_ref().map(|path| path.display().to_string()),
             file: files.json.as_ref().map(|path| path.display().to_string()),
-            parts: results
-                .accounts
-                .iter()
-                .map(|account| account.part)
-                .collect(),
+
+            // How much was run.
+            shards,
+            parts: shards.iter().map(|shard| shard.part).collect(),
             first_seed: results.first_seed(),
             seeds: results.runs(),
             runs: results.all_runs(),
+            operations: results.operations(),
+            virtual_seconds: results.virtual_seconds(),
+            seconds: results.seconds,
+            hunt: hunt_coverage.map(|coverage| HuntJson::of(results, coverage)),
+            coverage: results.coverage(),
+
+            // How the runs ended.
             passed: results.count(RunOutcome::Pass),
             violations: results.count(RunOutcome::Violation),
             undecided: results.count(RunOutcome::Undecided),
             broken: results.count(RunOutcome::Broken),
             known: results.known(),
-            operations: results.operations(),
-            virtual_seconds: results.virtual_seconds(),
-            seconds: results.seconds,
             interrupted: results.is_interrupted(),
             missing: results.missing(),
             notes: &results.notes,
+
+            // What went wrong, in this batch and in earlier ones.
             panics: results.panics(),
-            causes,
+            causes: self.sorted_causes(),
             known_causes: self.known.iter().map(CauseJson::of).collect(),
+            findings: self.list_violations(list_format),
+            troubles: self.list_inconclusive_runs(list_format),
             earlier_findings: &self.earlier_findings,
-            hunt: self
-                .reach
-                .as_ref()
-                .map(|reach| HuntJson::of(results, reach)),
-            coverage: results.coverage(),
-            findings: match lists {
-                Lists::OfRuns => FindingList::Runs(results.findings.values().collect()),
-                Lists::OfCauses => FindingList::Causes(ListedCause::of_all(&self.findings)),
-            },
-            troubles: match lists {
-                Lists::OfRuns => TroubleList::Runs(&results.troubles),
-                Lists::OfCauses => TroubleList::Causes(ListedCause::of_all(&self.troubles)),
-            },
-            shards: &results.accounts,
             earlier_hunts: results.earlier.as_deref(),
-        };
-        let what = match self.findings.first() {
-            Some(finding) => Some(finding.cause.smallest.what.clone()),
-            None => self.why_no_pass(),
-        };
-        let mut answer = Answer::new(results.outcome(), json, self.next()).about(what);
-        answer.warnings = results.warnings();
-        answer
+        }
+    }
+
+    /// The causes of violations, the most frequent first, and then those of inconclusive runs.
+    fn sorted_causes(&self) -> Vec<CauseJson<'_>> {
+        let mut causes: Vec<_> = self.findings.iter().map(CauseJson::of).collect();
+        causes.sort_by_key(|row| (std::cmp::Reverse(row.count), row.kind, row.cause));
+        causes.extend(self.troubles.iter().map(CauseJson::of));
+        causes
+    }
+
+    /// Lists the violations, one by one or grouped by cause.
+    fn list_violations(&self, format: Lists) -> FindingList<'_> {
+        match format {
+            Lists::OfRuns => FindingList::Runs(self.results.findings.values().collect()),
+            Lists::OfCauses => FindingList::Causes(ListedCause::of_all(&self.findings)),
+        }
+    }
+
+    /// Lists the broken and undecided runs, one by one or grouped by cause.
+    fn list_inconclusive_runs(&self, format: Lists) -> TroubleList<'_> {
+        match format {
+            Lists::OfRuns => TroubleList::Runs(&self.results.troubles),
+            Lists::OfCauses => TroubleList::Causes(ListedCause::of_all(&self.troubles)),
+        }
     }
 
     /// The command that follows a pass, or that of the first finding whose recording is here.

@@ -49,46 +49,53 @@ impl Results {
 
     /// One line with the campaign's outcome, the number of runs of each outcome, and the work done.
     pub(super) fn headline(&self) -> String {
-        let seconds = self.seconds;
-        let virtual_seconds = self.virtual_seconds();
-        let (unit, effort) = match self.subject.method {
-            Method::Simulate => (
-                "seed",
-                format!(
-                    "in {virtual_seconds:.0} s of virtual time, {seconds:.1} s of real time ({:.0} \
-                     times as fast)",
-                    virtual_seconds / seconds.max(f64::MIN_POSITIVE)
-                ),
-            ),
-            Method::Run | Method::Hunt => {
-                let faults = counted(self.faults(), "fault");
-                let lab = &self.subject.lab;
-                let effort = format!("and {faults} in the {lab} lab, {seconds:.1} s");
-                // The summary's count of runs includes the preliminary ones, and this does not.
-                let unit = if self.clean_first_runs() > 0 {
-                    "seed"
-                } else {
-                    "run"
-                };
-                (unit, effort)
-            }
-        };
-
-        let mut runs = counted(self.runs(), unit);
-        let failed_first_runs = self.first_runs_that(false);
-        if failed_first_runs > 0 {
-            runs += &format!(" and {}", counted(failed_first_runs, "first run"));
-        }
-
         format!(
-            "{}  {}: {runs}, {} passed, {}, {} undecided, {} broken; {} {effort}",
+            "{}  {}: {}, {} passed, {}, {} undecided, {} broken; {}",
             self.outcome().name().to_uppercase(),
             self.subject.system(),
+            self.describe_run_count(),
             self.count(RunOutcome::Pass),
             counted(self.count(RunOutcome::Violation), "finding"),
             self.count(RunOutcome::Undecided),
             self.count(RunOutcome::Broken),
-            counted(self.operations(), "operation"),
+            self.describe_work_done(),
         )
+    }
+
+    /// Says how many runs were made, such as "20 seeds and 1 first run".
+    fn describe_run_count(&self) -> String {
+        let unit = match self.subject.method {
+            Method::Simulate => "seed",
+            // The summary's count of runs includes the preliminary ones, and this does not.
+            _ if self.clean_first_runs() > 0 => "seed",
+            Method::Run | Method::Hunt => "run",
+        };
+        let mut text = counted(self.runs(), unit);
+        let failed_first_runs = self.first_runs_that(false);
+        if failed_first_runs > 0 {
+            text += &format!(" and {}", counted(failed_first_runs, "first run"));
+        }
+        text
+    }
+
+    /// Says how many operations were made, and how long that took.
+    fn describe_work_done(&self) -> String {
+        let operations = counted(self.operations(), "operation");
+        let seconds = self.seconds;
+        match self.subject.method {
+            Method::Simulate => {
+                let virtual_seconds = self.virtual_seconds();
+                let speedup = virtual_seconds / seconds.max(f64::MIN_POSITIVE);
+                format!(
+                    "{operations} in {virtual_seconds:.0} s of virtual time, {seconds:.1} s of \
+                     real time ({speedup:.0} times as fast)"
+                )
+            }
+            Method::Run | Method::Hunt => {
+                let faults = counted(self.faults(), "fault");
+                let lab = &self.subject.lab;
+                format!("{operations} and {faults} in the {lab} lab, {seconds:.1} s")
+            }
+        }
     }
 }

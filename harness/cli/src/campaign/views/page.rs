@@ -31,10 +31,22 @@ impl Review<'_> {
     /// Builds the campaign's HTML page, with links relative to the folder `out`.
     pub(crate) fn to_page(&self, out: &Path) -> CampaignPage {
         let results = self.results;
-        let subject = &results.subject;
-        let typed = format!("{} {}", subject.method.name(), subject.with);
-        let what = format!("{} ({})", self.system_and_labs(), typed.trim_end());
-        let mut page = CampaignPage::new(results.outcome(), what);
+        let command = format!("{} {}", results.subject.method.name(), results.subject.with);
+        let title = format!("{} ({})", self.system_and_labs(), command.trim_end());
+        let mut page = CampaignPage::new(results.outcome(), title);
+
+        self.add_remarks(&mut page);
+        page.shards = results.accounts.iter().map(shard_entry).collect();
+        page.total = Some(self.total());
+        self.add_causes(&mut page, out);
+        page.earlier = self.earlier_findings_table();
+        self.add_coverage(&mut page);
+        page
+    }
+
+    /// Adds the sentences that qualify the outcome, such as which runs are missing.
+    fn add_remarks(&self, page: &mut CampaignPage) {
+        let results = self.results;
 
         // A hunt is meant to end at its first finding, so the runs after that are not missing.
         let is_unsharded = matches!(&results.accounts[..], [only] if only.part.of == 1);
@@ -49,6 +61,7 @@ impl Review<'_> {
         } else {
             page.missing = results.missing();
         }
+
         page.notes = [results.notes.clone(), results.panics()].concat();
         page.sentences.extend(self.marks_in_words());
         if let Some(why) = self.why_no_pass()
@@ -56,18 +69,22 @@ impl Review<'_> {
         {
             page.sentences.push(why);
         }
-        page.shards = results.accounts.iter().map(shard_entry).collect();
-        page.total = Some(self.total());
+    }
 
-        let listed: BTreeMap<u64, &Found> = results
+    /// Adds an entry for each cause of failed runs, and a note if there are too many to show.
+    fn add_causes(&self, page: &mut CampaignPage, out: &Path) {
+        let results = self.results;
+        let runs_by_seed: BTreeMap<u64, &Found> = results
             .findings
             .values()
-            .filter(|found| found.first_run.is_none())
-            .map(|found| (found.seed, found))
+            .filter(|run| run.first_run.is_none())
+            .map(|run| (run.seed, run))
             .collect();
+
         for groups in [&self.findings, &self.known, &self.troubles] {
             for group in groups.iter().take(CAUSES_SHOWN) {
-                page.causes.push(cause_entry(group, results, &listed, out));
+                page.causes
+                    .push(cause_entry(group, results, &runs_by_seed, out));
             }
             if groups.len() > CAUSES_SHOWN {
                 let more = counted((groups.len() - CAUSES_SHOWN) as u64, "more group");
@@ -75,29 +92,36 @@ impl Review<'_> {
                     .push(format!("the JSON file lists {more} of runs"));
             }
         }
+    }
 
-        page.earlier = PageTable::new("Earlier findings", &["mark", "finding", "history"]);
+    /// The table of what earlier hunts found.
+    fn earlier_findings_table(&self) -> PageTable {
+        let mut table = PageTable::new("Earlier findings", &["mark", "finding", "history"]);
         for earlier in self.earlier_findings.iter().take(CAUSES_SHOWN) {
-            let mark = earlier.trend.mark.name().to_owned();
-            page.earlier.rows.push(vec![
-                mark,
+            table.rows.push(vec![
+                earlier.trend.mark.name().to_owned(),
                 earlier.signature.clone(),
                 earlier.trend.to_string(),
             ]);
         }
+        table
+    }
 
+    /// Adds what the runs did and did not exercise.
+    fn add_coverage(&self, page: &mut CampaignPage) {
         let mut covered = self.run_rows();
         covered.extend(self.covered_rows());
         page.tables
             .push(row_table("Never covered", self.uncovered_rows()));
         page.tables.push(row_table("Covered", covered));
+
         if let Some(reach) = &self.reach {
-            page.sentences.push(start_in_words(reach, results.seconds));
+            page.sentences
+                .push(start_in_words(reach, self.results.seconds));
             page.availability = reach.activity.served_percent();
             page.tables
                 .extend([pair_table(reach), setting_table(reach)]);
         }
-        page
     }
 }
 
@@ -188,115 +212,129 @@ fn values_in_words(values: &Counts) -> String {
     parts.join(", ")
 }
 
-/// Builds the HTML page's entry for a group of runs with the same cause. `listed` has the recorded
-/// findings by seed, and links are relative to `out`.
+/// Builds the HTML page's entry for a group of runs that failed for the same cause. The smallest
+/// run serves as the example. Links are relative to the folder `out`.
 fn cause_entry(
     group: &Group,
     results: &Results,
-    listed: &BTreeMap<u64, &Found>,
+    runs_by_seed: &BTreeMap<u64, &Found>,
     out: &Path,
 ) -> CauseEntry {
     let cause = &group.cause;
-    let kind = cause.smallest.finding.clone();
-    let mut entry = CauseEntry::new(
-        cause.outcome,
-        kind,
-        cause.count,
-        run_entry(&cause.smallest, out),
-    );
-    entry.others = other_runs(cause, listed, out);
-    entry.lab = Some(
-        cause
-            .smallest
-            .lab
-            .as_ref()
-            .unwrap_or(&results.subject.lab)
-            .clone(),
-    );
-    entry.drawn = drawn_in_words(&cause.smallest);
+    let example = &cause.smallest;
+    let kind = example.finding.clone();
+
+    let mut entry = CauseEntry::new(cause.outcome, kind, cause.count, run_entry(example, out));
+    entry.others = other_runs(cause, runs_by_seed, out);
+    entry.lab = Some(example.lab.as_ref().unwrap_or(&results.subject.lab).clone());
+    entry.drawn = drawn_in_words(example);
     entry.next = group.next().map(|step| step.command());
+    entry.shared = shared_circumstances_table(group);
 
-    // Only a finding has a rate. Any other group is of broken or undecided runs.
-    if let Some(rate) = group.rate {
-        entry.signature = Some(cause.signature.clone());
-        entry.harm.clone_from(&cause.smallest.harm);
-        entry.faults = faults_in_words(group);
-        entry.preceded_by = cause.preceded_by.iter().cloned().collect();
+    add_outcome_details(&mut entry, group, results);
+    add_trend(&mut entry, group);
+    add_known_bug(&mut entry, group);
+    entry
+}
 
-        let mut clauses = vec![rate.in_full()];
-        if results.clean_first_runs() > 0 {
-            let runs = counted(results.clean_first_runs(), "preliminary run");
-            clauses.push(format!("this leaves out {runs} that passed"));
-        }
-        clauses.extend(behind_in_words(group));
-        entry.rate = Some(clauses.join("; "));
-    } else {
+/// Adds a finding's harm, faults and frequency. Broken or undecided runs get only a label.
+fn add_outcome_details(entry: &mut CauseEntry, group: &Group, results: &Results) {
+    // Only a finding has a rate.
+    let Some(rate) = group.rate else {
         entry.marks.push(trouble_label(group).to_owned());
-    }
+        return;
+    };
 
-    if let Some(trend) = &group.trend {
-        entry.marks.push(trend.mark.name().to_owned());
-        if trend.risen_from.is_some() {
-            entry.marks.push("risen".to_owned());
-        }
-        entry.history = Some(trend.to_string());
-    }
+    let cause = &group.cause;
+    entry.signature = Some(cause.signature.clone());
+    entry.harm.clone_from(&cause.smallest.harm);
+    entry.faults = faults_in_words(group);
+    entry.preceded_by = cause.preceded_by.iter().cloned().collect();
 
-    entry.shared = PageTable::new("", &["what its runs share", "failing runs", "passing runs"]);
-    entry.shared.has_counts = true;
-    for shared in &group.shared {
-        let what = shared.circumstance.to_string();
-        entry.shared.rows.push(vec![
-            what,
-            shared.failing_in_words(),
-            shared.passing_in_words(),
-        ]);
+    let mut clauses = vec![rate.in_full()];
+    if results.clean_first_runs() > 0 {
+        let runs = counted(results.clean_first_runs(), "preliminary run");
+        clauses.push(format!("this leaves out {runs} that passed"));
     }
+    clauses.extend(behind_in_words(group));
+    entry.rate = Some(clauses.join("; "));
+}
 
-    if let Some(known) = &cause.known {
+/// Adds the comparison with earlier hunts, if one was made.
+fn add_trend(entry: &mut CauseEntry, group: &Group) {
+    let Some(trend) = &group.trend else {
+        return;
+    };
+    entry.marks.push(trend.mark.name().to_owned());
+    if trend.risen_from.is_some() {
+        entry.marks.push("risen".to_owned());
+    }
+    entry.history = Some(trend.to_string());
+}
+
+/// Adds the known bug that matches the group, and any suggestion for declaring one.
+fn add_known_bug(entry: &mut CauseEntry, group: &Group) {
+    if let Some(known) = &group.cause.known {
         entry.known_as = Some(known.entry.clone());
         entry.issue.clone_from(&known.issue);
     }
     entry.suggestion = group
         .suggestion
         .as_ref()
-        .map(|suggestion| known_entry(suggestion, cause));
-    entry
+        .map(|suggestion| known_entry(suggestion, &group.cause));
 }
 
-/// The faults that a finding needs, as far as its runs show that. `None` if they were not recorded.
+/// The table of what the group's runs have in common, compared with passing runs.
+fn shared_circumstances_table(group: &Group) -> PageTable {
+    let mut table = PageTable::new("", &["what its runs share", "failing runs", "passing runs"]);
+    table.has_counts = true;
+    for shared in &group.shared {
+        table.rows.push(vec![
+            shared.circumstance.to_string(),
+            shared.failing_in_words(),
+            shared.passing_in_words(),
+        ]);
+    }
+    table
+}
+
+/// Says which faults a finding needs, as far as its runs show. `None` if they were not recorded.
 fn faults_in_words(finding: &Group) -> Option<String> {
-    let listed = |names: &BTreeSet<String>| Vec::from_iter(names.iter().cloned()).join(", ");
     let run = &finding.cause.smallest;
     let faults = run.shrunk_faults.as_ref().or(run.faults.as_ref())?;
-    if faults.is_empty() {
-        return Some("It showed without any fault.".to_owned());
-    }
-    if run.shrunk_faults.is_some() {
-        return Some(format!(
-            "It shows with only these faults: {}.",
-            listed(faults)
-        ));
-    }
+    let names = join_with_commas(faults);
+    let suspects = faults_in_every_run(finding);
 
-    let mut common = BTreeSet::new();
+    // Use the strongest evidence that there is.
+    Some(if faults.is_empty() {
+        "It showed without any fault.".to_owned()
+    } else if run.shrunk_faults.is_some() {
+        format!("It shows with only these faults: {names}.")
+    } else if !suspects.is_empty() {
+        format!(
+            "It probably needs {}, which all its runs had.",
+            join_with_commas(&suspects)
+        )
+    } else {
+        format!("It showed under {names}; shrinking tells which faults it needs.")
+    })
+}
+
+/// The faults that set a finding's runs apart from passing ones, and that all its runs had.
+fn faults_in_every_run(finding: &Group) -> BTreeSet<String> {
+    let mut faults = BTreeSet::new();
     for shared in &finding.shared {
         if let Circumstance::Fault(name) = &shared.circumstance
             && shared.failing.hits == shared.failing.runs
         {
-            common.insert(name.clone());
+            faults.insert(name.clone());
         }
     }
-    if common.is_empty() {
-        return Some(format!(
-            "It showed under {}; shrinking tells which faults it needs.",
-            listed(faults)
-        ));
-    }
-    Some(format!(
-        "It probably needs {}, which all its runs had.",
-        listed(&common)
-    ))
+    faults
+}
+
+fn join_with_commas(names: &BTreeSet<String>) -> String {
+    Vec::from_iter(names.iter().cloned()).join(", ")
 }
 
 fn known_entry(suggestion: &Suggestion, cause: &Cause) -> KnownEntry {

@@ -13,6 +13,7 @@ use crate::campaign::account::hunt_facts::NoFailover;
 use crate::campaign::account::trials::TrialKind;
 use crate::campaign::decision::{FORGIVEN_SHARE, Ruling};
 use crate::campaign::review::reach::Reach;
+use crate::campaign::review::shared::SharedCircumstance;
 use crate::campaign::review::trend::short_commit;
 use crate::campaign::review::{Group, Review};
 use crate::campaign::schedule::FirstRun;
@@ -114,42 +115,31 @@ impl Review<'_> {
         entry
     }
 
-    /// The summary without its headline.
+    /// Formats the summary without its headline: findings, runs, coverage, and inconclusive runs.
     pub(crate) fn to_rows(&self, layout: Layout) -> String {
         let mut rows = self.finding_rows();
         rows.extend(self.run_rows());
-        // A hunt that stopped at a finding claims no coverage.
-        let has_stopped = self.has_stopped_at_finding();
-        rows.extend(
-            self.covered_rows()
-                .into_iter()
-                .map(|row| row.detail_if(has_stopped)),
-        );
-        if !has_stopped {
+
+        if self.has_stopped_at_finding() {
+            // A hunt that stopped early claims no coverage, so show that only as a detail.
+            for covered in self.covered_rows() {
+                rows.push(detail(covered.label, covered.text));
+            }
+        } else {
+            rows.extend(self.covered_rows());
             rows.extend(self.uncovered_rows());
         }
+
         for trouble in self.troubles.iter().take(SHOWN) {
             rows.push(row(trouble_label(trouble), in_words(trouble)));
             rows.push(row("", folders_in_words(&trouble.cause.smallest)));
         }
         rows.extend(self.why_no_pass().map(|reason| row("no pass", reason)));
+
         if layout.is_brief() {
             rows.retain(|row| !row.is_detail);
         }
-
-        let mut text = String::new();
-        for SummaryRow {
-            mut label,
-            text: lines,
-            ..
-        } in rows
-        {
-            for line in lines.lines() {
-                let _ = writeln!(text, "  {label:<12} {line}");
-                label = "";
-            }
-        }
-        text
+        format_table(&rows)
     }
 
     fn caller(&self) -> Caller {
@@ -182,30 +172,15 @@ impl Review<'_> {
     /// Builds the summary's rows for findings, known bugs, findings of earlier hunts, and panics.
     fn finding_rows(&self) -> Vec<SummaryRow> {
         let mut rows = Vec::new();
-        if let Some(words) = self.marks_in_words() {
-            rows.push(row("marks", words));
-        }
+        rows.extend(self.marks_in_words().map(|words| row("marks", words)));
         for finding in &self.findings {
             rows.push(row("finding", in_words(finding)));
-            // The report and the next command name the folders of an only finding.
+            // A single finding's folders are a detail, since its report and next command name them.
             let folders = folders_in_words(&finding.cause.smallest);
             rows.push(row("", folders).detail_if(self.findings.len() == 1));
         }
 
-        let entries = self.results.known().into_keys();
-        for (entry, words) in entries.zip(self.results.known_in_words()) {
-            let mut lines = vec![words];
-            for finding in &self.known {
-                if let Some(known) = &finding.cause.known
-                    && known.entry == entry
-                {
-                    lines.extend(trend_in_words(finding));
-                    lines.extend(known.issue.clone());
-                }
-            }
-            rows.push(row("known", lines.join("\n")));
-        }
-
+        rows.extend(self.known_bug_rows());
         for earlier in &self.earlier_findings {
             let text = format!("{}\n{}", earlier.signature, earlier.trend);
             rows.push(row(earlier.trend.mark.name(), text));
@@ -216,58 +191,87 @@ impl Review<'_> {
         rows
     }
 
+    /// A row for each known bug, with the trend and the issue of each finding that matches it.
+    fn known_bug_rows(&self) -> Vec<SummaryRow> {
+        let mut rows = Vec::new();
+        let bugs = self.results.known().into_keys();
+        for (bug, description) in bugs.zip(self.results.known_in_words()) {
+            let mut lines = vec![description];
+            for finding in &self.known {
+                if let Some(known) = &finding.cause.known
+                    && known.entry == bug
+                {
+                    lines.extend(trend_in_words(finding));
+                    lines.extend(known.issue.clone());
+                }
+            }
+            rows.push(row("known", lines.join("\n")));
+        }
+        rows
+    }
+
     /// Builds the summary's rows that say which runs were made, and which the time did not allow.
     pub(super) fn run_rows(&self) -> Vec<SummaryRow> {
-        let results = self.results;
         let mut rows = Vec::new();
-        if let [only] = &results.accounts[..]
-            && only.part.of > 1
+        if let [only_shard] = &self.results.accounts[..]
+            && only_shard.part.of > 1
         {
-            rows.push(row("shard", only.part.to_string()));
+            rows.push(row("shard", only_shard.part.to_string()));
         }
-        if let Some(reach) = &self.reach
-            && reach.facts.commits.len() > 1
-            && let Some(commits) = reach.facts.commit()
-        {
-            let text = format!("the shards differ, and tested {}", short_commit(&commits));
-            rows.push(row("commits", text));
-        }
-
+        rows.extend(self.mixed_commits_row());
         rows.push(row("runs", self.runs_in_words()));
-
-        let mut first_runs: Vec<String> = results
-            .first_runs()
-            .into_iter()
-            .map(|(name, outcome)| format!("{name}: {outcome}"))
-            .collect();
-        let facts = self.reach.as_ref().map(|reach| &reach.facts);
-        let lacks_first_runs = facts.is_some_and(|facts| facts.lacks_first_runs);
-        if lacks_first_runs {
-            let option = self.caller().duration_option();
-            first_runs.push(format!("the others need a longer {option}"));
+        rows.extend(self.preliminary_runs_row());
+        if let Some(reach) = &self.reach {
+            rows.extend(list_row("trials", reach.facts.trials.in_words(), "; "));
         }
-        rows.extend(
-            list_row("first runs", first_runs, "; ").map(|row| row.detail_if(!lacks_first_runs)),
-        );
-        if let Some(facts) = facts {
-            rows.extend(list_row("trials", facts.trials.in_words(), "; "));
-        }
-
-        let unfinished: Vec<u64> = results.unfinished().into_iter().collect();
-        if !self.has_stopped_at_finding()
-            && let Some(first) = unfinished.first()
-        {
-            let caller = self.caller();
-            let text = format!(
-                "{} left no time to judge {}; replace it by {} to repeat seed {first}",
-                caller.duration_option(),
-                seeds_in_words(&unfinished),
-                caller.option_for_seed(*first)
-            );
-            rows.push(row("unfinished", text));
-        }
+        rows.extend(self.unfinished_runs_row());
         rows.extend(self.reach.as_ref().and_then(no_failover_row));
         rows
+    }
+
+    /// A warning if the shards tested different commits.
+    fn mixed_commits_row(&self) -> Option<SummaryRow> {
+        let facts = &self.reach.as_ref()?.facts;
+        if facts.commits.len() <= 1 {
+            return None;
+        }
+        let commits = facts.commit()?;
+        let text = format!("the shards differ, and tested {}", short_commit(&commits));
+        Some(row("commits", text))
+    }
+
+    /// The outcomes of the preliminary runs. They are a detail unless time was too short for some.
+    fn preliminary_runs_row(&self) -> Option<SummaryRow> {
+        let mut items = Vec::new();
+        for (name, outcome) in self.results.first_runs() {
+            items.push(format!("{name}: {outcome}"));
+        }
+
+        let has_skipped_some = self
+            .reach
+            .as_ref()
+            .is_some_and(|reach| reach.facts.lacks_first_runs);
+        if has_skipped_some {
+            let option = self.caller().duration_option();
+            items.push(format!("the others need a longer {option}"));
+        }
+        Some(list_row("first runs", items, "; ")?.detail_if(!has_skipped_some))
+    }
+
+    /// The seeds that the time limit cut short, and how to repeat the first of them.
+    fn unfinished_runs_row(&self) -> Option<SummaryRow> {
+        if self.has_stopped_at_finding() {
+            return None;
+        }
+        let seeds: Vec<u64> = self.results.unfinished().into_iter().collect();
+        let first = *seeds.first()?;
+        let text = format!(
+            "{} left no time to judge {}; replace it by {} to repeat seed {first}",
+            self.caller().duration_option(),
+            seeds_in_words(&seeds),
+            self.caller().option_for_seed(first)
+        );
+        Some(row("unfinished", text))
     }
 
     fn runs_in_words(&self) -> String {
@@ -371,6 +375,19 @@ impl Review<'_> {
     }
 }
 
+/// Formats the rows in two columns. Only the first line of a row has its label.
+fn format_table(rows: &[SummaryRow]) -> String {
+    let mut text = String::new();
+    for row in rows {
+        let mut label = row.label;
+        for line in row.text.lines() {
+            let _ = writeln!(text, "  {label:<12} {line}");
+            label = "";
+        }
+    }
+    text
+}
+
 fn no_failover_row(reach: &Reach) -> Option<SummaryRow> {
     let NoFailover { within, folder } = reach.facts.no_failover.as_ref()?;
     let mut text = format!(
@@ -388,44 +405,65 @@ fn no_failover_row(reach: &Reach) -> Option<SummaryRow> {
 
 /// Builds the summary's rows about what a hunt exercised, such as faults and elections.
 fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
+    let mut rows = fault_rows(reach);
+    rows.push(elections_row(reach));
+    rows.extend(rare_events_row(reach));
+    rows.extend(health_rows(reach));
+    rows.extend(lab_rows(reach));
+    rows
+}
+
+/// How many faults were injected, and which kinds were unavailable or had no effect.
+fn fault_rows(reach: &Reach) -> Vec<SummaryRow> {
     let Reach {
         facts, activity, ..
     } = reach;
-    let fault_count = total(activity.faults.values().copied());
-    let mut faults = match fault_count {
-        0 => "none was injected".to_owned(),
-        all => format!(
-            "{all} took effect, of {}",
-            counted(activity.faults.len() as u64, "kind")
-        ),
+    let count = total(activity.faults.values().copied());
+    let mut injected = if count == 0 {
+        "none was injected".to_owned()
+    } else {
+        let kinds = counted(activity.faults.len() as u64, "kind");
+        format!("{count} took effect, of {kinds}")
     };
     if activity.strikes > 0 {
-        faults += &format!("; {} aimed at events in the nodes", activity.strikes);
+        injected += &format!("; {} aimed at events in the nodes", activity.strikes);
     }
-    faults.extend(pace_in_words(fault_count, facts.processor_seconds));
-    let mut rows = vec![row("faults", faults)];
+    injected.extend(pace_in_words(count, facts.processor_seconds));
+
+    let mut rows = vec![row("faults", injected)];
     rows.extend(testimony_report::left_out(&facts.left_out).map(|text| row("left out", text)));
     for kind in &facts.dropped {
         rows.push(row("dropped", format!("{kind}, which took no effect")));
     }
+    rows
+}
 
-    let elections = activity.failovers;
+/// How many leader elections were seen.
+fn elections_row(reach: &Reach) -> SummaryRow {
+    let elections = reach.activity.failovers;
     let mut text = format!("{elections} won by a new leader or in a new term");
-    text.extend(pace_in_words(elections, facts.processor_seconds));
-    rows.push(row("elections", text).detail_if(elections == 0));
-    if !activity.rare_events.is_empty() {
-        let kinds = counted(activity.rare_events.len() as u64, "kind");
-        let struck = activity
-            .rare_events
-            .values()
-            .filter(|counts| counts.struck > 0)
-            .count();
-        let text = format!(
-            "{kinds} of messages, fsyncs or log lines were rare, and a fault was aimed at {struck}"
-        );
-        rows.push(detail("rare events", text));
-    }
+    text.extend(pace_in_words(elections, reach.facts.processor_seconds));
+    row("elections", text).detail_if(elections == 0)
+}
 
+/// How many kinds of events were rare, and at how many of them a fault was aimed.
+fn rare_events_row(reach: &Reach) -> Option<SummaryRow> {
+    let events = &reach.activity.rare_events;
+    if events.is_empty() {
+        return None;
+    }
+    let kinds = counted(events.len() as u64, "kind");
+    let targeted = events.values().filter(|counts| counts.struck > 0).count();
+    let text = format!(
+        "{kinds} of messages, fsyncs or log lines were rare, and a fault was aimed at {targeted}"
+    );
+    Some(detail("rare events", text))
+}
+
+/// How the system coped: its availability, its excused symptoms, and how far a node fell behind.
+fn health_rows(reach: &Reach) -> Vec<SummaryRow> {
+    let activity = &reach.activity;
+    let mut rows = Vec::new();
     if let Some(percent) = activity.served_percent() {
         rows.push(row("availability", format!("{percent}% of the time")));
     }
@@ -439,17 +477,22 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
         let text = format!("a node missed {updates}, and had to catch up");
         rows.push(detail("lagging node", text));
     }
+    rows
+}
 
-    for sentence in &facts.weaker_lab {
+/// Why stronger labs were unavailable, and how the hunt looked for races.
+fn lab_rows(reach: &Reach) -> Vec<SummaryRow> {
+    let mut rows = Vec::new();
+    for sentence in &reach.facts.weaker_lab {
         rows.push(row("weaker lab", sentence));
     }
-    if let Some(races) = facts.races.filter(|races| races.instructions > 0) {
+    if let Some(races) = reach.facts.races.filter(|races| races.instructions > 0) {
         let instructions = counted(races.instructions, "instruction");
         let text = format!("the search for races could pause threads at {instructions}");
         rows.push(detail("breakpoints", text));
     }
-    if activity.real_time_runs > 0 {
-        let runs = counted(activity.real_time_runs, "run");
+    if reach.activity.real_time_runs > 0 {
+        let runs = counted(reach.activity.real_time_runs, "run");
         let text = format!("{runs}, for races between system calls");
         rows.push(detail("real time", text));
     }
@@ -470,43 +513,64 @@ fn pace_in_words(count: u64, processor_seconds: Option<f64>) -> Option<String> {
 /// settings that never varied.
 fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
     // The fixed settings are known once the system has answered in some run.
-    let Some(fixed) = &reach.activity.fixed_settings else {
+    let Some(fixed_settings) = &reach.activity.fixed_settings else {
         return Vec::new();
     };
     let mut rows = Vec::new();
-
-    let mut lacking = reach.never_injected();
-    let is_single = fixed.get("nodes").is_some_and(|nodes| nodes == "1");
-    if reach.activity.backlog == 0 && !is_single {
-        lacking.push("a lagging node");
-    }
-    if reach.activity.failovers == 0 && !is_single {
-        lacking.push("an observed election");
-    }
-    rows.extend(list_row("never had", lacking, ", "));
-
-    let mut never_run: Vec<String> = reach.never_run().into_iter().map(str::to_owned).collect();
-    for length in &reach.missing_lengths {
-        never_run.push(format!("a run of {} duration", length.name()));
-    }
-    rows.extend(list_row("never ran", never_run, ", "));
-
-    let unmet: usize = reach.never_paired().values().map(Vec::len).sum();
-    if unmet > 0 && reach.workloads().len() > 1 {
-        let all = reach.workloads().len() * reach.faults().len();
-        let text = format!("{unmet} of {all} pairs of a workload and a fault");
-        rows.push(row("never paired", text));
-    }
-
-    let mut fixed = fixed.clone();
-    if reach.facts.trials.has(TrialKind::RefusedValue) {
-        fixed.remove("value_size");
-    }
-    if let Some(mut unvaried) = list_row("never varied", fixed.keys(), ", ") {
-        unvaried.text += &format!("; {}", caller.how_to_vary());
-        rows.push(unvaried);
-    }
+    rows.extend(never_had_row(reach, fixed_settings));
+    rows.extend(never_ran_row(reach));
+    rows.extend(never_paired_row(reach));
+    rows.extend(never_varied_row(reach, fixed_settings.clone(), caller));
     rows
+}
+
+/// The faults and events that no run had. A single node is not expected to lag or to be elected.
+fn never_had_row(reach: &Reach, fixed_settings: &BTreeMap<String, String>) -> Option<SummaryRow> {
+    let mut missing = reach.never_injected();
+    let is_single_node = fixed_settings
+        .get("nodes")
+        .is_some_and(|nodes| nodes == "1");
+    if reach.activity.backlog == 0 && !is_single_node {
+        missing.push("a lagging node");
+    }
+    if reach.activity.failovers == 0 && !is_single_node {
+        missing.push("an observed election");
+    }
+    list_row("never had", missing, ", ")
+}
+
+/// The workloads and durations that no run had.
+fn never_ran_row(reach: &Reach) -> Option<SummaryRow> {
+    let mut missing: Vec<String> = reach.never_run().into_iter().map(str::to_owned).collect();
+    for length in &reach.missing_lengths {
+        missing.push(format!("a run of {} duration", length.name()));
+    }
+    list_row("never ran", missing, ", ")
+}
+
+/// How many pairs of a workload and a fault no run had, if there are several workloads.
+fn never_paired_row(reach: &Reach) -> Option<SummaryRow> {
+    let missing: usize = reach.never_paired().values().map(Vec::len).sum();
+    if missing == 0 || reach.workloads().len() <= 1 {
+        return None;
+    }
+    let all = reach.workloads().len() * reach.faults().len();
+    let text = format!("{missing} of {all} pairs of a workload and a fault");
+    Some(row("never paired", text))
+}
+
+/// The settings that were the same in all runs, and how to vary them.
+fn never_varied_row(
+    reach: &Reach,
+    mut fixed_settings: BTreeMap<String, String>,
+    caller: Caller,
+) -> Option<SummaryRow> {
+    if reach.facts.trials.has(TrialKind::RefusedValue) {
+        fixed_settings.remove("value_size");
+    }
+    let mut unvaried = list_row("never varied", fixed_settings.keys(), ", ")?;
+    unvaried.text += &format!("; {}", caller.how_to_vary());
+    Some(unvaried)
 }
 
 /// A row that joins the items with `separator`. `None` if there are none.
@@ -532,42 +596,46 @@ pub(super) fn trouble_label(trouble: &Group) -> &'static str {
 /// Describes a group of runs with the same cause: a line for the finding and its seeds, and then
 /// its history and what the runs have in common.
 fn in_words(group: &Group) -> String {
-    let cause = &group.cause;
-    let run = &cause.smallest;
-    let mut names: Vec<String> = cause.first_runs.iter().map(FirstRun::to_string).collect();
-    if !cause.seeds.is_empty() {
-        names.push(seeds_in_words(&cause.seeds));
-    }
-    let mut lines = vec![format!(
-        "{}: {} ({})",
-        run.finding,
-        run.brief(),
-        names.join(", ")
-    )];
+    let example = &group.cause.smallest;
+    let mut lines = vec![group_heading(group)];
 
-    lines.extend(run.continued.as_ref().map(ToString::to_string));
-    for signature in &cause.preceded_by {
+    lines.extend(example.continued.as_ref().map(ToString::to_string));
+    for signature in &group.cause.preceded_by {
         lines.push(format!("always after another finding ({signature})"));
     }
     lines.extend(behind_in_words(group));
     lines.extend(trend_in_words(group));
-    for shared in &group.shared {
-        lines.push(format!(
-            "{}: in {} failing and {} passing runs",
-            shared.circumstance,
-            shared.failing_in_words(),
-            shared.passing_in_words()
-        ));
-    }
-    lines.extend(drawn_in_words(run));
+    lines.extend(group.shared.iter().map(circumstance_in_words));
+    lines.extend(drawn_in_words(example));
 
-    if run.has_other_findings {
+    if example.has_other_findings {
         lines.push(format!(
             "{} has other findings too, and shrinking follows the earliest",
-            run.id()
+            example.id()
         ));
     }
     lines.join("\n")
+}
+
+/// Says what went wrong and in which runs, in the form "kind: description (seeds 3, 7)".
+fn group_heading(group: &Group) -> String {
+    let cause = &group.cause;
+    let mut names: Vec<String> = cause.first_runs.iter().map(FirstRun::to_string).collect();
+    if !cause.seeds.is_empty() {
+        names.push(seeds_in_words(&cause.seeds));
+    }
+    let run = &cause.smallest;
+    format!("{}: {} ({})", run.finding, run.brief(), names.join(", "))
+}
+
+/// Says how many failing and how many passing runs had a circumstance.
+fn circumstance_in_words(shared: &SharedCircumstance) -> String {
+    format!(
+        "{}: in {} failing and {} passing runs",
+        shared.circumstance,
+        shared.failing_in_words(),
+        shared.passing_in_words()
+    )
 }
 
 fn folders_in_words(run: &Found) -> String {

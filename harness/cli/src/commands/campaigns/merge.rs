@@ -21,59 +21,69 @@ use crate::shell::failure::Failure;
 
 const HINT: &str = "name a hunt's results.json, or what `run` or `hunt` wrote with --shard K/N";
 
-/// Merges the results of shards. It reads one file at a time, so that only the largest has to fit
-/// into memory.
+/// Runs `testimony merge`: combines the result files of shards, and reports on the whole.
 pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
     let mut merger = Merger::default();
     let mut unreadable = Vec::new();
-    for typed in &arguments.files {
-        let files = if typed.is_dir() {
-            files::find_shards(typed)
-        } else {
-            vec![typed.clone()]
-        };
-        for file in files {
-            let name = file.display().to_string();
-            let bytes = fs::read(&file)
-                .with_context(|| format!("{name} cannot be read"))
-                .map_err(Failure::usage)?;
-            match read(&bytes, &file)? {
-                Some(results) => merger.add(results).context(name).map_err(Failure::usage)?,
-                None => unreadable.push(format!(
-                    "{name} is empty or cut short, or has only an error"
-                )),
-            }
-        }
+    for path in &arguments.files {
+        unreadable.extend(merge_path(&mut merger, path)?);
     }
-
-    let mut whole = merger.finish().map_err(|error| match unreadable.first() {
+    let mut merged = merger.finish().map_err(|error| match unreadable.first() {
         Some(why) => Failure::usage(anyhow!("{error}: {why}")),
         None => Failure::usage_with_hint(error, Some(HINT)),
     })?;
 
-    // Among shards, an unreadable file shows as a missing one. Among unsharded results it would go
-    // unnoticed, so it prevents a pass.
-    if whole.missing().is_empty() && whole.accounts.iter().any(|account| account.part.of == 1) {
-        whole.doubts = unreadable
-            .into_iter()
-            .map(|why| ForcedOutcome {
-                outcome: RunOutcome::Broken,
-                why,
-            })
-            .collect();
-    } else {
-        whole.notes = unreadable;
+    record_unreadable_files(&mut merged, unreadable);
+    if let Some(earlier) = EarlierHunts::read(&arguments.earlier, &merged.subject) {
+        earlier.add_to(&mut merged);
     }
 
-    if let Some(earlier) = EarlierHunts::read(&arguments.earlier, &whole.subject) {
-        earlier.add_to(&mut whole);
-    }
-
-    let outcome = present(&whole, &arguments.out, arguments.json);
+    let outcome = present(&merged, &arguments.out, arguments.json);
     // Incomplete input is a usage error, unless there is a violation to report.
-    match whole.missing().into_iter().next() {
+    match merged.missing().into_iter().next() {
         Some(why) if outcome != RunOutcome::Violation => Err(Failure::usage(anyhow!(why))),
         _ => Ok(outcome),
+    }
+}
+
+/// Merges a result file, or those in a folder. Returns a message for each file without results.
+fn merge_path(merger: &mut Merger, path: &Path) -> Result<Vec<String>, Failure> {
+    let files = if path.is_dir() {
+        files::find_shards(path)
+    } else {
+        vec![path.to_owned()]
+    };
+
+    // Read one file at a time, so that only the largest has to fit into memory.
+    let mut unreadable = Vec::new();
+    for file in files {
+        let name = file.display().to_string();
+        let bytes = fs::read(&file)
+            .with_context(|| format!("{name} cannot be read"))
+            .map_err(Failure::usage)?;
+        match read(&bytes, &file)? {
+            Some(results) => merger.add(results).context(name).map_err(Failure::usage)?,
+            None => unreadable.push(format!(
+                "{name} is empty or cut short, or has only an error"
+            )),
+        }
+    }
+    Ok(unreadable)
+}
+
+/// Adds the messages about unreadable files to the results.
+fn record_unreadable_files(merged: &mut Results, messages: Vec<String>) {
+    let has_unsharded_input = merged.accounts.iter().any(|account| account.part.of == 1);
+    if has_unsharded_input && merged.missing().is_empty() {
+        // The loss would go unnoticed, so prevent a pass.
+        let outcome = RunOutcome::Broken;
+        merged.doubts = messages
+            .into_iter()
+            .map(|why| ForcedOutcome { outcome, why })
+            .collect();
+    } else {
+        // A note is enough, because an unreadable shard shows as a missing one.
+        merged.notes = messages;
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Child;
+use std::process::{Child, Command};
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -72,28 +72,15 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     let output = scratch.path().join("output");
     let child = start(arguments, scratch.path(), File::create(&output)?)?;
 
-    let mut relay = Relay {
-        arguments,
-        scratch: scratch.path().to_owned(),
-        output: BufReader::new(File::open(output)?),
-        opening: String::new(),
-        failure: None,
-        file: Vec::new(),
-        results: None,
-        runs_sent: BTreeSet::new(),
-        bytes: 0,
-        text_bytes: 0,
-        clock: Stopwatch::start(),
-        due: 0.0,
-    };
-    let code = relay.follow(&child)?;
+    // Copy everything to our log, because that is where the campaign reads it.
+    let mut relay = Relay::new(arguments, scratch.path(), File::open(output)?);
+    let child_exit_code = relay.follow(&child)?;
     relay.relay_failure()?;
-    let end = relay.end(code);
+    let end = relay.end(child_exit_code);
     relay.send(&Frame::End(end.clone()).to_line())?;
 
     // A terminated pod is deleted with its log, so give the campaign time to read the finding.
-    let is_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
-    if is_pod && interrupts::count() > 0 && end.code == RunOutcome::Violation.exit_code() {
+    if is_in_terminated_pod() && end.code == RunOutcome::Violation.exit_code() {
         let clock = Stopwatch::start();
         while clock.seconds() < LINGER {
             std::thread::sleep(POLL);
@@ -102,42 +89,27 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     Ok(end.code)
 }
 
+/// Whether this process runs on Kubernetes, and has been told to end.
+fn is_in_terminated_pod() -> bool {
+    std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() && interrupts::count() > 0
+}
+
 /// Starts the shard's command as a child process, which writes its files to `scratch` and both of
 /// its streams to `output`.
 fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Child, Failure> {
-    // The job carries the scenario and the regressions in variables, and the command needs files.
-    let mut words = arguments.words.clone();
-    if let Some(name) = &arguments.scenario {
-        let Ok(text) = std::env::var(SCENARIO_TEXT) else {
-            return Err(Failure::usage(anyhow!("{SCENARIO_TEXT} is not set")));
-        };
-        fs::write(scenario_in(scratch), text)?;
-        if let Some(word) = words.iter_mut().skip(1).find(|word| *word == name) {
-            *word = scenario_in(scratch);
-        }
-    }
+    let words = unpack_scenario(arguments, scratch)?;
+    let subcommand = words[0].as_str();
 
     let mut command = bound_to_this_thread()?;
     command
         .arg("--failure-file")
         .arg(scratch.join(stored::FILE));
-    command.args([&words[0], "--shard", &arguments.shard.to_string()]);
-
-    if let Ok(carried) = std::env::var(REGRESSIONS_TEXT) {
-        let files: BTreeMap<PathBuf, String> =
-            serde_json::from_str(&carried).map_err(std::io::Error::from)?;
-        let folder = scratch.join(regressions::FOLDER);
-        fs::create_dir(&folder)?;
-        for (path, text) in files {
-            fs::write(folder.join(path.file_name().unwrap_or_default()), text)?;
-        }
-        command.env(regressions::CARRIED, folder);
-        command.env_remove(REGRESSIONS_TEXT);
-    }
+    command.args([subcommand, "--shard", &arguments.shard.to_string()]);
+    unpack_regressions(&mut command, scratch)?;
 
     // With `--out`, `simulate` would keep every run. So it runs in the scratch folder instead,
     // since it needs no file of the user's.
-    if words[0] == Method::Simulate.name() {
+    if subcommand == Method::Simulate.name() {
         command.current_dir(scratch);
     } else {
         command.arg("--out").arg(scratch.join("runs"));
@@ -149,11 +121,63 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
     Ok(command.stderr(output.try_clone()?).stdout(output).spawn()?)
 }
 
+/// Writes the job's scenario, if any, from its environment variable to a file. Returns the shard's
+/// command line, with that file in place of the original.
+fn unpack_scenario(arguments: &ShardArguments, scratch: &Path) -> Result<Vec<String>, Failure> {
+    let mut words = arguments.words.clone();
+    let Some(name) = &arguments.scenario else {
+        return Ok(words);
+    };
+    let Ok(text) = std::env::var(SCENARIO_TEXT) else {
+        return Err(Failure::usage(anyhow!("{SCENARIO_TEXT} is not set")));
+    };
+    fs::write(scenario_in(scratch), text)?;
+    if let Some(word) = words.iter_mut().skip(1).find(|word| *word == name) {
+        *word = scenario_in(scratch);
+    }
+    Ok(words)
+}
+
+/// Writes the job's regression plans, if any, from their environment variable to files, and tells
+/// `command` where those are.
+fn unpack_regressions(command: &mut Command, scratch: &Path) -> Result<(), Failure> {
+    let Ok(json) = std::env::var(REGRESSIONS_TEXT) else {
+        return Ok(());
+    };
+    let files: BTreeMap<PathBuf, String> =
+        serde_json::from_str(&json).map_err(std::io::Error::from)?;
+    let folder = scratch.join(regressions::FOLDER);
+    fs::create_dir(&folder)?;
+    for (path, text) in files {
+        fs::write(folder.join(path.file_name().unwrap_or_default()), text)?;
+    }
+    command.env(regressions::CARRIED, folder);
+    command.env_remove(REGRESSIONS_TEXT);
+    Ok(())
+}
+
 fn scenario_in(scratch: &Path) -> String {
     scratch.join("scenario.toml").display().to_string()
 }
 
-impl Relay<'_> {
+impl<'a> Relay<'a> {
+    fn new(arguments: &'a ShardArguments, scratch: &Path, output: File) -> Self {
+        Relay {
+            arguments,
+            scratch: scratch.to_owned(),
+            output: BufReader::new(output),
+            opening: String::new(),
+            failure: None,
+            file: Vec::new(),
+            results: None,
+            runs_sent: BTreeSet::new(),
+            bytes: 0,
+            text_bytes: 0,
+            clock: Stopwatch::start(),
+            due: 0.0,
+        }
+    }
+
     /// Relays until the command has ended. Returns its exit code, unless it was killed.
     fn follow(&mut self, child: &Child) -> Result<Option<i32>, Failure> {
         let pid = Pid::from_child(child);
@@ -162,7 +186,7 @@ impl Relay<'_> {
             // In a pod this is process 1, which inherits every orphan.
             while let Ok(Some((ended, status))) = wait(WaitOptions::NOHANG) {
                 if ended == pid {
-                    self.relay(true)?;
+                    self.relay_final_state()?;
                     return Ok(status.exit_status());
                 }
             }
@@ -170,7 +194,7 @@ impl Relay<'_> {
                 passed_on += 1;
                 let _ = kill_process(pid, Signal::TERM);
             }
-            self.relay(false)?;
+            self.relay_progress()?;
             std::thread::sleep(POLL);
         }
     }
@@ -180,48 +204,62 @@ impl Relay<'_> {
         terminal::verbatim(|out| out.write_all(line.as_bytes()))
     }
 
-    /// Copies the command's new output to the log. Also sends the results and the failed runs if
-    /// there is a new finding or an update is due.
-    fn relay(&mut self, is_last: bool) -> Result<(), Failure> {
+    /// Copies the running command's new output to the log. Also sends the results and the failed
+    /// runs if there is a new finding or an update is due.
+    fn relay_progress(&mut self) -> Result<(), Failure> {
         const INTERVAL_MIN_SECONDS: f64 = 2.0;
         const AGE_PER_INTERVAL: f64 = 20.0;
 
         self.relay_text()?;
-
-        let runs = self.scratch.join("runs");
-        let file = fs::read(runs.join(self.arguments.shard.file_name())).unwrap_or_default();
-        let mut has_news = is_last;
-        if file != self.file
-            && let Ok(results) = self.read(&file)
-        {
-            has_news |= self.results.as_ref().is_none_or(|previous| {
-                previous.causes().len() != results.causes().len()
-                    || previous.findings.len() != results.findings.len()
-            });
-            self.file = file;
-            self.results = Some(results);
-        }
+        let has_news = self.reload_results();
 
         let now = self.clock.seconds();
         let is_due = has_news || now >= self.due;
-        let has_room = is_last || self.bytes < PLANS_UP_TO;
+        let has_room = self.bytes < PLANS_UP_TO;
         if is_due
             && has_room
             && let Some(mut results) = self.results.clone()
         {
-            if !is_last {
-                // Only the final results include the counts of settings, faults and log lines,
-                // which would otherwise fill the log.
-                for account in &mut results.accounts {
-                    account.forget_circumstances();
-                }
+            // Leave out the counts of settings, faults and log lines, which would fill the log.
+            for account in &mut results.accounts {
+                account.forget_circumstances();
             }
             // Updates become rarer as the shard gets older, since the log's size is limited.
             self.due = now + (now / AGE_PER_INTERVAL).max(INTERVAL_MIN_SECONDS);
-            self.send(&Frame::Results(results.to_json().into_bytes()).to_line())?;
-            self.relay_runs(&results, &runs)?;
+            self.send_results(&results)?;
         }
         Ok(())
+    }
+
+    /// Copies the ended command's remaining output and its full results to the log.
+    fn relay_final_state(&mut self) -> Result<(), Failure> {
+        self.relay_text()?;
+        self.reload_results();
+        if let Some(results) = self.results.clone() {
+            self.send_results(&results)?;
+        }
+        Ok(())
+    }
+
+    /// Reads the results file again. Returns whether these are the first results, or the number of
+    /// causes or findings has changed.
+    fn reload_results(&mut self) -> bool {
+        let runs = self.scratch.join("runs");
+        let file = fs::read(runs.join(self.arguments.shard.file_name())).unwrap_or_default();
+        if file == self.file {
+            return false;
+        }
+        let Ok(results) = self.read(&file) else {
+            return false;
+        };
+
+        let has_news = self.results.as_ref().is_none_or(|previous| {
+            previous.causes().len() != results.causes().len()
+                || previous.findings.len() != results.findings.len()
+        });
+        self.file = file;
+        self.results = Some(results);
+        has_news
     }
 
     /// The results, with the scenario under the name that the user gave it.
@@ -282,34 +320,38 @@ impl Relay<'_> {
         }
     }
 
-    /// Sends each recording once, and as much of it as there is room for.
-    fn relay_runs(&mut self, results: &Results, runs: &Path) -> Result<(), Failure> {
-        // The smallest run of each cause goes first, and that of a violation may fill more of the
-        // log than the others.
-        let causes = results.causes();
-        let smallest = causes.iter().flat_map(|cause| {
-            let room = match cause.outcome {
+    /// Writes the results to the log, followed by the recordings of failed runs.
+    fn send_results(&mut self, results: &Results) -> Result<(), Failure> {
+        self.send(&Frame::Results(results.to_json().into_bytes()).to_line())?;
+
+        // Space is limited, so begin with the smallest run of each cause, and favour violations.
+        for cause in results.causes() {
+            let log_limit = match cause.outcome {
                 RunOutcome::Violation => SMALLEST_RUNS_UP_TO,
                 _ => OTHER_RUNS_UP_TO,
             };
-            let folders = cause.smallest.shrunk.iter().chain([&cause.smallest.folder]);
-            folders.map(move |folder| (folder, room))
-        });
-        let others = results
-            .findings
-            .values()
-            .map(|found| (&found.folder, OTHER_RUNS_UP_TO));
+            if let Some(shrunk) = &cause.smallest.shrunk {
+                self.send_recording_once(shrunk, log_limit)?;
+            }
+            self.send_recording_once(&cause.smallest.folder, log_limit)?;
+        }
 
-        for (folder, room) in smallest.chain(others) {
-            let Some(name) = Path::new(folder).file_name() else {
-                continue;
-            };
-            if !self.runs_sent.insert(folder.clone()) {
-                continue;
-            }
-            if let Some(line) = self.fitting_frame(&runs.join(name), room) {
-                self.send(&line)?;
-            }
+        for run in results.findings.values() {
+            self.send_recording_once(&run.folder, OTHER_RUNS_UP_TO)?;
+        }
+        Ok(())
+    }
+
+    /// Sends as much of a recording as there is room for, unless it has had its turn already.
+    fn send_recording_once(&mut self, folder: &str, log_limit: usize) -> Result<(), Failure> {
+        let Some(name) = Path::new(folder).file_name() else {
+            return Ok(());
+        };
+        let is_new = self.runs_sent.insert(folder.to_owned());
+        if is_new
+            && let Some(line) = self.fitting_frame(&self.scratch.join("runs").join(name), log_limit)
+        {
+            self.send(&line)?;
         }
         Ok(())
     }

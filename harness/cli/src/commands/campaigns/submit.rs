@@ -27,7 +27,9 @@ use crate::shell::interrupts::{self, OnSecondInterrupt};
 const POLL_RETRIES: u32 = 2;
 const POLL_PAUSE: Duration = Duration::from_secs(1);
 
+/// Runs `testimony campaign`: submits a job to Kubernetes or Slurm, and waits for its results.
 pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> {
+    // These two options act on a job that was submitted earlier.
     if let Some(path) = &arguments.cancel {
         return cancel(path, arguments.json);
     }
@@ -48,25 +50,27 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
 
     let mut folder = CampaignFolder::make(path, &job)?;
     interrupts::listen(OnSecondInterrupt::Exit);
+    submit(&*engine, &job, &folder.path)?;
+    attach(&job, &mut folder, arguments.json)
+}
+
+/// Submits the job, and tells the user. If it is rejected, its folder is removed.
+fn submit(engine: &dyn Engine, job: &Job, folder: &Path) -> Result<(), Failure> {
     if let Err(error) = engine.submit(None) {
-        // Ctrl-C also ends `kubectl` or `sbatch`, perhaps after it has submitted the job.
-        if interrupts::count() == 0 {
-            let _ = fs::remove_dir_all(&folder.path);
+        if interrupts::count() > 0 {
+            // Keep the folder, since `kubectl` or `sbatch` may have submitted before the Ctrl-C.
+            say_how_to_go_on(folder);
         } else {
-            say_how_to_go_on(&folder.path);
+            let _ = fs::remove_dir_all(folder);
         }
         return Err(Failure::Broken(error));
     }
 
     let shards = counted(job.shards, "shard");
-    let path = folder.path.display();
-    console::progress(&format!(
-        "submitted {} with {shards}: {}",
-        job.name,
-        typed(&job.words)
-    ));
-    console::progress(&format!("folder: {path}"));
-    attach(&job, &mut folder, arguments.json)
+    let command = typed(&job.words);
+    console::progress(&format!("submitted {} with {shards}: {command}", job.name));
+    console::progress(&format!("folder: {}", folder.display()));
+    Ok(())
 }
 
 fn engine_of(job: &Job) -> Box<dyn Engine + '_> {
@@ -85,25 +89,33 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
     let mut watch = Watch::new(job, folder);
 
     let is_over = watch.follow(&mut *engine);
-    if !matches!(is_over, Ok(true)) {
-        say_how_to_go_on(&path);
-
-        // A campaign that is not over cannot pass, but a finding of it stands.
-        let has_violation = watch
-            .results()
-            .is_ok_and(|results| results.outcome() == RunOutcome::Violation);
-        let outcome = if has_violation {
-            RunOutcome::Violation
-        } else {
-            RunOutcome::Broken
-        };
-        return match is_over {
-            Ok(_) => Ok(outcome),
-            Err(failure) => console::unless_violation(failure, outcome),
-        };
+    match is_over {
+        Ok(true) => {
+            let outcome = conclude(&watch, &path, json);
+            print_cleanup_advice(&*engine, &path);
+            outcome
+        }
+        Ok(false) => {
+            say_how_to_go_on(&path);
+            Ok(outcome_so_far(&watch))
+        }
+        Err(failure) => {
+            say_how_to_go_on(&path);
+            console::unless_violation(failure, outcome_so_far(&watch))
+        }
     }
+}
 
-    let outcome = conclude(&watch, &path, json);
+/// The outcome of a campaign that is not over. It cannot pass, but a finding of it stands.
+fn outcome_so_far(watch: &Watch<'_>) -> RunOutcome {
+    match watch.results() {
+        Ok(results) if results.outcome() == RunOutcome::Violation => RunOutcome::Violation,
+        _ => RunOutcome::Broken,
+    }
+}
+
+/// Tells the user how to remove the ended job from the cluster, or why to keep it.
+fn print_cleanup_advice(engine: &dyn Engine, path: &Path) {
     if engine.logs() == Logs::OutOfReach {
         let folder = quoted(&path.display().to_string());
         console::tell(&format!(
@@ -114,7 +126,6 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
         let command = typed(&engine.canceller());
         console::progress(&format!("this removes the job from the cluster: {command}"));
     }
-    outcome
 }
 
 /// Cancels a campaign, and merges what it has found. The folder is marked first, so that an

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use serde::Serialize;
 use testimony_engine::scenario::ClientProgram;
-use testimony_engine::{Draft, NemesisDraft};
+use testimony_engine::{Draft, NemesisDraft, RunSpec};
 use testimony_lab::LabError;
 use testimony_report::RunOutcome;
 use testimony_systems::scenario::{self, Finding};
@@ -42,61 +42,82 @@ struct TrialJson<'a> {
 /// violation.
 pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
     let path = scenario_file::or_usual(arguments.scenario.as_deref());
-    let mut draft = match &path {
+    let draft = load_with_client(path.as_deref(), &arguments.program)?;
+    announce_check(path.as_deref());
+
+    // Start a run without faults, because the check is part of a run's set-up.
+    let mut plan = plan_without_faults(draft, path.as_deref())?;
+    let secrets = secrets::settle(&mut plan)?;
+    let target = Arc::new(own_target(&plan)?.examining_its_client());
+    let folder = RunFolder::make(&arguments.out, &plan)?;
+    let launch = labs::launch(&plan, |_| Ok(Arc::clone(&target) as _))?;
+    let to_the_end = true;
+    let result = launch.run_here(&plan, &folder, to_the_end);
+
+    remove_node_data(&plan, &folder);
+    secrets::remove_from(folder.path(), &secrets);
+    let explained = result.map_err(|failure| failed_start::explain(failure, &plan, &folder));
+    let redacted = secrets::redact(explained, &secrets);
+
+    match target.findings() {
+        Some(findings) => show(findings, arguments, path.as_deref()),
+        None => redacted.map(|_| RunOutcome::Broken).map_err(unexamined),
+    }
+}
+
+/// Loads the scenario, or else the built-in one. A non-empty `program` replaces its client.
+fn load_with_client(scenario: Option<&Path>, program: &[String]) -> Result<Draft, Failure> {
+    let mut draft = match scenario {
         Some(path) => scenario_file::over(Some(path), Draft::default())?,
         None => practice()?,
     };
 
-    // A program after `--` takes the place of the scenario's client.
     let mut system = draft.description().unwrap_or_default();
-    match (&mut system.client, &arguments.program[..]) {
-        (None, []) => {
-            return Err(Failure::usage(anyhow!(
-                "there is no client to check: name a scenario with [system.client], or a program \
-                 after `--`"
-            )));
+    if !program.is_empty() {
+        match &mut system.client {
+            Some(client) => client.command = program.to_vec(),
+            None => system.client = Some(ClientProgram::new(program.to_vec())),
         }
-        (Some(_), []) => {}
-        (Some(client), words) => client.command = words.to_vec(),
-        (None, words) => system.client = Some(ClientProgram::new(words.to_vec())),
     }
+    if system.client.is_none() {
+        return Err(Failure::usage(anyhow!(
+            "there is no client to check: name a scenario with [system.client], or a program \
+             after `--`"
+        )));
+    }
+    draft.describe(system);
+    Ok(draft)
+}
 
-    console::tell(&match &path {
-        Some(path) => format!(
+/// Tells the user which system the client is checked against.
+fn announce_check(scenario: Option<&Path>) {
+    match scenario {
+        Some(path) => console::tell(&format!(
             "checking the client against the cluster of {}",
             path.display()
+        )),
+        None => console::tell(
+            "checking the client against a built-in store that speaks `GET key` and `SET key \
+             value`; name a scenario to use your own system",
         ),
-        None => "checking the client against a built-in store that speaks `GET key` and `SET key \
-                 value`; name a scenario to use your own system"
-            .to_owned(),
-    });
+    }
+}
 
-    // The check is the set-up of a run without faults.
-    draft.describe(system);
+/// Plans a run with a fixed seed and no faults.
+fn plan_without_faults(draft: Draft, scenario: Option<&Path>) -> Result<RunSpec, Failure> {
     let draft = draft.overlay(Draft {
         seed: Some(0),
         nemesis: Some(NemesisDraft::only([])),
         ..Draft::default()
     });
     let info = info(&draft)?;
-    let mut plan = resolved(draft, &info, path.as_deref())?;
-    let secrets = secrets::settle(&mut plan)?;
-    let target = Arc::new(own_target(&plan)?.examining_its_client());
-    let folder = RunFolder::make(&arguments.out, &plan)?;
-    let launch = labs::launch(&plan, |_| Ok(Arc::clone(&target) as _))?;
-    let ended = launch.run_here(&plan, &folder, true);
+    resolved(draft, &info, scenario)
+}
 
+/// Deletes the database's files, which are large, and say nothing about its client.
+fn remove_node_data(plan: &RunSpec, folder: &RunFolder) {
     for node in plan.node_names() {
-        // A database's files are large, and say nothing about its client.
         let _ = std::fs::remove_dir_all(folder.file(&format!("nodes/{node}/data")));
-    }
-    secrets::remove_from(folder.path(), &secrets);
-    let ended = ended.map_err(|failure| failed_start::explain(failure, &plan, &folder));
-    let ended = secrets::redact(ended, &secrets);
-
-    match target.findings() {
-        Some(findings) => show(findings, arguments, path.as_deref()),
-        None => ended.map(|_| RunOutcome::Broken).map_err(unexamined),
     }
 }
 
@@ -119,46 +140,52 @@ fn unexamined(failure: Failure) -> Failure {
     failure
 }
 
-/// Prints which trials the client program passed. A `lie` is an outcome that it misreported.
+/// Prints which trials the client program passed, as text or as JSON.
 fn show(
-    findings: &[Finding],
+    trials: &[Finding],
     arguments: &ClientArguments,
     scenario: Option<&Path>,
 ) -> Result<RunOutcome, Failure> {
-    let is_honest = findings.iter().all(|finding| finding.lie.is_none());
-    let (outcome, title) = if is_honest {
-        (
-            RunOutcome::Pass,
-            "PASS  the client program passed every trial",
-        )
-    } else {
-        (
-            RunOutcome::Broken,
-            "BROKEN  the client program could accuse a correct system",
-        )
+    let first_failure = trials.iter().find_map(|trial| trial.lie.clone());
+    let outcome = match first_failure {
+        Some(_) => RunOutcome::Broken,
+        None => RunOutcome::Pass,
     };
 
-    let mut text = format!("{title}\n\n");
-    for finding in findings {
-        text += &match &finding.lie {
-            None => format!("  yes  {}\n", finding.claim),
-            Some(lie) => format!("  NO   {}\n       {lie}\n", finding.claim),
-        };
-    }
-
-    let trials = findings.iter().map(|finding| TrialJson {
-        claim: finding.claim,
-        failure: finding.lie.as_deref(),
-    });
-    let fields = ClientJson {
-        trials: trials.collect(),
-    };
-    let next = if is_honest && arguments.program.is_empty() {
+    // Suggest running the scenario only if the client that passed is the scenario's own.
+    let next = if outcome == RunOutcome::Pass && arguments.program.is_empty() {
         scenario.map(|path| without_faults(NextStep::on("run", path)))
     } else {
         None
     };
-    let first_lie = findings.iter().find_map(|finding| finding.lie.clone());
-    let answer = Answer::new(outcome, fields, next).about(first_lie);
+
+    let text = trials_as_text(trials, outcome);
+    let answer = Answer::new(outcome, trials_as_json(trials), next).about(first_failure);
     Ok(terminal::conclude(arguments.format, &text, &answer))
+}
+
+/// A headline, and then "yes" or "NO" for each trial.
+fn trials_as_text(trials: &[Finding], outcome: RunOutcome) -> String {
+    let headline = match outcome {
+        RunOutcome::Pass => "PASS  the client program passed every trial",
+        _ => "BROKEN  the client program could accuse a correct system",
+    };
+    let mut text = format!("{headline}\n\n");
+    for trial in trials {
+        text += &match &trial.lie {
+            None => format!("  yes  {}\n", trial.claim),
+            Some(failure) => format!("  NO   {}\n       {failure}\n", trial.claim),
+        };
+    }
+    text
+}
+
+fn trials_as_json(trials: &[Finding]) -> ClientJson<'_> {
+    let entries = trials.iter().map(|trial| TrialJson {
+        claim: trial.claim,
+        failure: trial.lie.as_deref(),
+    });
+    ClientJson {
+        trials: entries.collect(),
+    }
 }

@@ -71,8 +71,6 @@ pub(super) fn describe(
 /// Formats the output of `--dry-run`: the commands, requests and faults that the plan would use,
 /// with secrets redacted.
 fn to_text(plan: &RunSpec) -> Result<String, Failure> {
-    let mut cluster = sample_cluster(plan);
-    let service_places = cluster.nodes.split_off(plan.node_names().len());
     let secrets = secrets::look_up(plan)?;
     let variables = plan.variables_with(&secrets);
 
@@ -84,55 +82,79 @@ fn to_text(plan: &RunSpec) -> Result<String, Failure> {
         let notes = ResolvedFile::of(plan)?.notes();
         lines.push(("containers".into(), notes.join("\n")));
     }
+    lines.extend(system_lines(plan, &variables)?);
+    lines.extend(declared_fault_lines(plan));
+    lines.extend(workload_lines(plan, &variables));
+    lines.extend(faults(plan));
 
+    let title = "DRY RUN  nothing was started or tested; a run assigns its own ports and folders";
+    let text = format!("{title}\n\n  {}\n\n{}", headline(plan), format_table(lines));
+    // Redacting restores a secret's placeholder `${NAME}` where a URL has percent-encoded it.
+    Ok(secrets.redact(&text).into_owned())
+}
+
+/// The commands of the services, the nodes and the client, and the requests that would be sent.
+fn system_lines(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Result<Lines, Failure> {
+    let mut cluster = sample_cluster(plan);
+    let service_places = cluster.nodes.split_off(plan.node_names().len());
+
+    let mut lines = Lines::new();
     if let Some(system) = plan.description() {
         let target = own_target(plan)?;
         let requests = target.preview(&cluster);
         for (service, place) in system.services.values().zip(&service_places) {
-            lines.extend(service_lines(service, place, &variables));
+            lines.extend(service_lines(service, place, variables));
         }
         lines.extend(nodes(&target, &cluster));
         if let Some(client) = &system.client {
-            lines.push(("client".into(), as_typed(&client.command_with(&variables))));
+            lines.push(("client".into(), as_typed(&client.command_with(variables))));
         }
         lines.extend(requests);
     } else if plan.lab_kind().row().nodes == NodeSource::Started {
         lines.extend(nodes(&*target_of(plan)?, &cluster));
     }
+    Ok(lines)
+}
 
+/// The steps of each fault that the user has defined.
+fn declared_fault_lines(plan: &RunSpec) -> Lines {
+    let mut lines = Lines::new();
     for (name, fault) in plan.declared_faults().iter() {
         let steps = fault.steps().map(|(key, step)| format!("{key}: {step}\n"));
         lines.push((name.clone(), steps.collect()));
     }
+    lines
+}
 
+/// The workload, and the user's programs that check its results.
+fn workload_lines(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Lines {
     let workload = match plan
         .workload_program()
         .and_then(|workload| workload.program())
     {
-        Some(program) => as_typed(&program.command_with(&variables)),
+        Some(program) => as_typed(&program.command_with(variables)),
         None => format!("{}: {}", plan.workload.name, plan.operations().join(", ")),
     };
-    lines.push(("workload".into(), workload));
+    let mut lines: Lines = vec![("workload".into(), workload)];
     if let Some(model) = plan.model_program() {
         lines.push(("model".into(), model.to_owned()));
     }
     if let Some(check) = &plan.keys().own_test.check {
-        lines.push(("check".into(), as_typed(&check.command_with(&variables))));
+        lines.push(("check".into(), as_typed(&check.command_with(variables))));
     }
-    lines.extend(faults(plan));
+    lines
+}
 
-    let mut text = format!(
-        "DRY RUN  nothing was started or tested; a run assigns its own ports and folders\n\n  {}\n\n",
-        headline(plan)
-    );
-    for (mut label, content) in lines {
+/// Formats the rows in two columns. Only the first line of a row has its label.
+fn format_table(rows: Lines) -> String {
+    let mut text = String::new();
+    for (mut label, content) in rows {
         for line in content.lines() {
             text += &format!("  {label:12} {}\n", line.trim_end());
             label.clear();
         }
     }
-    // Redacting restores a secret's placeholder `${NAME}` where a URL has percent-encoded it.
-    Ok(secrets.redact(&text).into_owned())
+    text
 }
 
 /// The words as a command for a shell.

@@ -23,75 +23,102 @@ use crate::shell::failure::Failure;
 use crate::shell::{chance, console, program};
 use lab::LabChoice;
 
-/// Runs `testimony hunt`, and returns the exit code. The command starts again in another process if
-/// its lab needs namespaces that this process is not in, or if the system answers no call and
-/// another lab can be tried.
+/// Runs `testimony hunt`, which searches for bugs with many random test runs, and returns the exit
+/// code. The runs happen in a test environment ("lab"), which is chosen here if none is named.
 pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u8, Failure> {
     let mut output = Output::new("hunt", arguments);
     let lab_choice = LabChoice::read(arguments, is_in_namespaces)?;
     let mut setup = lab_choice.first()?;
     if arguments.dry_run {
-        setup.announce();
-        let draft = setup
-            .hunt
-            .draft(setup.first_seed.unwrap_or_else(chance::seed))?;
-        if !setup.hunt.first_runs(0).is_empty() {
-            console::progress("a hunt measures the failover first, and its times may then differ");
-        }
-        return dry_run::describe(setup.plan(draft)?, arguments.format(), None)
-            .map(RunOutcome::exit_code);
-    }
-    if setup.lab.row().has_addresses && !is_in_namespaces {
-        return match arguments.lab {
-            Some(_) => namespaces::enter(&namespaces::folders_of_hunt(arguments)),
-            None => start_again_in(&setup),
-        };
+        return print_dry_run(arguments, &setup);
     }
 
-    setup.longer_hunt = next_test::longer_hunt(arguments, &setup.usual);
+    // Giving each node its own IP address takes Linux namespaces, so restart inside them.
+    let nodes_have_own_addresses = setup.lab.row().has_addresses;
+    if nodes_have_own_addresses && !is_in_namespaces {
+        return restart_in_namespaces(arguments, &setup);
+    }
+
+    // Prepare the command to suggest if no bug is found.
     let base_plan = setup.usual.clone();
-    let finished = hunt::run(
-        &mut setup,
-        &|| lab_choice.in_real_time(&base_plan),
-        &mut |review, finding| {
-            write_for_ci(&mut output, review, Some(finding));
-            if arguments.json {
-                console::tell(&format!(
-                    "the finding is recorded in {}",
-                    finding.run.folder
-                ));
-            } else {
-                terminal::verdict(&format!("{}\n", finding.run.text));
-            }
-        },
-    )?;
+    setup.longer_hunt = next_test::longer_hunt(arguments, &base_plan);
 
-    if let Some(trouble) = &finished.why_nothing_ran
-        && let Some(fallback) = lab_choice.after(&setup, trouble)
+    // Search for bugs. Some runs may use a lab with a real clock, to find races.
+    let find_real_time_labs = || lab_choice.in_real_time(&base_plan);
+    let finished = hunt::run(&mut setup, &find_real_time_labs, &mut |review, finding| {
+        write_for_ci(&mut output, review, Some(finding));
+        print_finding(arguments, finding);
+    })?;
+
+    // If the system never answered, the lab may be at fault, so try the next one.
+    if let Some(problem) = &finished.why_nothing_ran
+        && let Some(fallback) = lab_choice.after(&setup, problem)
     {
         console::tell(&format!(
             "no call was answered in the {} lab; in case that lab is the cause, the hunt moves to \
              the {} lab",
             setup.lab, fallback.lab
         ));
-        console::detail(&trouble.why);
+        console::detail(&problem.why);
         return start_again_in(&fallback);
     }
 
+    let outcome = print_results(arguments, &setup, &finished, &mut output);
+    Ok(outcome.exit_code())
+}
+
+/// Prints what the run of the first seed would do, and returns the exit code.
+fn print_dry_run(arguments: &HuntArguments, setup: &HuntSetup<'_>) -> Result<u8, Failure> {
+    setup.announce();
+    let seed = setup.first_seed.unwrap_or_else(chance::seed);
+    let draft = setup.hunt.draft(seed)?;
+    if !setup.hunt.first_runs(0).is_empty() {
+        console::progress("a hunt measures the failover first, and its times may then differ");
+    }
+    dry_run::describe(setup.plan(draft)?, arguments.format(), None).map(RunOutcome::exit_code)
+}
+
+/// Runs this command again in namespaces. If it has no `--lab`, it first restarts with one.
+fn restart_in_namespaces(arguments: &HuntArguments, setup: &HuntSetup<'_>) -> Result<u8, Failure> {
+    match arguments.lab {
+        Some(_) => namespaces::enter(&namespaces::folders_of_hunt(arguments)),
+        None => start_again_in(setup),
+    }
+}
+
+/// Prints the report of a finding, or with `--json` only where it is recorded.
+fn print_finding(arguments: &HuntArguments, finding: &FirstFinding) {
+    if arguments.json {
+        let folder = &finding.run.folder;
+        console::tell(&format!("the finding is recorded in {folder}"));
+    } else {
+        terminal::verdict(&format!("{}\n", finding.run.text));
+    }
+}
+
+/// Prints the summary of a finished hunt, as text or as JSON.
+fn print_results(
+    arguments: &HuntArguments,
+    setup: &HuntSetup<'_>,
+    finished: &FinishedHunt,
+    output: &mut Output,
+) -> RunOutcome {
     let review = Review::new(&finished.results);
+    // If there was a finding, the files for CI were written when it was reported.
     if finished.first.is_none() {
-        write_for_ci(&mut output, &review, None);
+        write_for_ci(output, &review, None);
     }
     if !setup.names_a_system {
         output.warn(scenario_file::BUNDLED);
     }
+
     let lists = match arguments.shard {
         Some(_) => Lists::OfRuns,
         None => Lists::OfCauses,
     };
     let answer = review.to_answer(lists, &finished.files);
-    let text = closing_text(&review, &finished);
-    Ok(terminal::conclude(arguments.format(), &text, &answer).exit_code())
+    let text = closing_text(&review, finished);
+    terminal::conclude(arguments.format(), &text, &answer)
 }
 
 /// What a hunt prints at its end. The report of its first finding has the banner, if there is one.

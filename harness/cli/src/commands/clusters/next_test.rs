@@ -44,23 +44,29 @@ pub(super) fn after_pass(arguments: &RunArguments, plan: &RunSpec) -> Option<Nex
     Some(hunt)
 }
 
-/// The same hunt for twice the time, and for the usual time at least. A shard has none, since its
-/// pass says nothing about the other shards.
+/// The command to suggest after a pass: the same hunt for twice the time, and for the usual time
+/// at least. A shard gets none, since its pass says nothing about the other shards.
 pub(super) fn longer_hunt(arguments: &HuntArguments, plan: &RunSpec) -> Option<NextStep> {
     if arguments.shard.is_some() {
         return None;
     }
 
     let mut hunt = on_same_system("hunt", arguments, plan)?;
+    copy_hunt_options(&mut hunt, arguments);
+
+    let previous = arguments.duration.unwrap_or(USUAL_DURATION);
+    let longer = previous.saturating_mul(2).max(USUAL_DURATION);
+    hunt.option("for", &as_option(longer));
+    Some(hunt)
+}
+
+/// Copies the user's options that say how to hunt.
+fn copy_hunt_options(hunt: &mut NextStep, arguments: &HuntArguments) {
     if let Some(faults) = &arguments.nemesis {
         hunt.option("nemesis", &faults.join(","));
     }
-    if let Some(time) = arguments.time {
-        hunt.option("time", &as_option(time));
-    }
-    if let Some(jobs) = arguments.jobs {
-        hunt.option("jobs", &jobs.to_string());
-    }
+    add_if_set(hunt, "time", arguments.time.map(as_option));
+    add_if_set(hunt, "jobs", arguments.jobs);
     for (name, is_set) in [
         ("keep-going", arguments.keep_going),
         ("no-audit", arguments.no_audit),
@@ -71,13 +77,6 @@ pub(super) fn longer_hunt(arguments: &HuntArguments, plan: &RunSpec) -> Option<N
             hunt.switch(name);
         }
     }
-
-    let doubled = arguments
-        .duration
-        .unwrap_or(USUAL_DURATION)
-        .saturating_mul(2);
-    hunt.option("for", &as_option(doubled.max(USUAL_DURATION)));
-    Some(hunt)
 }
 
 /// A duration as one word, such as `1h20m`.
@@ -87,7 +86,7 @@ fn as_option(duration: Duration) -> String {
         .replace(' ', "")
 }
 
-/// The command with those options that say what is tested. `None` if the arguments name a stored
+/// Builds a `command` that tests the same system as `arguments` do. `None` if they name a stored
 /// plan, which stands for one run.
 fn on_same_system(command: &str, arguments: &SharedArguments, plan: &RunSpec) -> Option<NextStep> {
     let mut step = match arguments.choice().scenario() {
@@ -95,48 +94,49 @@ fn on_same_system(command: &str, arguments: &SharedArguments, plan: &RunSpec) ->
         Some(path) => NextStep::on(command, &path),
         None => NextStep::new(command.to_owned()),
     };
+    copy_system_options(&mut step, arguments);
 
-    let property = &arguments.property_args;
-    let server = arguments.overrides.server.as_deref();
-    let out = &arguments.storage.out;
-    let options = [
-        ("target", arguments.target.clone()),
-        ("bug", arguments.bug.clone()),
-        ("lab", arguments.lab.clone()),
-        ("nodes", arguments.nodes.map(|count| count.to_string())),
-        ("clients", arguments.clients.map(|count| count.to_string())),
-        (
-            "clients-at",
-            arguments.clients_at.map(|place| place.to_string()),
-        ),
-        ("rate", arguments.rate.map(|rate| rate.to_string())),
-        ("workload", arguments.workload.clone()),
-        ("isolation", property.isolation.clone()),
-        ("level", property.level.clone()),
-        ("promise", property.promise.clone()),
-        ("program", server.map(|path| path.display().to_string())),
-        (
-            "out",
-            (out != Path::new("runs")).then(|| out.display().to_string()),
-        ),
-    ];
-    for (name, value) in options {
-        if let Some(value) = value {
-            step.option(name, &value);
+    // Copy the variables too. A secret is never printed, so ask the user to export it instead.
+    let secret_names = plan.secret_names();
+    let mut to_export = Vec::new();
+    for assignment in &arguments.overrides.variables {
+        match assignment.split_once('=') {
+            Some((name, _)) if secret_names.contains(name) => to_export.push(name),
+            _ => step.option("set", assignment),
         }
     }
-
-    // The value of a secret is never printed.
-    let secrets = plan.secret_names();
-    let mut withheld = Vec::new();
-    for pair in &arguments.overrides.variables {
-        match pair.split_once('=') {
-            Some((name, _)) if secrets.contains(name) => withheld.push(name),
-            _ => step.option("set", pair),
-        }
-    }
-    if !withheld.is_empty() {
-        step = step.after(&format!("export {}", withheld.join(" and ")));
+    if !to_export.is_empty() {
+        step = step.after(&format!("export {}", to_export.join(" and ")));
     }
     Some(step.with_program(&arguments.program))
+}
+
+/// Copies the user's options that say what is tested, and where it is recorded.
+fn copy_system_options(step: &mut NextStep, arguments: &SharedArguments) {
+    let property = &arguments.property_args;
+    let server = arguments.overrides.server.as_deref();
+    add_if_set(step, "target", arguments.target.as_ref());
+    add_if_set(step, "bug", arguments.bug.as_ref());
+    add_if_set(step, "lab", arguments.lab.as_ref());
+    add_if_set(step, "nodes", arguments.nodes);
+    add_if_set(step, "clients", arguments.clients);
+    add_if_set(step, "clients-at", arguments.clients_at);
+    add_if_set(step, "rate", arguments.rate);
+    add_if_set(step, "workload", arguments.workload.as_ref());
+    add_if_set(step, "isolation", property.isolation.as_ref());
+    add_if_set(step, "level", property.level.as_ref());
+    add_if_set(step, "promise", property.promise.as_ref());
+    add_if_set(step, "program", server.map(Path::display));
+
+    let out = &arguments.storage.out;
+    if out != Path::new("runs") {
+        step.option("out", &out.display().to_string());
+    }
+}
+
+/// Adds the option `--name` to the command, if it has a value.
+fn add_if_set(step: &mut NextStep, name: &str, value: Option<impl ToString>) {
+    if let Some(value) = value {
+        step.option(name, &value.to_string());
+    }
 }

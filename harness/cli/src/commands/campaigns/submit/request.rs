@@ -1,7 +1,7 @@
 //! Turns the arguments of `testimony campaign` into a job. A mistake is refused here, before a
 //! hundred machines make it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -14,7 +14,9 @@ use testimony_report::counted;
 use crate::campaign::cluster::folder::LOGS;
 use crate::campaign::cluster::job::{EngineKind, Job, KubernetesOptions, SlurmOptions};
 use crate::campaign::regressions;
-use crate::commands::args::{Arguments, CampaignArguments, Command};
+use crate::commands::args::{
+    Arguments, CampaignArguments, Command, HuntArguments, RunArguments, SimulateArguments,
+};
 use crate::commands::clusters::{hunt, run, simulate};
 use crate::files::run_folder::utc_now;
 use crate::shell::failure::Failure;
@@ -41,168 +43,202 @@ struct ShardCommand {
     /// How many runs the command makes. `None` if only the time limits them.
     runs: Option<u64>,
     /// The values of `--set`.
-    pairs: Vec<String>,
+    assignments: Vec<String>,
     tries_regressions: bool,
 }
 
-/// Builds a campaign's job from the arguments, and chooses the path of the campaign's folder.
+/// Builds a Kubernetes or Slurm job that splits a test command into parallel shards. Returns the
+/// job, and the path of the folder for its results.
 pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failure> {
     let (Some(engine), Some(shards)) = (arguments.on, arguments.shards) else {
-        return Err(Failure::usage(anyhow!("--on and --shards are needed")));
+        return refuse("--on and --shards are needed");
     };
 
-    let mut words = arguments.command.clone();
-    if words.first().is_some_and(|word| word == "testimony") {
-        words.remove(0);
-    }
-    let command = complete(&mut words)?;
-    check_fit(arguments, &command.plan, command.runs, shards)?;
+    // Validate the command here, so that a mistake does not fail on every machine.
+    let mut command_line = without_program_name(&arguments.command);
+    let command = prepare_for_sharding(&mut command_line)?;
+    check_shard_count(&command, shards)?;
+    check_scheduler_options(arguments, &command.plan)?;
 
-    let stamp = format!("{}-{}", utc_now().to_lowercase(), chance::seed());
-    let path = arguments.out.join(format!("campaign-{stamp}"));
+    let unique_id = format!("{}-{}", utc_now().to_lowercase(), chance::seed());
+    let results_folder = arguments.out.join(format!("campaign-{unique_id}"));
+
+    // Embed the input files in the job, because the other machines may not have them.
     let scenario = match &command.scenario {
-        Some(file) => Some(carried(file, &mut words)?),
+        Some(file) => Some(embed_scenario(file, &mut command_line)?),
         None => None,
     };
-    // A pod whose image lacked the regressions would pass without trying them.
     let regressions = if engine == EngineKind::Kubernetes && command.tries_regressions {
-        carried_regressions()?
+        embed_regression_tests()?
     } else {
         None
     };
 
     let mut job = Job {
-        name: format!("testimony-{stamp}"),
+        name: format!("testimony-{unique_id}"),
         engine,
         shards,
         parallel: arguments.parallel.unwrap_or(shards).min(shards),
         cpus: arguments.cpus,
         scenario,
-        words,
+        words: command_line,
         regressions,
         variables: BTreeMap::new(),
-        kubernetes: KubernetesOptions {
-            image: arguments.image.clone(),
-            namespace: arguments.namespace.clone(),
-            context: arguments.context.clone(),
-            privileged: arguments.privileged,
-            secrets: arguments.secrets.clone(),
-        },
-        slurm: SlurmOptions {
-            sbatch: arguments.sbatch.clone(),
-            program: program::path()?.display().to_string(),
-            directory: env::current_dir()?.display().to_string(),
-            logs: std::path::absolute(path.join(LOGS))?.display().to_string(),
-        },
+        kubernetes: kubernetes_options(arguments),
+        slurm: slurm_options(arguments, &results_folder)?,
     };
+    add_environment_variables(&mut job, command.plan, &command.assignments)?;
 
-    settle_variables(&mut job, command.plan, &command.pairs)?;
+    // Record kubectl's current context and namespace, since they may change while the job runs.
     if engine == EngineKind::Kubernetes && !arguments.print {
         job.kubernetes.pin();
     }
-    Ok((job, path))
+    Ok((job, results_folder))
+}
+
+/// The command line without its optional first word `testimony`.
+fn without_program_name(words: &[String]) -> Vec<String> {
+    match words {
+        [first, rest @ ..] if first == "testimony" => rest.to_vec(),
+        _ => words.to_vec(),
+    }
+}
+
+fn kubernetes_options(arguments: &CampaignArguments) -> KubernetesOptions {
+    KubernetesOptions {
+        image: arguments.image.clone(),
+        namespace: arguments.namespace.clone(),
+        context: arguments.context.clone(),
+        privileged: arguments.privileged,
+        secrets: arguments.secrets.clone(),
+    }
+}
+
+/// The options with which Slurm runs this program in this directory, and logs under `folder`.
+fn slurm_options(arguments: &CampaignArguments, folder: &Path) -> Result<SlurmOptions, Failure> {
+    Ok(SlurmOptions {
+        sbatch: arguments.sbatch.clone(),
+        program: program::path()?.display().to_string(),
+        directory: env::current_dir()?.display().to_string(),
+        logs: std::path::absolute(folder.join(LOGS))?
+            .display()
+            .to_string(),
+    })
 }
 
 /// Validates the shards' command, and adds the options that all shards need: `--keep-going`, and a
 /// common first seed for a hunt.
-fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
-    let options: Vec<String> = words
-        .iter()
-        .take_while(|word| *word != "--")
-        .filter_map(|word| word.split('=').next().map(str::to_owned))
-        .collect();
-    if let Some(option) = options
-        .iter()
-        .find(|option| NOT_FOR_SHARDS.contains(&option.as_str()))
-    {
+fn prepare_for_sharding(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
+    const WRONG_SUBCOMMAND: &str = "what follows `--` must begin with run, hunt or simulate";
+
+    if let Some(option) = option_names(words).find(|name| NOT_FOR_SHARDS.contains(name)) {
         return refuse(&format!(
             "the command of a campaign's shards cannot have {option}"
         ));
     }
-
-    let wrong = "what follows `--` must begin with run, hunt or simulate";
-    if !words
-        .first()
-        .is_some_and(|word| ["run", "hunt", "simulate"].contains(&word.as_str()))
-    {
-        return refuse(wrong);
+    let subcommand = words.first().map(String::as_str);
+    if !matches!(subcommand, Some("run" | "hunt" | "simulate")) {
+        return refuse(WRONG_SUBCOMMAND);
     }
 
-    let parsed = Arguments::try_parse_from(["testimony".to_owned()].iter().chain(&*words))
-        .or_else(|error| refuse(error.to_string().trim_start_matches("error: ").trim()))?;
-    let command = match parsed.command {
-        Command::Run(arguments)
-            if arguments.seeds.is_none() && arguments.interleavings.is_none() =>
-        {
-            return refuse("one run cannot be shared; give `run` --seeds or --interleavings");
-        }
-        Command::Run(arguments) => ShardCommand {
-            plan: run::sample(&arguments)?,
-            scenario: arguments.choice().scenario(),
-            runs: arguments
-                .seeds
-                .iter()
-                .chain(&arguments.interleavings)
-                .map(|range| range.end - range.start)
-                .reduce(u64::saturating_mul),
-            pairs: arguments.overrides.variables.clone(),
-            tries_regressions: !arguments.no_regressions,
-        },
-        Command::Hunt(arguments) => {
-            let (plan, scenario) = hunt::sample(&arguments)?;
-            let seeds = arguments.seed_range();
-            if seeds.first.is_none() {
-                words.insert(1, format!("--seed={}", plan.seed));
-            }
-            ShardCommand {
-                plan,
-                scenario,
-                runs: seeds.count,
-                pairs: arguments.overrides.variables.clone(),
-                tries_regressions: !arguments.no_regressions,
-            }
-        }
-        Command::Simulate(arguments) => ShardCommand {
-            plan: simulate::sample(&arguments)?,
-            runs: Some(arguments.seeds.end - arguments.seeds.start),
-            scenario: arguments.choice().scenario(),
-            pairs: Vec::new(),
-            tries_regressions: false,
-        },
-        _ => return refuse(wrong),
+    let command = match parse_command_line(words)?.command {
+        Command::Run(arguments) => sharded_run(&arguments)?,
+        Command::Hunt(arguments) => sharded_hunt(&arguments, words)?,
+        Command::Simulate(arguments) => sharded_simulation(&arguments)?,
+        _ => return refuse(WRONG_SUBCOMMAND),
     };
 
     // A shard that stopped at its first finding would leave seeds that no other shard has.
-    if !options.iter().any(|option| option == "--keep-going") {
+    if !option_names(words).any(|name| name == "--keep-going") {
         words.insert(1, "--keep-going".to_owned());
     }
     Ok(command)
+}
+
+/// The words before `--`, each without its `=value`.
+fn option_names(words: &[String]) -> impl Iterator<Item = &str> {
+    words
+        .iter()
+        .take_while(|word| *word != "--")
+        .filter_map(|word| word.split('=').next())
+}
+
+/// Parses the words that follow `testimony`.
+fn parse_command_line(words: &[String]) -> Result<Arguments, Failure> {
+    Arguments::try_parse_from(["testimony".to_owned()].iter().chain(words))
+        .or_else(|error| refuse(error.to_string().trim_start_matches("error: ").trim()))
+}
+
+/// Validates a `run` command, which needs a range that the shards can divide.
+fn sharded_run(arguments: &RunArguments) -> Result<ShardCommand, Failure> {
+    if arguments.seeds.is_none() && arguments.interleavings.is_none() {
+        return refuse("one run cannot be shared; give `run` --seeds or --interleavings");
+    }
+    let ranges = arguments.seeds.iter().chain(&arguments.interleavings);
+    Ok(ShardCommand {
+        plan: run::sample(arguments)?,
+        scenario: arguments.choice().scenario(),
+        runs: ranges
+            .map(|range| range.end - range.start)
+            .reduce(u64::saturating_mul),
+        assignments: arguments.overrides.variables.clone(),
+        tries_regressions: !arguments.no_regressions,
+    })
+}
+
+/// Validates a `hunt` command. Adds a first seed to `words` if needed, so that all shards agree.
+fn sharded_hunt(
+    arguments: &HuntArguments,
+    words: &mut Vec<String>,
+) -> Result<ShardCommand, Failure> {
+    let (plan, scenario) = hunt::sample(arguments)?;
+    let seeds = arguments.seed_range();
+    if seeds.first.is_none() {
+        words.insert(1, format!("--seed={}", plan.seed));
+    }
+    Ok(ShardCommand {
+        plan,
+        scenario,
+        runs: seeds.count,
+        assignments: arguments.overrides.variables.clone(),
+        tries_regressions: !arguments.no_regressions,
+    })
+}
+
+/// Validates a `simulate` command.
+fn sharded_simulation(arguments: &SimulateArguments) -> Result<ShardCommand, Failure> {
+    Ok(ShardCommand {
+        plan: simulate::sample(arguments)?,
+        runs: Some(arguments.seeds.end - arguments.seeds.start),
+        scenario: arguments.choice().scenario(),
+        assignments: Vec::new(),
+        tries_regressions: false,
+    })
 }
 
 fn refuse<T>(why: &str) -> Result<T, Failure> {
     Err(Failure::usage(anyhow!("{why}")))
 }
 
-/// Refuses a number of shards that does not suit the command, and the options of another engine.
-fn check_fit(
-    arguments: &CampaignArguments,
-    plan: &RunSpec,
-    runs: Option<u64>,
-    shards: u64,
-) -> Result<(), Failure> {
-    let lab = plan.lab_kind();
-    if let Some(runs) = runs
-        && runs < shards
+/// Refuses a number of shards that does not suit the command.
+fn check_shard_count(command: &ShardCommand, shards: u64) -> Result<(), Failure> {
+    if let Some(count) = command.runs
+        && count < shards
     {
-        let runs = counted(runs, "run");
+        let runs = counted(count, "run");
         return refuse(&format!("{runs} are too few for {shards} shards"));
     }
+    let lab = command.plan.lab_kind();
     if lab.row().nodes == NodeSource::Running && shards > 1 {
         return refuse(&format!(
             "the {lab} lab has one cluster, which shards side by side would disturb"
         ));
     }
+    Ok(())
+}
 
+/// Refuses the options of the other scheduler, and warns if pods lack privileges for the plan.
+fn check_scheduler_options(arguments: &CampaignArguments, plan: &RunSpec) -> Result<(), Failure> {
     let is_on_kubernetes = arguments.on == Some(EngineKind::Kubernetes);
     let has_pod_options = arguments.privileged
         || !arguments.secrets.is_empty()
@@ -217,6 +253,7 @@ fn check_fit(
         );
     }
 
+    let lab = plan.lab_kind();
     let needs_namespaces = lab.row().has_addresses || lab.row().has_interleavings;
     if is_on_kubernetes && needs_namespaces && !arguments.privileged {
         console::warn(&format!(
@@ -229,7 +266,7 @@ fn check_fit(
 
 /// Returns the scenario's name and text for the job, and adds the name to the command if it is
 /// missing. All shards then get the same scenario, and no image has to contain it.
-fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Failure> {
+fn embed_scenario(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Failure> {
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
     // `sbatch` refuses a script with CRLF line endings.
@@ -251,7 +288,7 @@ fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Fai
 
 /// Encodes the regression plans as JSON, to ship them with the job. A shard whose image lacked them
 /// would pass without trying them.
-fn carried_regressions() -> Result<Option<String>, Failure> {
+fn embed_regression_tests() -> Result<Option<String>, Failure> {
     let mut files = BTreeMap::new();
     for path in regressions::files() {
         let name = path.display().to_string();
@@ -271,36 +308,19 @@ fn carried_regressions() -> Result<Option<String>, Failure> {
 
 /// Copies into the job the scenario's variables that this process's environment sets. Refuses a job
 /// that contains a secret, since it is written to files and stored by the scheduler.
-fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Result<(), Failure> {
+fn add_environment_variables(
+    job: &mut Job,
+    mut plan: RunSpec,
+    assignments: &[String],
+) -> Result<(), Failure> {
     plan.name_passwords();
-    let names = plan.secret_names();
-    // A secret that is not set here cannot be in the job, so it gets a value that occurs in no
-    // text.
-    let secrets: Secrets = plan
-        .secrets(&|name| match env::var(name) {
-            Ok(value) if !value.is_empty() => Some(value),
-            _ => Some("\0".repeat(8)),
-        })
-        .map_err(Failure::usage)?;
+    let secret_names = plan.secret_names();
+    let secrets = local_secrets(&plan)?;
 
-    job.variables = plan
-        .without_secrets()
-        .variables()
-        .into_iter()
-        .filter(|(name, _)| env::var_os(name).is_some())
-        .collect();
+    job.variables = plan.without_secrets().variables();
+    job.variables.retain(|name, _| env::var_os(name).is_some());
 
-    let sets_secret = pairs
-        .iter()
-        .filter_map(|pair| pair.split('=').next())
-        .any(|name| names.contains(name));
-    let environment = job.environment();
-    let mut texts = job
-        .words
-        .iter()
-        .chain(&job.slurm.sbatch)
-        .chain(environment.values());
-    if sets_secret || texts.any(|text| secrets.occur_in(text)) {
+    if assigns_any(assignments, &secret_names) || contains_secret(job, &secrets) {
         let why = anyhow!(
             "the command, the scenario or a variable holds a secret, and a job is not secret"
         );
@@ -308,14 +328,45 @@ fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Resul
         return Err(Failure::usage_with_hint(why, Some(hint)));
     }
 
-    if job.engine == EngineKind::Kubernetes
-        && !names.is_empty()
-        && job.kubernetes.secrets.is_empty()
-    {
-        let names = names.into_iter().collect::<Vec<_>>().join(", ");
+    warn_if_pods_lack_secrets(job, secret_names);
+    Ok(())
+}
+
+/// The values that the plan's secrets have on this machine. A secret that is not set here cannot
+/// be in the job, so it gets a value that occurs in no text.
+fn local_secrets(plan: &RunSpec) -> Result<Secrets, Failure> {
+    plan.secrets(&|name| match env::var(name) {
+        Ok(value) if !value.is_empty() => Some(value),
+        _ => Some("\0".repeat(8)),
+    })
+    .map_err(Failure::usage)
+}
+
+/// Whether one of the `NAME=value` assignments has one of the `names`.
+fn assigns_any(assignments: &[String], names: &BTreeSet<String>) -> bool {
+    assignments
+        .iter()
+        .filter_map(|assignment| assignment.split('=').next())
+        .any(|name| names.contains(name))
+}
+
+/// Whether a secret occurs in the job's command, `sbatch` options or environment.
+fn contains_secret(job: &Job, secrets: &Secrets) -> bool {
+    let environment = job.environment();
+    job.words
+        .iter()
+        .chain(&job.slurm.sbatch)
+        .chain(environment.values())
+        .any(|text| secrets.occur_in(text))
+}
+
+/// Warns if a Kubernetes job needs secrets, and has no Secret to take them from.
+fn warn_if_pods_lack_secrets(job: &Job, needed: BTreeSet<String>) {
+    let pods_need_secrets = job.engine == EngineKind::Kubernetes && !needed.is_empty();
+    if pods_need_secrets && job.kubernetes.secrets.is_empty() {
+        let names = Vec::from_iter(needed).join(", ");
         console::warn(&format!(
             "the pods need {names}; --secret names a Secret that has them"
         ));
     }
-    Ok(())
 }

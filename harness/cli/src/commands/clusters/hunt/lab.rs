@@ -31,53 +31,24 @@ pub(super) struct LabChoice<'a> {
 
 impl<'a> LabChoice<'a> {
     /// Reads the scenario and the options. The hunt may choose the lab, unless one is named or this
-    /// process is already `inside` its namespaces.
-    pub(super) fn read(arguments: &'a HuntArguments, inside: bool) -> Result<Self, Failure> {
-        let seeds = arguments.seed_range();
+    /// process is already in its namespaces.
+    pub(super) fn read(
+        arguments: &'a HuntArguments,
+        is_in_namespaces: bool,
+    ) -> Result<Self, Failure> {
+        let seed = arguments.seed_range().first;
         let scenario = arguments.choice().scenario();
-        let typed = Draft {
-            seed: seeds.first,
+        let command_line_settings = Draft {
+            seed,
             ..arguments.draft()?
         };
-        let mut draft = scenario_file::over(scenario.as_deref(), typed)?;
-
-        // A planted bug belongs to one target, so it names that target.
-        if draft.target.is_none()
-            && draft.system.is_none()
-            && let Some(bug) = &draft.bug
-        {
-            let owner = targets().into_iter().find(|info| info.bug(bug).is_some());
-            draft.target = owner.map(|info| info.name);
-        }
-
-        let options = HuntOptions {
-            variety: Variety::Drawn,
-            duration: arguments.duration,
-            runs: seeds.count,
-            has_seed_range: arguments.seeds.is_some(),
-            runs_min: None,
-            keep_going: arguments.keep_going,
-            shrinking: if arguments.no_shrink {
-                Shrinking::Never
-            } else {
-                Shrinking::InTimeLeft
-            },
-            no_regressions: arguments.no_regressions,
-            no_audit: arguments.no_audit,
-            jobs: arguments.jobs,
-            shard: arguments.shard,
-            earlier: &arguments.earlier,
-            shares_folder: false,
-            overrides: &arguments.overrides,
-            storage: &arguments.storage,
-            limits: &arguments.limits,
-            simulator: Simulator::BUNDLED,
-        };
+        let mut draft = scenario_file::over(scenario.as_deref(), command_line_settings)?;
+        infer_target_from_bug(&mut draft);
 
         Ok(LabChoice {
-            options,
+            options: hunt_options(arguments),
             scenario,
-            is_open: draft.lab.is_none() && !inside,
+            is_open: draft.lab.is_none() && !is_in_namespaces,
             runs_elsewhere: false,
             draft,
             weaker_lab: &arguments.weaker_lab,
@@ -177,6 +148,44 @@ impl<'a> LabChoice<'a> {
         let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
         setup.set_promises(promises);
         Ok(setup)
+    }
+}
+
+/// If the settings name a planted bug but nothing to test, selects the target that has that bug.
+fn infer_target_from_bug(draft: &mut Draft) {
+    if draft.target.is_none()
+        && draft.system.is_none()
+        && let Some(bug) = &draft.bug
+    {
+        let owner = targets().into_iter().find(|info| info.bug(bug).is_some());
+        draft.target = owner.map(|info| info.name);
+    }
+}
+
+/// Converts the command-line arguments to the options of a hunt.
+fn hunt_options(arguments: &HuntArguments) -> HuntOptions<'_> {
+    HuntOptions {
+        variety: Variety::Drawn,
+        duration: arguments.duration,
+        runs: arguments.seed_range().count,
+        has_seed_range: arguments.seeds.is_some(),
+        runs_min: None,
+        keep_going: arguments.keep_going,
+        shrinking: if arguments.no_shrink {
+            Shrinking::Never
+        } else {
+            Shrinking::InTimeLeft
+        },
+        no_regressions: arguments.no_regressions,
+        no_audit: arguments.no_audit,
+        jobs: arguments.jobs,
+        shard: arguments.shard,
+        earlier: &arguments.earlier,
+        shares_folder: false,
+        overrides: &arguments.overrides,
+        storage: &arguments.storage,
+        limits: &arguments.limits,
+        simulator: Simulator::BUNDLED,
     }
 }
 
