@@ -154,6 +154,8 @@ fn main() -> ExitCode {
     run(&Arguments::parse().chore).unwrap_or_else(|error| toolbox::complain(&error))
 }
 
+/// Runs a subcommand of `cargo xtask`. Most exit with success unless they return an error; those
+/// that test an expectation choose their own exit code.
 fn run(chore: &Chore) -> Result<ExitCode> {
     let done = match chore {
         Chore::Verify => verify::run(),

@@ -88,22 +88,29 @@ pub(crate) fn compare(commit: &str) -> Result<()> {
     Ok(())
 }
 
-/// Measures the processor time of each kind of build in two source trees: first from an empty
-/// `target` folder, and then after each of the small `EDITS`.
+/// Measures the processor time of clean and incremental builds in two source trees.
 fn measure(trees: [&Path; 2]) -> Result<Vec<Figure>> {
-    let time_cargo =
-        |arguments: &str| toolbox::side_by_side(trees, |tree| cost_of(tree, arguments));
-    time_cargo("fetch")?;
+    // Download the dependencies first, so that no build is charged for that.
+    time_cargo(trees, "fetch")?;
 
     // Fail before the long builds if a tree lacks the constant that an edit changes.
     for edit in &EDITS {
         toolbox::side_by_side(trees, |tree| edit.find_file(tree))?;
     }
 
-    let mut figures = vec![
+    let mut figures = measure_clean_builds(trees)?;
+    for edit in &EDITS {
+        figures.extend(measure_rebuilds(trees, edit)?);
+    }
+    Ok(figures)
+}
+
+/// Measures building the release and all tests for the first time.
+fn measure_clean_builds(trees: [&Path; 2]) -> Result<Vec<Figure>> {
+    Ok(vec![
         Figure {
             what: "`cargo build --release`, from an empty `target`".to_owned(),
-            seconds: time_cargo(RELEASE)?,
+            seconds: time_cargo(trees, RELEASE)?,
             ratio_max: COLD_BUILD_MAX,
         },
         Figure {
@@ -113,29 +120,41 @@ fn measure(trees: [&Path; 2]) -> Result<Vec<Figure>> {
         },
         Figure {
             what: "building all tests, from an empty `target`".to_owned(),
-            seconds: time_cargo(ALL_TESTS)?,
+            seconds: time_cargo(trees, ALL_TESTS)?,
             ratio_max: COLD_BUILD_MAX,
         },
-    ];
+    ])
+}
 
-    for edit in &EDITS {
-        let own_tests = format!("test --package={} --no-run", edit.package);
-        for (whose, arguments, ratio_max) in [
-            ("its crate's", &*own_tests, OWN_TESTS_MAX),
-            ("all", ALL_TESTS, edit.all_tests_max),
-        ] {
-            // Build once before the edit, since one crate's tests may need other features of its
-            // dependencies than all tests do.
-            time_cargo(arguments)?;
-            toolbox::side_by_side(trees, |tree| edit.apply(tree))?;
-            figures.push(Figure {
-                what: format!("building {whose} tests, after an edit of {}", edit.what),
-                seconds: time_cargo(arguments)?,
-                ratio_max,
-            });
-        }
-    }
-    Ok(figures)
+/// Measures rebuilding the edited crate's tests, and rebuilding all tests.
+fn measure_rebuilds(trees: [&Path; 2], edit: &Edit) -> Result<[Figure; 2]> {
+    let own_tests = format!("test --package={} --no-run", edit.package);
+    Ok([
+        Figure {
+            what: format!("building its crate's tests, after an edit of {}", edit.what),
+            seconds: time_rebuild(trees, edit, &own_tests)?,
+            ratio_max: OWN_TESTS_MAX,
+        },
+        Figure {
+            what: format!("building all tests, after an edit of {}", edit.what),
+            seconds: time_rebuild(trees, edit, ALL_TESTS)?,
+            ratio_max: edit.all_tests_max,
+        },
+    ])
+}
+
+/// Applies `edit` to both trees, and times the cargo command that rebuilds them.
+fn time_rebuild(trees: [&Path; 2], edit: &Edit, arguments: &str) -> Result<[f64; 2]> {
+    // Build once before the edit, since one crate's tests may need other features of its
+    // dependencies than all tests do.
+    time_cargo(trees, arguments)?;
+    toolbox::side_by_side(trees, |tree| edit.apply(tree))?;
+    time_cargo(trees, arguments)
+}
+
+/// Runs cargo in both trees at once, and returns the processor seconds of each.
+fn time_cargo(trees: [&Path; 2], arguments: &str) -> Result<[f64; 2]> {
+    toolbox::side_by_side(trees, |tree| cost_of(tree, arguments))
 }
 
 impl Edit {

@@ -95,8 +95,7 @@ impl Costs {
     }
 
     /// Simulates each protocol and cluster size across three sites without faults, and returns a
-    /// Markdown table of the clients' latencies. A protocol with a leader gets a row for each site
-    /// that can lead.
+    /// Markdown table of the clients' latencies.
     fn three_sites(&self, folder: &Path) -> Result<String> {
         let mut table = format!(
             "### Three sites, {} each\n\n\
@@ -107,26 +106,18 @@ impl Costs {
         );
 
         for (protocol, kill_fault) in PROTOCOLS {
+            let has_leader = kill_fault == "kill-leader";
             for nodes in NODES {
                 let cluster = Cluster { protocol, nodes };
-                let has_leader = kill_fault == "kill-leader";
-                let rows = if has_leader {
-                    self.run_with_leader_in_each_site(folder, cluster)
+                if has_leader {
+                    // Latency depends on where the leader is, so give each site a row.
+                    for (site, run) in self.run_with_leader_in_each_site(folder, cluster) {
+                        add_latency_row(&mut table, cluster, site, &run);
+                    }
                 } else {
-                    vec![(
-                        "no leader",
-                        self.run(folder, cluster, NO_FAULTS, SITE_DELAYS, 1)?,
-                    )]
-                };
-
-                for (leader, run) in rows {
-                    let line = format!(
-                        "| `{protocol}` | {nodes} | {leader} | {} | {} |\n",
-                        run.latency_by_site("median"),
-                        run.latency_by_site("p99")
-                    );
-                    toolbox::say(line.trim_end());
-                    table.push_str(&line);
+                    let seed = 1;
+                    let run = self.run(folder, cluster, NO_FAULTS, SITE_DELAYS, seed)?;
+                    add_latency_row(&mut table, cluster, "no leader", &run);
                 }
             }
         }
@@ -180,6 +171,16 @@ impl Costs {
         let summary = serde_json::from_str(&summary).context("the run's summary is not JSON")?;
         Ok(Measured { nodes, summary })
     }
+}
+
+/// Appends a run's latencies to a Markdown table, and prints the row as progress.
+fn add_latency_row(table: &mut String, cluster: Cluster, leader_site: &str, run: &Measured) {
+    let Cluster { protocol, nodes } = cluster;
+    let median = run.latency_by_site("median");
+    let p99 = run.latency_by_site("p99");
+    let row = format!("| `{protocol}` | {nodes} | {leader_site} | {median} | {p99} |\n");
+    toolbox::say(row.trim_end());
+    table.push_str(&row);
 }
 
 impl Measured {

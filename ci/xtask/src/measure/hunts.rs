@@ -241,53 +241,39 @@ impl Hunts {
         Ok(())
     }
 
-    /// Runs `testimony hunt` on a target without bugs until it has made this many `runs`, a `batch`
-    /// at a time. Keeps the totals in the target's row of the documentation's table.
+    /// Checks for false alarms: tests a target without bugs `runs` times, and keeps the totals in
+    /// the documentation's table.
     fn hunt_correct_target(
         &self,
         program: &Path,
         target: &str,
         lab: &str,
         runs: u64,
-        batch: u64,
+        batch_size: u64,
     ) -> Result<()> {
         // Resume from what the table already counts.
         let row = format!("`{target}`, {lab} lab");
-        let mut totals = [0; COUNTS.len()];
-        for (total, (column, _)) in totals.iter_mut().zip(COUNTS) {
-            *total = self.read_cell(&row, column)?.parse().unwrap_or(0);
-        }
+        let mut totals = self.read_totals(&row)?;
 
-        // Seeds count from 0, so the number of runs made is also the next seed.
         while totals[RUNS_MADE] < runs {
-            let seed = totals[RUNS_MADE].to_string();
-            let count = batch.min(runs - totals[RUNS_MADE]).to_string();
-            let arguments = [
-                "--target",
-                target,
-                "--seed",
-                &seed,
-                "--runs",
-                &count,
-                "--keep-going",
-            ];
-            let (hunt, _) = hunt(program, lab, &arguments, &[])?;
-            for finding in hunt["findings"].as_array().into_iter().flatten() {
-                let what = text(finding, "what");
-                let folder = text(finding, "folder");
-                toolbox::say(&format!("{target}: {what}: {folder}"));
-            }
+            // Seeds count from 0, so the number of runs made is also the next seed.
+            let runs_made = totals[RUNS_MADE];
+            let count = batch_size.min(runs - runs_made);
+            let summary = hunt_batch(program, target, lab, runs_made, count)?;
 
-            // Write the sums after each batch, so that an interruption loses only one.
-            for (total, (column, fields)) in totals.iter_mut().zip(COUNTS) {
-                *total += fields
-                    .iter()
-                    .filter_map(|field| hunt[field].as_u64())
-                    .sum::<u64>();
-                write_cell(&row, column, &total.to_string())?;
-            }
+            // Save after each batch, so that an interruption loses only one.
+            add_and_save_totals(&row, &mut totals, &summary)?;
         }
         Ok(())
+    }
+
+    /// Reads the columns [`COUNTS`] of a row. A cell without a number counts as 0.
+    fn read_totals(&self, row: &str) -> Result<[u64; COUNTS.len()]> {
+        let mut totals = [0; COUNTS.len()];
+        for (total, (column, _)) in totals.iter_mut().zip(COUNTS) {
+            *total = self.read_cell(row, column)?.parse().unwrap_or(0);
+        }
+        Ok(totals)
     }
 
     /// The value that the documentation's table already has in this cell, to resume from. Empty
@@ -299,6 +285,39 @@ impl Hunts {
             region::cell(FILE, row, column)
         }
     }
+}
+
+/// Makes `runs` runs from `seed` on, prints their findings, and returns the hunt's JSON summary.
+fn hunt_batch(program: &Path, target: &str, lab: &str, seed: u64, runs: u64) -> Result<Value> {
+    let seed = seed.to_string();
+    let runs = runs.to_string();
+    let arguments = [
+        "--target",
+        target,
+        "--seed",
+        &seed,
+        "--runs",
+        &runs,
+        "--keep-going",
+    ];
+    let (summary, _) = hunt(program, lab, &arguments, &[])?;
+
+    for finding in summary["findings"].as_array().into_iter().flatten() {
+        let what = text(finding, "what");
+        let folder = text(finding, "folder");
+        toolbox::say(&format!("{target}: {what}: {folder}"));
+    }
+    Ok(summary)
+}
+
+/// Adds the counts of a hunt's JSON summary to `totals`, and writes those into the table's `row`.
+fn add_and_save_totals(row: &str, totals: &mut [u64], summary: &Value) -> Result<()> {
+    for (total, (column, fields)) in totals.iter_mut().zip(COUNTS) {
+        let counts = fields.iter().filter_map(|field| summary[field].as_u64());
+        *total += counts.sum::<u64>();
+        write_cell(row, column, &total.to_string())?;
+    }
+    Ok(())
 }
 
 impl Column {

@@ -60,55 +60,27 @@ impl Listed {
         bail!("json_reference.txt: {file} has no struct {name}")
     }
 
-    /// Renders a Markdown table row for each field of the struct, with its name in JSON, its type
-    /// and its doc comment. A field whose type is one of `documented_structs` links to that
-    /// struct's table.
+    /// Documents the struct's JSON fields as rows of a Markdown table: name, type and meaning.
     fn rows(&self, documented_structs: &[Listed]) -> Result<String> {
         let mut rows = String::new();
         for field in &self.fields {
             let options = serde_options(&field.attrs)?;
-            let serde_option = |name: &str| options.iter().find(|meta| meta.path().is_ident(name));
             let shape = Shape::from_type(&field.ty);
-            let nested = documented_structs
-                .iter()
-                .find(|listed| listed.name == shape.name);
 
             // The fields of a flattened struct appear among those of its parent.
-            if serde_option("flatten").is_some() {
-                match nested {
-                    Some(nested) if nested.heading.is_empty() => {
-                        rows += &nested.rows(documented_structs)?;
-                    }
-                    Some(nested) => writeln!(rows, "| … | | The fields of {}. |", nested.link())?,
-                    // Skip a type parameter, whose fields depend on the command.
-                    None if shape.name == "T" => {}
-                    None => bail!("list {} in json_reference.txt", shape.name),
-                }
+            if find_option(&options, "flatten").is_some() {
+                rows += &flattened_rows(&shape, documented_structs)?;
                 continue;
             }
 
-            let rust_name = field
-                .ident
-                .as_ref()
-                .context("a field has no name")?
-                .to_string();
-            let name = serde_option("rename")
-                .and_then(text_of)
-                .unwrap_or(rust_name);
+            let name = json_name(field, &options)?;
+            let json_type = describe_type(&shape, &options, documented_structs);
             let meaning = documentation(&field.attrs);
             ensure!(
                 !meaning.is_empty(),
                 "give {}::{name} a doc comment",
                 self.name
             );
-
-            let mut json_type = nested.map_or_else(|| shape.in_json().to_owned(), Listed::link);
-            if shape.is_list {
-                json_type = format!("list of {json_type}");
-            }
-            if shape.is_optional || serde_option("skip_serializing_if").is_some() {
-                json_type.push('?');
-            }
             writeln!(rows, "| `{name}` | {json_type} | {meaning} |")?;
         }
         Ok(rows)
@@ -123,6 +95,47 @@ impl Listed {
     }
 }
 
+/// Documents a flattened struct by a link to its table, or by its fields if it has no table.
+fn flattened_rows(shape: &Shape, documented_structs: &[Listed]) -> Result<String> {
+    match find_struct(documented_structs, &shape.name) {
+        Some(nested) if nested.heading.is_empty() => nested.rows(documented_structs),
+        Some(nested) => Ok(format!("| … | | The fields of {}. |\n", nested.link())),
+        // Skip a type parameter, whose fields depend on the command.
+        None if shape.name == "T" => Ok(String::new()),
+        None => bail!("list {} in json_reference.txt", shape.name),
+    }
+}
+
+/// The name under which serde writes a field.
+fn json_name(field: &Field, options: &[Meta]) -> Result<String> {
+    let rust_name = field.ident.as_ref().context("a field has no name")?;
+    let renamed = find_option(options, "rename").and_then(text_of);
+    Ok(renamed.unwrap_or_else(|| rust_name.to_string()))
+}
+
+/// Describes a field's JSON type, such as `list of string?`. A documented struct becomes a link.
+fn describe_type(shape: &Shape, options: &[Meta], documented_structs: &[Listed]) -> String {
+    let mut json_type = match find_struct(documented_structs, &shape.name) {
+        Some(nested) => nested.link(),
+        None => shape.in_json().to_owned(),
+    };
+    if shape.is_list {
+        json_type = format!("list of {json_type}");
+    }
+    if shape.is_optional || find_option(options, "skip_serializing_if").is_some() {
+        json_type.push('?');
+    }
+    json_type
+}
+
+fn find_struct<'a>(structs: &'a [Listed], name: &str) -> Option<&'a Listed> {
+    structs.iter().find(|listed| listed.name == name)
+}
+
+fn find_option<'a>(options: &'a [Meta], name: &str) -> Option<&'a Meta> {
+    options.iter().find(|option| option.path().is_ident(name))
+}
+
 /// A type without its references, options and lists.
 #[derive(Default)]
 struct Shape {
@@ -132,6 +145,7 @@ struct Shape {
 }
 
 impl Shape {
+    /// Takes a Rust type apart. For example, `Option<Vec<u8>>` is an optional list of `u8`.
     fn from_type(declared: &Type) -> Self {
         let segment = match declared {
             Type::Reference(reference) => return Shape::from_type(&reference.elem),
@@ -141,26 +155,17 @@ impl Shape {
             _ => return Shape::default(),
         };
 
-        // The reference describes an option or a collection by the type that it contains.
         let name = segment.ident.to_string();
-        if let PathArguments::AngleBracketed(brackets) = &segment.arguments
-            && let Some(GenericArgument::Type(inner)) = brackets.args.first()
-        {
-            match name.as_str() {
-                "Option" => {
-                    return Shape {
-                        is_optional: true,
-                        ..Shape::from_type(inner)
-                    };
-                }
-                "Vec" | "BTreeSet" => return Shape::list_of(inner),
-                _ => {}
-            }
-        }
-
-        Shape {
-            name,
-            ..Shape::default()
+        match first_type_argument(&segment.arguments) {
+            Some(inner) if name == "Option" => Shape {
+                is_optional: true,
+                ..Shape::from_type(inner)
+            },
+            Some(inner) if name == "Vec" || name == "BTreeSet" => Shape::list_of(inner),
+            _ => Shape {
+                name,
+                ..Shape::default()
+            },
         }
     }
 
@@ -185,6 +190,16 @@ impl Shape {
             _ => "object",
         }
     }
+}
+
+/// The `T` in `<T, ..>`.
+fn first_type_argument(arguments: &PathArguments) -> Option<&Type> {
+    if let PathArguments::AngleBracketed(brackets) = arguments
+        && let Some(GenericArgument::Type(first)) = brackets.args.first()
+    {
+        return Some(first);
+    }
+    None
 }
 
 fn serde_options(attributes: &[Attribute]) -> Result<Vec<Meta>> {

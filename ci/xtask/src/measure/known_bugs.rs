@@ -75,53 +75,73 @@ impl KnownBugs {
         }
     }
 
-    /// Makes the hunts that have no result yet. Returns false if a check did not find its bug.
+    /// Tries to rediscover the chosen public bugs, and updates the page of results.
+    ///
+    /// Returns false if `--check` did not find a bug.
     pub(crate) fn run(&self) -> Result<bool> {
-        let mut systems = table::read()?;
-        for system in &mut systems {
-            system.jobs = self.jobs.or(system.jobs);
-        }
-
-        for name in &self.names {
-            let is_listed = systems.iter().any(|system| {
-                system.name == *name || system.bugs.iter().any(|bug| bug.name == *name)
-            });
-            ensure!(is_listed, "{} has no system or bug `{name}`", table::FILE);
-        }
-
-        let cache = match &self.cache {
-            Some(folder) => path::absolute(folder)?,
-            None => path::absolute(toolbox::root().join(CACHE))?,
-        };
-
-        let mut goals = Vec::new();
-        for system in &systems {
-            goals.extend(self.goals(system)?);
-        }
-        // Run the attempts in order, since the earlier ones decide whether a version's last attempt
-        // is needed.
-        goals.sort_by_key(|goal| goal.start);
+        let systems = self.read_systems()?;
+        self.reject_unknown_names(&systems)?;
+        let cache = self.cache_folder()?;
+        let goals = self.ordered_goals(&systems)?;
         if self.check {
             return check(&Hunter::new(cache)?, &goals);
         }
 
-        // The table's bugs may have changed since the cached runs were matched to them.
+        // Match the cached runs to the table's bugs again, because the table may have changed.
         for system in systems.iter().filter(|system| self.concerns(system)) {
             hunter::match_again(&cache, system)?;
         }
 
         // The page is written even if a hunt fails, so its error waits until the end.
-        let mut hunted = Ok(());
+        let mut hunt_result = Ok(());
         if !self.page {
             if self.again {
-                for goal in &goals {
-                    Results::change(goal.system, |results| results.forget(goal.version))?;
-                }
+                forget_results(&goals)?;
             }
-            hunted = self.hunt(&Hunter::new(cache)?, &goals);
+            hunt_result = self.hunt(&Hunter::new(cache)?, &goals);
         }
         toolbox::print(&page::write(&systems)?);
-        hunted.map(|()| true)
+        hunt_result?;
+        Ok(true)
+    }
+
+    /// Reads the table of systems, and applies `--jobs` to each.
+    fn read_systems(&self) -> Result<Vec<System>> {
+        let mut systems = table::read()?;
+        for system in &mut systems {
+            system.jobs = self.jobs.or(system.jobs);
+        }
+        Ok(systems)
+    }
+
+    /// Fails if the command line names a system or bug that the table does not have.
+    fn reject_unknown_names(&self, systems: &[System]) -> Result<()> {
+        for name in &self.names {
+            let is_system = systems.iter().any(|system| system.name == *name);
+            let mut bugs = systems.iter().flat_map(|system| &system.bugs);
+            let is_listed = is_system || bugs.any(|bug| bug.name == *name);
+            ensure!(is_listed, "{} has no system or bug `{name}`", table::FILE);
+        }
+        Ok(())
+    }
+
+    /// The absolute path of `--cache`, or of its default.
+    fn cache_folder(&self) -> Result<PathBuf> {
+        match &self.cache {
+            Some(folder) => Ok(path::absolute(folder)?),
+            None => Ok(path::absolute(toolbox::root().join(CACHE))?),
+        }
+    }
+
+    /// The hunts to make for all systems. They are sorted by attempt, since the earlier attempts
+    /// decide whether a version's last one is needed.
+    fn ordered_goals<'a>(&self, systems: &'a [System]) -> Result<Vec<Goal<'a>>> {
+        let mut goals = Vec::new();
+        for system in systems {
+            goals.extend(self.goals(system)?);
+        }
+        goals.sort_by_key(|goal| goal.start);
+        Ok(goals)
     }
 
     fn chooses(&self, name: &str) -> bool {
@@ -190,6 +210,14 @@ impl KnownBugs {
         );
         Ok(())
     }
+}
+
+/// Deletes the saved results of each version that is about to be hunted.
+fn forget_results(goals: &[Goal<'_>]) -> Result<()> {
+    for goal in goals {
+        Results::change(goal.system, |results| results.forget(goal.version))?;
+    }
+    Ok(())
 }
 
 fn check(hunter: &Hunter, goals: &[Goal<'_>]) -> Result<bool> {

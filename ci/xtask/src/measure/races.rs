@@ -106,11 +106,34 @@ struct RaceTrial<'a> {
 }
 
 impl Races {
-    /// Measures, sets each cell as soon as it is known, and returns whether all claims hold.
+    /// Tests the documentation's claims about finding races, and returns whether all of them hold.
     pub(crate) fn run(&self) -> Result<bool> {
         let program = std::path::absolute(toolbox::program()?)?;
 
-        // Raft and etcd have no planted race, so they are only hunted as correct systems.
+        let mut failures = 0;
+        for (name, racy_store) in self.chosen_systems()? {
+            let mut trial = RaceTrial::prepare(&program, name, racy_store)?;
+            if self.part.contains(&RaceClaim::Correct) {
+                trial.hunt_correct_system()?;
+            }
+            if self.part.contains(&RaceClaim::Pace) {
+                trial.compare_paces()?;
+            }
+            if let Some(store) = racy_store
+                && self.part.contains(&RaceClaim::Found)
+            {
+                let failing_run = trial.hunt_race()?;
+                trial.replay(&failing_run)?;
+                let shrunk_run = trial.shrink(&failing_run)?;
+                trial.rebuild(store, &shrunk_run)?;
+            }
+            failures += trial.failures;
+        }
+        Ok(failures == 0)
+    }
+
+    /// The names of the systems to test, each with its example store if it has a planted race.
+    fn chosen_systems(&self) -> Result<Vec<(&'static str, Option<&'static Store>)>> {
         let systems: Vec<_> = STORES
             .iter()
             .map(|store| (store.name, Some(store)))
@@ -122,28 +145,7 @@ impl Races {
             "no system has {:?} in its name",
             self.name
         );
-
-        let mut failures = 0;
-        for (name, store) in systems {
-            let mut trial = RaceTrial::prepare(&program, name, store)?;
-            if self.part.contains(&RaceClaim::Correct) {
-                trial.hunt_correct_system()?;
-            }
-            if self.part.contains(&RaceClaim::Pace) {
-                trial.compare_paces()?;
-            }
-            if let Some(store) = store
-                && self.part.contains(&RaceClaim::Found)
-            {
-                let red = trial.hunt_race()?;
-                trial.replay(&red)?;
-                let shrunk = trial.shrink(&red)?;
-                trial.rebuild(store, &shrunk)?;
-            }
-            failures += trial.failures;
-        }
-
-        Ok(failures == 0)
+        Ok(systems)
     }
 }
 
@@ -202,25 +204,14 @@ impl<'a> RaceTrial<'a> {
         region::set_cell(FILE, self.name, column, cell)
     }
 
-    /// Switches the system's planted race on, hunts it from each of the `FIRST_SEEDS`, and records
-    /// how long each hunt took. Returns the folder of a run that shows the race.
+    /// Records how long it takes to find the system's planted race from each of the `FIRST_SEEDS`.
+    /// Returns the folder of a run that shows the race.
     fn hunt_race(&mut self) -> Result<String> {
         let mut times = Vec::new();
         let mut failing_runs = Vec::new();
         for seed in FIRST_SEEDS {
             let out = format!("hunt-{seed}");
-            let options = [
-                "--set",
-                "MISTAKE=1",
-                "--for",
-                HUNT_TIME,
-                "--seed",
-                seed,
-                "--out",
-                &out,
-            ];
-            let hunt = self.testimony(&[&HUNT[..], &[self.scenario], &options].concat())?;
-
+            let hunt = self.hunt_with_race_enabled(seed, &out)?;
             if hunt.code == Some(VIOLATION) && hunt.seconds <= HUNT_SECONDS {
                 times.push(format!("{:.0} s", hunt.seconds));
                 failing_runs.push(format!("{out}/latest"));
@@ -231,10 +222,16 @@ impl<'a> RaceTrial<'a> {
 
         let is_always_found = failing_runs.len() == FIRST_SEEDS.len();
         self.record_result("found after", &times.join(", "), is_always_found)?;
-        failing_runs
-            .into_iter()
-            .next()
-            .context("no hunt has found the race")
+        let first_failing_run = failing_runs.into_iter().next();
+        first_failing_run.context("no hunt has found the race")
+    }
+
+    /// Runs one hunt from `seed`, with the planted race switched on and the results in `out`.
+    fn hunt_with_race_enabled(&self, seed: &str, out: &str) -> Result<Ended> {
+        let mut arguments = HUNT.to_vec();
+        arguments.extend([self.scenario, "--set", "MISTAKE=1"]);
+        arguments.extend(["--for", HUNT_TIME, "--seed", seed, "--out", out]);
+        self.testimony(&arguments)
     }
 
     /// Replays a red run, in turn from its folder and from its pack.

@@ -52,51 +52,50 @@ impl Shrinking {
         Ok(())
     }
 
-    /// Finds a run that shows a planted bug, and shrinks it until few faults are left or the time
-    /// is up. Returns the table's cell, such as `12 to 3, within 30 s`.
+    /// Finds a run that shows a planted bug, and measures how many of its faults shrinking removes.
+    /// Returns the table's cell, such as `12 to 3, within 30 s`.
     fn measure(&self, program: &Path, target: &str, bug: &str) -> Result<String> {
         let folder = toolbox::root().join("target").join("shrinking").join(bug);
         // Delete earlier results, or `shrink` would resume from them.
         let _ = fs::remove_dir_all(&folder);
-        let [failing, shrunk] =
-            ["red", "small"].map(|name| folder.join(name).display().to_string());
+        let failing = folder.join("red").display().to_string();
+        let shrunk = folder.join("small").display().to_string();
 
-        // Find a failing run to shrink.
         let seeds = format!("0..{}", self.seeds);
         let mut arguments: Vec<&str> = RUN.split(' ').collect();
         arguments.extend(["--target", target, "--bug", bug]);
         arguments.extend(["--seeds", &seeds, "--out", &failing]);
         match launcher::run(program, &arguments, &[])?.code {
-            Some(VIOLATION) => {}
-            Some(PASS) => return Ok("not found".to_owned()),
+            Some(VIOLATION) => shrink_until_small(program, &format!("{failing}/latest"), &shrunk),
+            Some(PASS) => Ok("not found".to_owned()),
             _ => anyhow::bail!("`testimony {}` has no verdict", arguments.join(" ")),
         }
-
-        // Each call of `shrink` resumes from the one before, until the run is small enough.
-        let failing = format!("{failing}/latest");
-        let mut seconds = 0;
-        let faults_before = count_injections(&failing)?;
-        let mut faults_after = faults_before;
-        for time_limit in TIME_LIMITS {
-            let within = format!("{time_limit}s");
-            let arguments = ["--within", &within, "--jobs", "1", "--out", &shrunk];
-            launcher::run(
-                program,
-                &[&["shrink", &failing], &arguments[..]].concat(),
-                &[],
-            )?;
-            seconds += time_limit;
-            // A call of `shrink` that finds no smaller plan may record no run.
-            faults_after = count_injections(&format!("{shrunk}/latest")).unwrap_or(faults_after);
-            if faults_after <= INJECTIONS_MAX {
-                break;
-            }
-        }
-
-        Ok(format!(
-            "{faults_before} to {faults_after}, within {seconds} s"
-        ))
     }
+}
+
+/// Shrinks a run into `out` until few faults are left or the time is up. Returns the table's cell.
+fn shrink_until_small(program: &Path, failing_run: &str, out: &str) -> Result<String> {
+    let faults_before = count_injections(failing_run)?;
+    let mut faults_after = faults_before;
+    let mut seconds = 0;
+
+    // Each call of `shrink` resumes from the one before, so their times add up.
+    for time_limit in TIME_LIMITS {
+        let within = format!("{time_limit}s");
+        let mut arguments = vec!["shrink", failing_run];
+        arguments.extend(["--within", &within, "--jobs", "1", "--out", out]);
+        launcher::run(program, &arguments, &[])?;
+        seconds += time_limit;
+
+        // A call of `shrink` that finds no smaller plan may record no run.
+        faults_after = count_injections(&format!("{out}/latest")).unwrap_or(faults_after);
+        if faults_after <= INJECTIONS_MAX {
+            break;
+        }
+    }
+    Ok(format!(
+        "{faults_before} to {faults_after}, within {seconds} s"
+    ))
 }
 
 fn count_injections(run: &str) -> Result<usize> {

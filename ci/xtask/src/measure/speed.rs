@@ -113,53 +113,56 @@ struct TimedCheck {
     peak: u64,
 }
 
-/// Measures the rows whose name or size contains `only`, or all of them for the documentation.
-pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
+/// Benchmarks `testimony check`, and updates the documentation's table. With a `filter`, it only
+/// prints the rows whose name or size contains that text.
+pub(crate) fn write(program: &Path, filter: Option<&str>) -> Result<()> {
     let folder = toolbox::root().join("target").join("speed");
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let file = folder.join("history.jsonl");
 
     let mut rows = Vec::new();
     for series in SERIES {
-        let name = series.name;
         for &size in series.sizes {
-            let start = format!("| {name} | {} |", with_commas(size));
-            if only.is_some_and(|word| !start.contains(word)) {
-                continue;
+            let label = format!("| {} | {} |", series.name, with_commas(size));
+            if filter.is_none_or(|text| label.contains(text)) {
+                let history = (series.generate)(size);
+                let results = benchmark(program, series.name, &history, &file)?;
+                let row = format!("{label} {results} |");
+                toolbox::print(&row);
+                rows.push(row);
             }
-
-            let history = (series.generate)(size);
-            history.save(&file).context("the history cannot be saved")?;
-            let run = fastest(program, &file)?;
-
-            // The time of a wrong verdict is worth nothing.
-            let verdict = match (run.code, history.is_legal) {
-                (Some(PASS), true) => "legal",
-                (Some(VIOLATION), false) => "illegal",
-                (Some(UNDECIDED), _) => "undecided",
-                (code, _) => bail!(
-                    "{name}: `testimony check {}` ended with {code:?}",
-                    file.display()
-                ),
-            };
-            let row = format!(
-                "{start} {verdict} | {:.3} s | {:.2} s | {} MB |",
-                run.time.as_secs_f64(),
-                run.cpu,
-                run.peak.div_ceil(1_000_000)
-            );
-            toolbox::print(&row);
-            rows.push(row);
         }
     }
-
     ensure!(!rows.is_empty(), "no row of {PAGE} has such a name");
 
     // A selection of rows must not replace the whole table.
-    if only.is_some() {
+    if filter.is_some() {
         return Ok(());
     }
     region::replace(PAGE, "speed", &format!("{HEAD}\n{}", rows.join("\n")))
+}
+
+/// Saves a history to `file` and checks it. Returns the cells for verdict, time, CPU and memory.
+fn benchmark(program: &Path, name: &str, history: &Generated, file: &Path) -> Result<String> {
+    history.save(file).context("the history cannot be saved")?;
+    let run = fastest(program, file)?;
+
+    // Fail on a wrong verdict, because its time is worth nothing.
+    let verdict = match run.code {
+        Some(PASS) if history.is_legal => "legal",
+        Some(VIOLATION) if !history.is_legal => "illegal",
+        Some(UNDECIDED) => "undecided",
+        code => bail!(
+            "{name}: `testimony check {}` ended with {code:?}",
+            file.display()
+        ),
+    };
+    let seconds = run.time.as_secs_f64();
+    let megabytes = run.peak.div_ceil(1_000_000);
+    Ok(format!(
+        "{verdict} | {seconds:.3} s | {:.2} s | {megabytes} MB",
+        run.cpu
+    ))
 }
 
 fn with_commas(number: usize) -> String {

@@ -95,35 +95,49 @@ impl Modules {
         });
 
         for item in items {
-            let syn::Item::Mod(child) = item else {
-                continue;
-            };
-            if only_in_tests(&child.attrs) {
-                continue;
+            if let syn::Item::Mod(child) = item
+                && !only_in_tests(&child.attrs)
+            {
+                let child_path = [path, &[child.ident.to_string()]].concat();
+                let child_folder = folder.join(child.ident.to_string());
+                self.add_child(child, &child_path, file, &child_folder, files)?;
             }
-
-            let path = [path, &[child.ident.to_string()]].concat();
-            let folder = folder.join(child.ident.to_string());
-            if let Some((_, items)) = &child.content {
-                let inline = true;
-                self.add_module(&path, file, inline, items, &folder, files)?;
-                continue;
-            }
-
-            // Besides the usual file, attributes may name one for each platform, with `path`.
-            let mut found = self.add_file(&path, &folder.with_extension("rs"), &folder, files)?
-                || self.add_file(&path, &folder.join("mod.rs"), &folder, files)?;
-            for name in named_files(&child.attrs) {
-                let file = file.with_file_name(name);
-                found |= self.add_file(&path, &file, &file.with_file_name(""), files)?;
-            }
-            ensure!(
-                found,
-                "{}: module `{}` has no file",
-                file.display(),
-                child.ident
-            );
         }
+        Ok(())
+    }
+
+    /// Adds a module that `parent_file` declares, either as `mod foo { .. }` or as `mod foo;`.
+    fn add_child(
+        &mut self,
+        declaration: &syn::ItemMod,
+        path: &[String],
+        parent_file: &Path,
+        folder: &Path,
+        files: Files<'_>,
+    ) -> Result<()> {
+        // `mod foo { .. }` has its items in the parent's file.
+        if let Some((_braces, items)) = &declaration.content {
+            let inline = true;
+            return self.add_module(path, parent_file, inline, items, folder, files);
+        }
+
+        // `mod foo;` usually has them in `foo.rs` or `foo/mod.rs`.
+        let mut found = self.add_file(path, &folder.with_extension("rs"), folder, files)?
+            || self.add_file(path, &folder.join("mod.rs"), folder, files)?;
+
+        // `#[path = ".."]` may name another file for each platform, so add all of those too.
+        for name in named_files(&declaration.attrs) {
+            let file = parent_file.with_file_name(name);
+            let containing_folder = file.with_file_name("");
+            found |= self.add_file(path, &file, &containing_folder, files)?;
+        }
+
+        ensure!(
+            found,
+            "{}: module `{}` has no file",
+            parent_file.display(),
+            declaration.ident
+        );
         Ok(())
     }
 

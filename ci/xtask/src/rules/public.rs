@@ -80,63 +80,59 @@ fn is_public(visibility: &Visibility) -> bool {
     matches!(visibility, Visibility::Public(_))
 }
 
-/// A line for the item if it is public, or for each public item in it.
+/// Lists the public API that an item declares, in lines such as `fn parse` or `enum Side Left`.
 fn public(item: &Item) -> Vec<String> {
-    let (visibility, line) = match item {
-        Item::Fn(function) => (&function.vis, format!("fn {}", function.sig.ident)),
-        Item::Const(constant) => (&constant.vis, format!("const {}", constant.ident)),
-        Item::Static(variable) => (&variable.vis, format!("static {}", variable.ident)),
-        Item::Type(alias) => (&alias.vis, format!("type {}", alias.ident)),
-        Item::Use(export) => (
-            &export.vis,
-            format!("use {}", exported(&export.tree).join(" ")),
-        ),
-        Item::Struct(structure) => (
-            &structure.vis,
-            format!("struct {}{}", structure.ident, fields(&structure.fields)),
-        ),
-        Item::Enum(enumeration) => {
-            let variants: String = enumeration
-                .variants
-                .iter()
-                .map(|variant| format!(" {}", variant.ident))
-                .collect();
-            let line = format!("enum {}{variants}", enumeration.ident);
-            (&enumeration.vis, line)
+    let line = match item {
+        Item::Fn(item) if is_public(&item.vis) => format!("fn {}", item.sig.ident),
+        Item::Const(item) if is_public(&item.vis) => format!("const {}", item.ident),
+        Item::Static(item) if is_public(&item.vis) => format!("static {}", item.ident),
+        Item::Type(item) if is_public(&item.vis) => format!("type {}", item.ident),
+        Item::Use(item) if is_public(&item.vis) => {
+            format!("use {}", exported(&item.tree).join(" "))
         }
-        Item::Trait(definition) => {
-            let members: String = definition
-                .items
-                .iter()
-                .filter_map(|member| match member {
-                    TraitItem::Fn(function) => Some(format!(" {}", function.sig.ident)),
-                    TraitItem::Const(constant) => Some(format!(" {}", constant.ident)),
-                    TraitItem::Type(associated) => Some(format!(" {}", associated.ident)),
-                    _ => None,
-                })
-                .collect();
-            let line = format!("trait {}{members}", definition.ident);
-            (&definition.vis, line)
+        Item::Struct(item) if is_public(&item.vis) => {
+            format!("struct {}{}", item.ident, fields(&item.fields))
         }
-
-        // The items of a private module count too, since they may be re-exported.
-        Item::Mod(module) if !only_in_tests(&module.attrs) => {
-            let items = module.content.iter().flat_map(|(_, items)| items);
-            let mut lines: Vec<String> = items.flat_map(public).collect();
-            if is_public(&module.vis) {
-                lines.push(format!("mod {}", module.ident));
-            }
-            return lines;
-        }
+        Item::Enum(item) if is_public(&item.vis) => describe_enum(item),
+        Item::Trait(item) if is_public(&item.vis) => describe_trait(item),
+        Item::Mod(module) if !only_in_tests(&module.attrs) => return public_in_module(module),
         Item::Impl(block) => return public_members(block),
         _ => return Vec::new(),
     };
+    vec![line]
+}
 
-    if is_public(visibility) {
-        vec![line]
-    } else {
-        Vec::new()
+/// Names an enum and its variants: `enum Option None Some`.
+fn describe_enum(definition: &syn::ItemEnum) -> String {
+    let mut words = vec![definition.ident.to_string()];
+    for variant in &definition.variants {
+        words.push(variant.ident.to_string());
     }
+    format!("enum {}", words.join(" "))
+}
+
+/// Names a trait and its members: `trait Deref Target deref`.
+fn describe_trait(definition: &syn::ItemTrait) -> String {
+    let mut words = vec![definition.ident.to_string()];
+    for member in &definition.items {
+        match member {
+            TraitItem::Fn(function) => words.push(function.sig.ident.to_string()),
+            TraitItem::Const(constant) => words.push(constant.ident.to_string()),
+            TraitItem::Type(associated) => words.push(associated.ident.to_string()),
+            _ => {}
+        }
+    }
+    format!("trait {}", words.join(" "))
+}
+
+/// Lists a module's public items. Those of a private one count too, since they may be re-exported.
+fn public_in_module(module: &syn::ItemMod) -> Vec<String> {
+    let items = module.content.iter().flat_map(|(_, items)| items);
+    let mut lines: Vec<String> = items.flat_map(public).collect();
+    if is_public(&module.vis) {
+        lines.push(format!("mod {}", module.ident));
+    }
+    lines
 }
 
 /// A line for each public function and constant of an `impl` block.

@@ -52,41 +52,63 @@ pub(crate) fn inline(folder: &Path) -> Result<()> {
 /// Merges into a crate's rustdoc JSON the items of the crates that it re-exports from, as if it
 /// defined them itself. Each file numbers its items and crates in its own way, so all get new ids.
 fn merge_reexported_crates(name: &str, documents: &Documents) -> Json {
-    let mut numbering = Numbering::default();
-    let mut external_ids = BTreeMap::new();
+    let sources = sources_of(name, documents);
+    let mut merger = CrateMerger {
+        sources: &sources,
+        item_ids: Numbering::default(),
+        external_ids: BTreeMap::new(),
+    };
     let mut index = Map::new();
     let mut paths = Map::new();
     let mut result = documents[name].clone();
 
-    let sources = sources_of(name, documents);
     for source in &sources {
         let document = &documents[source];
-        let mut renumber = |id| numbering.id_of(source, document, id);
-
-        for (table, merged) in [("index", &mut index), ("paths", &mut paths)] {
-            for (id, entry) in document[table].as_object().into_iter().flatten() {
-                let mut entry = entry.clone();
-                let is_defined_here = entry["crate_id"] == LOCAL_CRATE;
-                let owner = crate_name(document, &entry["crate_id"]);
-                entry["crate_id"] = merged_crate_id(owner, &sources, &mut external_ids).into();
-                renumber_in(&mut entry, false, &mut renumber);
-
-                // An item may be in several files, but is complete only in that of its own crate.
-                let id = renumber(id.parse().unwrap_or_default()).to_string();
-                if is_defined_here || !merged.contains_key(&id) {
-                    merged.insert(id, entry);
-                }
-            }
-        }
+        merger.copy_table(source, document, "index", &mut index);
+        merger.copy_table(source, document, "paths", &mut paths);
         if source == name {
+            let mut renumber = |id| merger.item_ids.id_of(source, document, id);
             renumber_in(&mut result["root"], true, &mut renumber);
         }
     }
 
-    result["external_crates"] = external_crates_json(external_ids);
+    result["external_crates"] = external_crates_json(merger.external_ids);
     result["index"] = index.into();
     result["paths"] = paths.into();
     result
+}
+
+/// The crates that are being merged, and the new ids of their items and of other crates.
+struct CrateMerger<'a> {
+    sources: &'a [String],
+    item_ids: Numbering,
+    external_ids: BTreeMap<String, usize>,
+}
+
+impl CrateMerger<'_> {
+    /// Copies one table from the document of the crate `source` into `merged`, with new ids.
+    fn copy_table(
+        &mut self,
+        source: &str,
+        document: &Json,
+        table: &str,
+        merged: &mut Map<String, Json>,
+    ) {
+        let mut renumber = |id| self.item_ids.id_of(source, document, id);
+        for (old_id, entry) in document[table].as_object().into_iter().flatten() {
+            let mut entry = entry.clone();
+            let is_defined_here = entry["crate_id"] == LOCAL_CRATE;
+            let owner = crate_name(document, &entry["crate_id"]);
+            entry["crate_id"] = merged_crate_id(owner, self.sources, &mut self.external_ids).into();
+            renumber_in(&mut entry, false, &mut renumber);
+
+            // An item may be in several files, but is complete only in that of its own crate.
+            let new_id = renumber(old_id.parse().unwrap_or_default()).to_string();
+            if is_defined_here || !merged.contains_key(&new_id) {
+                merged.insert(new_id, entry);
+            }
+        }
+    }
 }
 
 /// Returns the id that the crate `owner` has in the merged JSON. All `sources` become the local

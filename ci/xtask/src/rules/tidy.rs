@@ -33,7 +33,7 @@ const FOLDERS: [&str; 7] = [
 ];
 const VAGUE_NAMES: [&str; 6] = ["utils", "util", "common", "helpers", "manager", "misc"];
 
-/// Fail, naming every place that breaks a rule.
+/// Checks the workspace's Rust files against the style rules, and fails with each breach.
 pub(crate) fn check() -> Result<()> {
     let mut findings = named_kinds(&Modules::read(Path::new("checker/src/lib.rs"))?);
 
@@ -42,11 +42,7 @@ pub(crate) fn check() -> Result<()> {
     for folder in FOLDERS {
         for file in sources(&toolbox::root().join(folder))? {
             let text = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
-            let name = file
-                .strip_prefix(toolbox::root())
-                .unwrap_or(&file)
-                .display()
-                .to_string();
+            let name = relative_to_workspace(&file);
             let syntax = syn::parse_file(&text).with_context(|| name.clone())?;
             findings.extend(judge(&name, &text, &syntax));
             idioms.add(&syntax);
@@ -58,7 +54,23 @@ pub(crate) fn check() -> Result<()> {
     idioms.table().lines().for_each(toolbox::say);
     findings.extend(idioms.findings());
     findings.extend(full_folders(&files));
-    for file in &files {
+    findings.extend(duplicate_type_names(&files)?);
+
+    if !findings.is_empty() {
+        bail!("{} untidy places:\n{}", findings.len(), findings.join("\n"));
+    }
+    Ok(())
+}
+
+fn relative_to_workspace(file: &Path) -> String {
+    let relative = file.strip_prefix(toolbox::root()).unwrap_or(file);
+    relative.display().to_string()
+}
+
+/// Reports the types that share a name within a crate, for each crate root among `files`.
+fn duplicate_type_names(files: &[String]) -> Result<Vec<String>> {
+    let mut findings = Vec::new();
+    for file in files {
         if file.ends_with("/src/lib.rs") || file.ends_with("/src/main.rs") {
             let modules = Modules::read(Path::new(file))?;
             findings.extend(names::shared(&modules, |source: &Path| {
@@ -66,11 +78,7 @@ pub(crate) fn check() -> Result<()> {
             })?);
         }
     }
-
-    if !findings.is_empty() {
-        bail!("{} untidy places:\n{}", findings.len(), findings.join("\n"));
-    }
-    Ok(())
+    Ok(findings)
 }
 
 fn full_folders(files: &[String]) -> Vec<String> {

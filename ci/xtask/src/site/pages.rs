@@ -38,75 +38,87 @@ impl Rendering {
     }
 }
 
-/// Writes the manual's pages and all that they link to into `source`. Returns the further pages.
-pub(super) fn write(manual: &[PathBuf], source: &Path) -> Result<Vec<LinkedPage>> {
+/// Writes the manual's pages and all that they link to into `out`. Returns the pages that are not
+/// part of the manual.
+pub(super) fn write(manual: &[PathBuf], out: &Path) -> Result<Vec<LinkedPage>> {
     let root = toolbox::root().canonicalize()?;
-    let mut waiting = manual.to_vec();
-    let mut seen = BTreeSet::new();
-    let mut others = Vec::new();
-    while let Some(path) = waiting.pop() {
-        if !seen.insert(path.clone()) {
+    let mut to_visit = manual.to_vec();
+    let mut visited = BTreeSet::new();
+    let mut linked_pages = Vec::new();
+    while let Some(path) = to_visit.pop() {
+        if !visited.insert(path.clone()) {
             continue;
         }
 
         let rendering = Rendering::of(&path);
-        let mut page = path.clone();
         let content = match rendering {
-            Rendering::Markdown => relink(&root, &path, &mut waiting)?.into_bytes(),
+            Rendering::Markdown => relink(&root, &path, &mut to_visit)?.into_bytes(),
             Rendering::Copy => fs::read(root.join(&path))?,
-            Rendering::Quotation => {
-                page.as_mut_os_string().push(".md");
-                quote(&root, &path)?.into_bytes()
-            }
+            Rendering::Quotation => quote(&root, &path)?.into_bytes(),
         };
-        let file = source.join(&page);
-        fs::create_dir_all(file.parent().unwrap_or(source))?;
+        let page = path_on_site(&path);
+        let file = out.join(&page);
+        fs::create_dir_all(file.parent().unwrap_or(out))?;
         fs::write(file, content)?;
 
         if rendering != Rendering::Copy && !manual.contains(&path) {
-            others.push(LinkedPage { path, page });
+            linked_pages.push(LinkedPage { path, page });
         }
     }
-    others.sort_by_key(|other| other.path.clone());
-    Ok(others)
+    linked_pages.sort_by_key(|linked| linked.path.clone());
+    Ok(linked_pages)
+}
+
+/// Where the site shows a file of the repository. For example, `main.rs` becomes `main.rs.md`.
+fn path_on_site(path: &Path) -> PathBuf {
+    let mut page = path.to_owned();
+    if Rendering::of(path) == Rendering::Quotation {
+        page.as_mut_os_string().push(".md");
+    }
+    page
 }
 
 /// Reads a Markdown page, and rewrites each link to a file of the repository so that it points at
 /// that file's page on the site. Adds those files to `linked`.
 fn relink(root: &Path, page: &Path, linked: &mut Vec<PathBuf>) -> Result<String> {
-    let file = root.join(page);
-    let text = fs::read_to_string(&file).with_context(|| page.display().to_string())?;
+    let text = fs::read_to_string(root.join(page)).with_context(|| page.display().to_string())?;
+    let up_to_root = "../".repeat(page.components().count() - 1);
 
     // Each piece but the first begins with the destination of a link: `[text](link#anchor)`.
     let mut pieces = text.split("](");
     let mut output = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        output += "](";
         let (link, rest) = piece.split_at(piece.find([')', '#']).unwrap_or(0));
-        let target = file.with_file_name(link);
-        // This is an anchor, another site, or code. If it is a broken link, the check finds it.
-        if link.is_empty() || !target.exists() {
-            output += piece;
-            continue;
-        }
-
-        let mut target = target.canonicalize()?;
-        if target.join("README.md").exists() {
-            target.push("README.md");
-        }
-        let target = target
-            .strip_prefix(root)
-            .with_context(|| format!("{}: {link} is outside the repository", page.display()))?;
-        let page_depth = page.components().count() - 1;
-        output += &"../".repeat(page_depth);
-        output += &target.to_string_lossy();
-        if Rendering::of(target) == Rendering::Quotation {
-            output += ".md";
+        output += "](";
+        if let Some(target) = resolve_link(root, page, link)? {
+            output += &up_to_root;
+            output += &path_on_site(&target).to_string_lossy();
+            linked.push(target);
+        } else {
+            output += link;
         }
         output += rest;
-        linked.push(target.to_owned());
     }
     Ok(output)
+}
+
+/// Finds the file that a link on `page` leads to, relative to `root`. A folder with a README stands
+/// for that file.
+fn resolve_link(root: &Path, page: &Path, link: &str) -> Result<Option<PathBuf>> {
+    let target = root.join(page).with_file_name(link);
+    // This is an anchor, another site, or code. If it is a broken link, the check finds it.
+    if link.is_empty() || !target.exists() {
+        return Ok(None);
+    }
+
+    let mut target = target.canonicalize()?;
+    if target.join("README.md").exists() {
+        target.push("README.md");
+    }
+    let relative = target
+        .strip_prefix(root)
+        .with_context(|| format!("{}: {link} is outside the repository", page.display()))?;
+    Ok(Some(relative.to_owned()))
 }
 
 /// A page with the text of a file, or of each file that git tracks in a folder.

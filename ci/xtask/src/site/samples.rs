@@ -26,7 +26,12 @@ pub(super) fn write(program: &Path, source: &Path) -> Result<()> {
     find_violation(program, HUNT, &samples)?;
     fs::rename(runs, samples.join("hunt"))?;
 
-    let page = format!(
+    Ok(fs::write(source.join(PAGE), overview_page())?)
+}
+
+/// The Markdown page that links to both samples, and shows the commands that made them.
+fn overview_page() -> String {
+    format!(
         "# Sample pages
 
 The simulator made both pages. It ran the bundled Raft with a planted bug: a leader that is cut off
@@ -44,8 +49,7 @@ testimony {RUN}
 testimony {HUNT}
 ```
 "
-    );
-    Ok(fs::write(source.join(PAGE), page)?)
+    )
 }
 
 /// Runs in `folder` without `--out`, so that the pages name no path of this machine.

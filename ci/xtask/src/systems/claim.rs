@@ -63,9 +63,8 @@ impl ClaimArgs {
 }
 
 impl Claim {
-    /// Tests this claim about the virtual lab on the run that `arguments` describes: that its
-    /// replays are equal, that it is faster than real time, or that it finds a race which replays.
-    /// The runs go into a new folder in `out`.
+    /// Tests this claim on the run that `arguments` describes. The runs go into a new folder in
+    /// `out`.
     pub(super) fn measure(
         self,
         runner: &Runner,
@@ -73,42 +72,23 @@ impl Claim {
         replays: u64,
         out: &Path,
     ) -> Result<ClaimResult> {
-        let out = tempfile::Builder::new()
+        let folder = tempfile::Builder::new()
             .prefix("claim.")
             .tempdir_in(out)
             .with_context(|| out.display().to_string())?
             .keep();
-        let first_run = out.join("first");
+        let first_run = folder.join("first");
         let trial = Trial {
             runner,
             recording: Recording::latest_in(&first_run),
             replays,
-            out,
+            out: folder,
         };
 
         match self {
-            Claim::Equal => {
-                let ended = runner.run(arguments, VIRTUAL, &first_run)?;
-                if let Some(failure) = failure_unless_exit_code(&ended, PASS) {
-                    return Ok(failure);
-                }
-
-                // A replay must not depend on the load of the machine.
-                while_cores_are_busy(|| trial.replay(PASS))
-            }
+            Claim::Equal => trial.run_and_replay_under_load(arguments, &first_run),
             Claim::Fast => trial.time(|| runner.run(arguments, VIRTUAL, &first_run)),
-            Claim::Race => {
-                let options = [VIRTUAL, &["--interleavings", "0..200"]].concat();
-                let ended = runner.run(arguments, &options, &first_run)?;
-                if let Some(failure) = failure_unless_exit_code(&ended, VIOLATION) {
-                    return Ok(failure);
-                }
-
-                let interleaving = trial.recording.interleaving()?;
-                let ClaimResult { words, holds } = trial.replay(VIOLATION)?;
-                let words = format!("interleaving {interleaving}, {words}");
-                Ok(ClaimResult { words, holds })
-            }
+            Claim::Race => trial.find_and_replay_race(arguments, &first_run),
         }
     }
 }
@@ -122,6 +102,31 @@ struct Trial<'a> {
 }
 
 impl Trial<'_> {
+    /// Makes a passing run in `out`, and checks that its replays equal it.
+    fn run_and_replay_under_load(&self, arguments: &[&str], out: &Path) -> Result<ClaimResult> {
+        let ended = self.runner.run(arguments, VIRTUAL, out)?;
+        if let Some(failure) = failure_unless_exit_code(&ended, PASS) {
+            return Ok(failure);
+        }
+
+        // A replay must not depend on the load of the machine.
+        while_cores_are_busy(|| self.replay(PASS))
+    }
+
+    /// Searches thread interleavings for a violation, and checks that its replays equal it.
+    fn find_and_replay_race(&self, arguments: &[&str], out: &Path) -> Result<ClaimResult> {
+        let options = [VIRTUAL, &["--interleavings", "0..200"]].concat();
+        let ended = self.runner.run(arguments, &options, out)?;
+        if let Some(failure) = failure_unless_exit_code(&ended, VIOLATION) {
+            return Ok(failure);
+        }
+
+        let interleaving = self.recording.interleaving()?;
+        let ClaimResult { words, holds } = self.replay(VIOLATION)?;
+        let words = format!("interleaving {interleaving}, {words}");
+        Ok(ClaimResult { words, holds })
+    }
+
     /// Replays the first run. A replay that differs from it is kept.
     fn replay(&self, code: i32) -> Result<ClaimResult> {
         let mut equal = 0;

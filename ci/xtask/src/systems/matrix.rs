@@ -71,7 +71,8 @@ impl Matrix {
         Ok(wrong == 0)
     }
 
-    /// Returns the table of results, and the number of runs that went wrong.
+    /// Tests each chosen row with `program`. Returns the table of results, and the number of runs
+    /// with an unexpected outcome.
     pub(super) fn run_with(&self, program: &Path) -> Result<(String, usize)> {
         let runner = Runner::new(program)?;
         let out = toolbox::root().join(&self.out);
@@ -79,40 +80,34 @@ impl Matrix {
 
         let head = ["expected", "came", "seconds", "losses", "testimony run"];
         let mut lines = vec![line(head)];
-        let mut ran = 0;
-        let mut wrong = 0;
+        let mut total_runs = 0;
+        let mut wrong_runs = 0;
         for row in self.rows()? {
-            // A row expects either a claim about the virtual lab, or the outcome of each run.
-            let tally = match Claim::from_str(&row.expected, false) {
-                Ok(claim) => self.measure(claim, &row, &runner, &out)?,
-                Err(_) => self.run_seeds(&row, &runner, &out)?,
-            };
-            ran += tally.seconds.len();
-            wrong += tally.wrong;
-
-            let outcomes = tally.outcomes.join(",");
-            let seconds = tally.seconds.join(" ");
-            let losses = tally.losses.to_string();
-            lines.push(line([
-                &row.expected,
-                &outcomes,
-                &seconds,
-                &losses,
-                &row.arguments,
-            ]));
+            let tally = self.run_row(&row, &runner, &out)?;
+            total_runs += tally.seconds.len();
+            wrong_runs += tally.wrong;
+            lines.push(tally.to_line(&row));
         }
 
         // A matrix that has tested nothing must not pass.
         let word = self.word.as_deref().unwrap_or_default();
         ensure!(
-            ran > 0,
+            total_runs > 0,
             "no row that can run here has {word:?} in its arguments: nothing was run"
         );
-        Ok((lines.join("\n"), wrong))
+        Ok((lines.join("\n"), wrong_runs))
     }
 
-    /// Reads the rows of the chosen table, or of all tables, that have the chosen word in their
-    /// arguments.
+    /// Tests what a row expects: either a claim about the virtual lab, or the outcome of each run.
+    fn run_row(&self, row: &Row, runner: &Runner, out: &Path) -> Result<Tally> {
+        let ignore_case = false;
+        match Claim::from_str(&row.expected, ignore_case) {
+            Ok(claim) => self.measure(claim, row, runner, out),
+            Err(_) => self.run_seeds(row, runner, out),
+        }
+    }
+
+    /// Reads the rows that the command line selects. By default, those are all rows of all tables.
     fn rows(&self) -> Result<Vec<Row>> {
         let tables = match self.table.as_deref() {
             Some(table) => vec![table],
@@ -121,23 +116,8 @@ impl Matrix {
 
         let mut rows = Vec::new();
         for table in tables {
-            let path = toolbox::root().join("ci/systems").join(table);
-            let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-            for (number, line) in (1..).zip(text.lines()) {
-                if line.starts_with('#') || line.trim().is_empty() {
-                    continue;
-                }
-                let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-                let [expected, arguments, ..] = cells[..] else {
-                    bail!("{table}:{number}: a row is `expected | arguments | reason`");
-                };
-                rows.push(Row {
-                    expected: expected.to_owned(),
-                    arguments: arguments.to_owned(),
-                });
-            }
+            rows.extend(read_table(table)?);
         }
-
         if let Some(word) = &self.word {
             rows.retain(|row| row.arguments.contains(word));
         }
@@ -160,8 +140,7 @@ impl Matrix {
         })
     }
 
-    /// Runs a row with seeds from 1 on, and compares each outcome with the expected one. A row that
-    /// passes under power losses gets further seeds until it has survived enough of them.
+    /// Runs a row with seeds from 1 on, and compares each outcome with the expected one.
     fn run_seeds(&self, row: &Row, runner: &Runner, out: &Path) -> Result<Tally> {
         let mut tally = Tally::default();
         let recording = Recording::latest_in(out);
@@ -177,25 +156,59 @@ impl Matrix {
             }
 
             let run = RunResult::read(&ended, row, &recording)?;
-            tally.losses += run.power_losses;
-            let needs_more_losses = run.survived_power_loss && tally.losses < self.losses.get();
-
-            let outcome = run.outcome;
-            if outcome != row.expected {
-                tally.wrong += 1;
-                toolbox::say(&format!(
-                    "expected {}, but came {outcome}:\n{}",
-                    row.expected, ended.log
-                ));
-            }
-            tally.outcomes.push(outcome);
+            tally.add_outcome(run.outcome, row, &ended.log);
             tally.seconds.push(seconds);
+            tally.losses += run.power_losses;
 
+            // Surviving a few power losses may be luck, so add seeds until there have been enough.
+            let needs_more_losses = run.survived_power_loss && tally.losses < self.losses.get();
             if seed >= self.seeds.get() && !needs_more_losses {
                 break;
             }
         }
         Ok(tally)
+    }
+}
+
+/// Parses a table in `ci/systems`, and skips its comments and blank lines.
+fn read_table(table: &str) -> Result<Vec<Row>> {
+    let path = toolbox::root().join("ci/systems").join(table);
+    let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+
+    let mut rows = Vec::new();
+    for (number, line) in (1..).zip(text.lines()) {
+        if line.starts_with('#') || line.trim().is_empty() {
+            continue;
+        }
+        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+        let [expected, arguments, ..] = cells[..] else {
+            bail!("{table}:{number}: a row is `expected | arguments | reason`");
+        };
+        rows.push(Row {
+            expected: expected.to_owned(),
+            arguments: arguments.to_owned(),
+        });
+    }
+    Ok(rows)
+}
+
+impl Tally {
+    /// Records a run's outcome. If `row` expects another, counts it as wrong and prints its `log`.
+    fn add_outcome(&mut self, outcome: String, row: &Row, log: &str) {
+        let expected = &row.expected;
+        if outcome != *expected {
+            self.wrong += 1;
+            toolbox::say(&format!("expected {expected}, but came {outcome}:\n{log}"));
+        }
+        self.outcomes.push(outcome);
+    }
+
+    /// Formats the line for `row` in the table of results.
+    fn to_line(&self, row: &Row) -> String {
+        let outcomes = self.outcomes.join(",");
+        let seconds = self.seconds.join(" ");
+        let losses = self.losses.to_string();
+        line([&row.expected, &outcomes, &seconds, &losses, &row.arguments])
     }
 }
 

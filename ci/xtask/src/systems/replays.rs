@@ -2,7 +2,7 @@
 //! of the results.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
@@ -34,9 +34,8 @@ pub(crate) fn write(only: &str) -> Result<bool> {
     Ok(all_hold)
 }
 
-/// Runs a system in the virtual lab, replays that run, and writes the results into the row `name`
-/// of the documentation's table. Returns whether the run had a verdict and the replay was
-/// identical.
+/// Tests that a run is repeatable: makes it, replays it, and fills the row `name` of the
+/// documentation's table. Returns whether the run had a verdict and the replay was identical.
 fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     toolbox::say(&format!("{name}: testimony run{arguments}"));
     let folder_name = name.replace(|letter: char| !letter.is_alphanumeric(), "");
@@ -51,35 +50,46 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     }
     let recording = Recording::latest_in(&out.join("first"));
 
-    // Replay a recipe in its own folder, which has files that the run's folder lacks, such as the
-    // model program.
-    let folder = match words[..] {
-        ["recipe", recipe, ..] => toolbox::root().join("examples").join(recipe),
-        _ => toolbox::root(),
-    };
-    let replay = runner.replay(&recording.0, &folder, &out.join("replay"))?;
+    let replay = runner.replay(&recording.0, &working_folder(&words), &out.join("replay"))?;
     let replayed = Recording::latest_in(&out.join("replay"));
+    let is_equal = replay.code == first.code && is_identical(&replayed, &recording)?;
 
-    // A run in which a thread was preempted has no exact digest, and is not repeatable.
-    let read_history = |run: &Path| fs::read(run.join("history.jsonl")).ok();
-    let is_equal = replay.code == first.code
-        && read_history(&replayed.0) == read_history(&recording.0)
-        && replayed.exact_digest()?.is_some()
-        && replayed.exact_digest()? == recording.exact_digest()?;
-
-    // A first run also builds its recipe, and runs a finding twice. The replay costs one run.
-    let cells = [
-        (
-            "replay",
-            if is_equal { "equal" } else { "differs" }.to_owned(),
-        ),
-        ("virtual time", format!("{:.0} s", recording.seconds()?)),
-        ("processor time", format!("{:.1} s", replay.cpu_seconds)),
-    ];
-    for (column, cell) in &cells {
-        region::set_cell(FILE, name, column, cell)?;
-    }
-    let cells = cells.map(|(_, cell)| cell).join(", ");
+    // Time the replay, because a first run also builds its recipe, and runs a finding twice.
+    let comparison = if is_equal { "equal" } else { "differs" };
+    let cells = write_cells(name, comparison, recording.seconds()?, replay.cpu_seconds)?;
     toolbox::print(&format!("{name}: {}, {cells}", first.outcome()));
     Ok(is_equal)
+}
+
+/// The folder in which to replay a run. A recipe needs its own, which has files that the run's
+/// folder lacks, such as the model program.
+fn working_folder(arguments: &[&str]) -> PathBuf {
+    match arguments {
+        ["recipe", recipe, ..] => toolbox::root().join("examples").join(recipe),
+        _ => toolbox::root(),
+    }
+}
+
+/// Whether a replay has the same history and the same exact digest as the original run.
+fn is_identical(replay: &Recording, original: &Recording) -> Result<bool> {
+    let read_history = |run: &Path| fs::read(run.join("history.jsonl")).ok();
+    // A run in which a thread was preempted has no exact digest, and is not repeatable.
+    Ok(read_history(&replay.0) == read_history(&original.0)
+        && replay.exact_digest()?.is_some()
+        && replay.exact_digest()? == original.exact_digest()?)
+}
+
+/// Writes a replay's results into the table's `row`, and returns them as `equal, 30 s, 1.5 s`.
+fn write_cells(
+    row: &str,
+    comparison: &str,
+    virtual_seconds: f64,
+    cpu_seconds: f64,
+) -> Result<String> {
+    let virtual_time = format!("{virtual_seconds:.0} s");
+    let cpu_time = format!("{cpu_seconds:.1} s");
+    region::set_cell(FILE, row, "replay", comparison)?;
+    region::set_cell(FILE, row, "virtual time", &virtual_time)?;
+    region::set_cell(FILE, row, "processor time", &cpu_time)?;
+    Ok(format!("{comparison}, {virtual_time}, {cpu_time}"))
 }

@@ -134,9 +134,7 @@ fn longest(graph: &Graph, program: &PackageId) -> f64 {
     finish_times(graph, program, &mut BTreeMap::new()).linkable_at + binary
 }
 
-/// Computes the earliest times at which a package is built, given any number of cores. A library
-/// can start once the metadata of its dependencies exists, but linking also needs their machine
-/// code.
+/// Computes the earliest times at which a package is built, given any number of cores.
 fn finish_times(
     graph: &Graph,
     package: &PackageId,
@@ -150,36 +148,52 @@ fn finish_times(
         return Ready::default();
     };
 
-    let mut start = work.build_script;
-    for dependency in &work.build_dependencies {
-        let dependency = finish_times(graph, dependency, cache);
-        start = start.max(dependency.linkable_at + work.build_script);
+    let build_dependencies = latest_finish_times(graph, &work.build_dependencies, cache);
+    let build_script_done_at = build_dependencies.linkable_at + work.build_script;
+    let dependencies = latest_finish_times(graph, &work.dependencies, cache);
+
+    let ready = schedule_compilation(work, build_script_done_at, dependencies);
+    cache.insert(package.clone(), ready);
+    ready
+}
+
+/// Computes the times by which all of `packages` are built.
+fn latest_finish_times(
+    graph: &Graph,
+    packages: &[PackageId],
+    cache: &mut BTreeMap<PackageId, Ready>,
+) -> Ready {
+    let mut latest = Ready::default();
+    for package in packages {
+        let ready = finish_times(graph, package, cache);
+        latest.usable_at = latest.usable_at.max(ready.usable_at);
+        latest.linkable_at = latest.linkable_at.max(ready.linkable_at);
     }
-    let mut dependencies_linkable_at: f64 = 0.0;
-    for dependency in &work.dependencies {
-        let dependency = finish_times(graph, dependency, cache);
-        start = start.max(dependency.usable_at);
-        dependencies_linkable_at = dependencies_linkable_at.max(dependency.linkable_at);
-    }
+    latest
+}
+
+/// Computes when rustc is done with a package. A library can start once the metadata of its
+/// dependencies exists, but linking also needs their machine code.
+fn schedule_compilation(work: &Work, build_script_done_at: f64, dependencies: Ready) -> Ready {
+    let mut start = build_script_done_at.max(dependencies.usable_at);
     // The compiler links and loads a procedural macro, so metadata is enough neither for the macro
     // nor for its users.
     if work.is_macro {
-        start = start.max(dependencies_linkable_at);
+        start = start.max(dependencies.linkable_at);
     }
 
-    let front_end_done_at = start + work.front_end;
-    let linkable_at = dependencies_linkable_at.max(front_end_done_at + work.code_generation);
+    let metadata_at = start + work.front_end;
+    let machine_code_at = metadata_at + work.code_generation;
+    let linkable_at = dependencies.linkable_at.max(machine_code_at);
     let usable_at = if work.is_macro {
         linkable_at
     } else {
-        front_end_done_at
+        metadata_at
     };
-    let ready = Ready {
+    Ready {
         usable_at,
         linkable_at,
-    };
-    cache.insert(package.clone(), ready);
-    ready
+    }
 }
 
 #[cfg(test)]

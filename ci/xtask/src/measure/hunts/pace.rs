@@ -84,18 +84,9 @@ struct PerSecond {
 }
 
 impl Pace {
-    /// Measures both programs at the same time, and prints each row as soon as it is known.
+    /// Runs the chosen benchmarks on this build and an earlier release, and prints a table.
     pub(crate) fn compare(&self) -> Result<()> {
-        let systems = SYSTEMS.map(|system| system.name);
-        let names = [&systems[..], &KNOWN_BUGS, &[FIRST_SEED, SHRINKING]].concat();
-        for row in &self.rows {
-            let is_known = names.contains(&row.as_str());
-            ensure!(
-                is_known,
-                "there is no row `{row}`; choose from {}",
-                names.join(", ")
-            );
-        }
+        self.reject_unknown_rows()?;
 
         let earlier = launcher::absolute(&self.earlier)?;
         let current = launcher::absolute(&toolbox::program()?)?;
@@ -119,6 +110,20 @@ impl Pace {
         for bug in KNOWN_BUGS.into_iter().filter(|bug| self.has(bug)) {
             let seconds = known_bugs::median_costs(bug, programs)?;
             print_row(&format!("processor seconds to find {bug}"), seconds);
+        }
+        Ok(())
+    }
+
+    /// Fails if the command line names a row that the table does not have.
+    fn reject_unknown_rows(&self) -> Result<()> {
+        let systems = SYSTEMS.map(|system| system.name);
+        let names = [&systems[..], &KNOWN_BUGS, &[FIRST_SEED, SHRINKING]].concat();
+        for row in &self.rows {
+            ensure!(
+                names.contains(&row.as_str()),
+                "there is no row `{row}`; choose from {}",
+                names.join(", ")
+            );
         }
         Ok(())
     }
@@ -158,38 +163,40 @@ fn compare_system(system: &PacedSystem, programs: [&Path; 2]) -> Result<()> {
     Ok(())
 }
 
+/// Measures how many faults and leader elections `program` causes in `system` per processor second.
 fn hunt_seeds(system: &PacedSystem, program: &Path) -> Result<PerSecond> {
-    // In a new folder, the hunt has to make all its first runs.
+    // Use a new folder, so that the hunt cannot reuse the first runs of an earlier one.
     let out = tempfile::tempdir()?;
-    let mut launch = Launch::new(program)?;
-    launch
-        .command
-        .current_dir(toolbox::root().join(system.folder))
-        .args([
-            "hunt",
-            system.argument,
-            "--jobs=1",
-            "--keep-going",
-            "--no-shrink",
-            "--json",
-        ])
-        .arg(format!("--seeds={SEED}..{}", SEED + SEEDS))
-        .arg("--out")
-        .arg(out.path());
-    let ended = launch.run()?;
+    let ended = run_fixed_seeds(system, program, out.path())?;
 
     let counts: HuntCounts = ended.json()?;
-    let is_whole = ended.has_verdict() && counts.runs >= SEEDS;
+    let is_complete = ended.has_verdict() && counts.runs >= SEEDS;
     ensure!(
-        is_whole,
+        is_complete,
         "the hunt of {} has no verdict:\n{}",
         system.name,
         ended.log
     );
+
+    let faults: u64 = counts.faults.values().sum();
     Ok(PerSecond {
-        faults: counts.faults.values().sum::<u64>() as f64 / ended.cpu_seconds,
+        faults: faults as f64 / ended.cpu_seconds,
         elections: counts.failovers as f64 / ended.cpu_seconds,
     })
+}
+
+/// Runs `testimony hunt` on the benchmark's seeds, one at a time, with its results in `out`.
+fn run_fixed_seeds(system: &PacedSystem, program: &Path, out: &Path) -> Result<Ended> {
+    let mut launch = Launch::new(program)?;
+    launch
+        .command
+        .current_dir(toolbox::root().join(system.folder))
+        .args(["hunt", system.argument])
+        .args(["--jobs=1", "--keep-going", "--no-shrink", "--json"])
+        .arg(format!("--seeds={SEED}..{}", SEED + SEEDS))
+        .arg("--out")
+        .arg(out);
+    launch.run()
 }
 
 /// Starts a hunt of three minutes, and kills it when the folder of its first seed appears.

@@ -110,7 +110,7 @@ struct HuntTally {
 impl HuntTally {
     /// Whether a call of `testimony hunt` that was `given` this many seconds is recorded instead of
     /// retried. The last call may be too short for any run to end, and then adds only its time.
-    fn counts_as_leg(&self, given: f64) -> bool {
+    fn is_usable(&self, given: f64) -> bool {
         let was_too_short = given < ENOUGH_SECONDS && self.runs == 0 && self.troubles.is_empty();
         self.operations > 0 || !self.findings.is_empty() || was_too_short
     }
@@ -204,59 +204,14 @@ impl Hunter {
         Ok(results)
     }
 
-    /// Installs the version and calls `testimony hunt` once (a leg), with retries if the system
-    /// answers nothing. The last of those is in the scenario's lab, and the others are in the
-    /// virtual one. Keeps the failed runs, and returns the counts.
+    /// Installs a version of a system, searches it for bugs for `seconds`, and returns the results.
     fn leg(&self, goal: &Goal<'_>, seed: Option<u64>, seconds: f64) -> Result<Leg> {
         let home = home(&self.cache, goal.system, goal.version);
         self.install(goal, &home)?;
+
         toolbox::say(&format!("{}: hunting for {seconds} s", goal.title()));
-
-        // This folder stays until the next call of `testimony hunt`, so that its broken runs can be
-        // inspected.
-        let out = home.join(format!("start-{}", goal.start));
-        let mut attempts = 0;
-        let tally = loop {
-            empty(&out)?;
-            attempts += 1;
-            let is_virtual = goal.system.real_time.is_none() && attempts < ATTEMPTS;
-
-            let mut launch = self.testimony(goal.system, &home)?;
-            launch
-                .command
-                .arg("hunt")
-                .args(goal.system.scenario().file_name())
-                .args(seed.map(|seed| format!("--seed={seed}")))
-                .arg(format!("--for={seconds}s"))
-                .args(goal.system.jobs.map(|jobs| format!("--jobs={jobs}")));
-            if is_virtual {
-                launch.command.arg("--lab=virtual");
-            }
-
-            let why = match hunt(launch, &out) {
-                Ok(tally) if tally.interrupted => bail!("the hunt was interrupted"),
-                Ok(tally) if tally.counts_as_leg(seconds) => break tally,
-                Ok(tally) => tally
-                    .troubles
-                    .first()
-                    .map(|trouble| trouble.what.clone())
-                    .unwrap_or_default(),
-                // The virtual lab may refuse the scenario, or this machine.
-                Err(error) if is_virtual => format!("{error:#}"),
-                Err(error) => return Err(error),
-            };
-            ensure!(attempts < ATTEMPTS, "no call was answered: {why}");
-            toolbox::say(&format!("{}: no call was answered: {why}", goal.title()));
-        };
-
-        let mut findings = Vec::new();
-        for cause in tally.findings {
-            let finding = keep(goal.system, &home, cause)?;
-            let kind = &finding.kind;
-            let bugs = &finding.bugs;
-            toolbox::say(&format!("{}: {kind} {bugs:?}", goal.title()));
-            findings.push(finding);
-        }
+        let tally = self.hunt_with_retries(goal, &home, seed, seconds)?;
+        let findings = keep_findings(goal, &home, tally.findings)?;
 
         Ok(Leg {
             version: goal.version.to_owned(),
@@ -271,6 +226,62 @@ impl Hunter {
             faults: tally.faults.values().sum(),
             findings,
         })
+    }
+
+    /// Runs the command `testimony hunt`, and retries if the system under test answers no request.
+    fn hunt_with_retries(
+        &self,
+        goal: &Goal<'_>,
+        home: &Path,
+        seed: Option<u64>,
+        seconds: f64,
+    ) -> Result<HuntTally> {
+        let output_folder = home.join(format!("start-{}", goal.start));
+        let supports_virtual_time = goal.system.real_time.is_none();
+
+        let mut attempt = 1;
+        loop {
+            // Clean up before the command, not after it, so that broken runs can be inspected.
+            empty(&output_folder)?;
+            let mut launch = self.hunt_command(goal.system, home, seed, seconds)?;
+
+            // Virtual time may fail for this test or machine, so the last try does not force it.
+            let can_retry = attempt < ATTEMPTS;
+            let forces_virtual_time = supports_virtual_time && can_retry;
+            if forces_virtual_time {
+                launch.command.arg("--lab=virtual");
+            }
+
+            let why = match hunt(launch, &output_folder) {
+                Ok(summary) if summary.interrupted => bail!("the hunt was interrupted"),
+                Ok(summary) if summary.is_usable(seconds) => return Ok(summary),
+                Ok(summary) => first_error_message(&summary),
+                Err(error) if forces_virtual_time => format!("{error:#}"),
+                Err(error) => return Err(error),
+            };
+            ensure!(can_retry, "no call was answered: {why}");
+            toolbox::say(&format!("{}: no call was answered: {why}", goal.title()));
+            attempt += 1;
+        }
+    }
+
+    /// Builds the command `testimony hunt` for the version of `system` that is installed in `home`.
+    fn hunt_command(
+        &self,
+        system: &System,
+        home: &Path,
+        seed: Option<u64>,
+        seconds: f64,
+    ) -> Result<Launch> {
+        let mut launch = self.testimony(system, home)?;
+        launch
+            .command
+            .arg("hunt")
+            .args(system.scenario().file_name())
+            .args(seed.map(|seed| format!("--seed={seed}")))
+            .arg(format!("--for={seconds}s"))
+            .args(system.jobs.map(|jobs| format!("--jobs={jobs}")));
+        Ok(launch)
     }
 
     /// Runs the system's `install` script for this version in an empty folder, unless that has
@@ -301,6 +312,26 @@ impl Hunter {
         ensure!(has_programs, "{} left no folder `bin`", script.display());
         Ok(fs::write(mark, "")?)
     }
+}
+
+/// The first trouble that a hunt reports, or an empty text.
+fn first_error_message(tally: &HuntTally) -> String {
+    let first = tally.troubles.first();
+    first
+        .map(|trouble| trouble.what.clone())
+        .unwrap_or_default()
+}
+
+/// Keeps the failed run of each cause, and prints which known bugs it shows.
+fn keep_findings(goal: &Goal<'_>, home: &Path, causes: Vec<Cause>) -> Result<Vec<Finding>> {
+    let mut findings = Vec::new();
+    for cause in causes {
+        let finding = keep(goal.system, home, cause)?;
+        let Finding { kind, bugs, .. } = &finding;
+        toolbox::say(&format!("{}: {kind} {bugs:?}", goal.title()));
+        findings.push(finding);
+    }
+    Ok(findings)
 }
 
 /// Runs a command of `testimony hunt`, with its runs and its log in `out`.
@@ -429,11 +460,11 @@ mod tests {
     #[test]
     fn a_leg_without_answers_counts_only_if_it_was_too_short_for_a_run() {
         let mut tally = HuntTally::default();
-        assert!(tally.counts_as_leg(7.0));
-        assert!(!tally.counts_as_leg(ENOUGH_SECONDS));
+        assert!(tally.is_usable(7.0));
+        assert!(!tally.is_usable(ENOUGH_SECONDS));
         tally.runs = 1;
         tally.broken = 1;
-        assert!(!tally.counts_as_leg(7.0));
+        assert!(!tally.is_usable(7.0));
     }
 
     #[test]

@@ -18,55 +18,80 @@ pub(super) fn write(systems: &[System]) -> Result<String> {
     Ok(tables)
 }
 
+/// Renders the saved results of all systems as Markdown.
 fn tables(systems: &[System]) -> Result<String> {
-    let mut known = Vec::new();
-    let mut obstacles = Vec::new();
-    let mut newest = Vec::new();
-    let mut plans = Vec::new();
-    let mut counted = 0;
-    let mut unmeasured = 0;
+    let mut page = ResultsPage::default();
     for system in systems {
         let results = Results::read(system)?;
         for bug in &system.bugs {
-            let score = Score::new(bug, &results);
-            let counts = score.counts();
-            match counts {
-                Some(true) => counted += 1,
-                Some(false) => {}
-                None => unmeasured += 1,
-            }
-
-            known.push(known_row(bug, &score, &results));
-            if counts != Some(true) && !bug.obstacle.is_empty() {
-                obstacles.push(row(&[link(bug), bug.obstacle.clone()]));
-            }
+            page.add_bug(bug, &results);
         }
-        newest.extend(newest_rows(system, &results));
-        plans.extend(plan_rows(system, &results));
+        page.newest.extend(newest_rows(system, &results));
+        page.plans.extend(plan_rows(system, &results));
+    }
+    Ok(page.to_markdown())
+}
+
+/// The rows of the page's four tables, and the numbers of bugs for its headline.
+#[derive(Default)]
+struct ResultsPage {
+    bugs: Vec<String>,
+    obstacles: Vec<String>,
+    newest: Vec<String>,
+    plans: Vec<String>,
+    found: usize,
+    unmeasured: usize,
+}
+
+impl ResultsPage {
+    /// Adds a bug's row. Unless it counts as found, also lists what makes it hard to find.
+    fn add_bug(&mut self, bug: &Bug, results: &Results) {
+        let score = Score::new(bug, results);
+        self.bugs.push(known_row(bug, &score, results));
+
+        let is_found = score.counts();
+        if is_found.is_none() {
+            self.unmeasured += 1;
+        }
+        if is_found == Some(true) {
+            self.found += 1;
+        } else if !bug.obstacle.is_empty() {
+            self.obstacles.push(row(&[link(bug), bug.obstacle.clone()]));
+        }
     }
 
-    let listed: usize = systems.iter().map(|system| system.bugs.len()).sum();
-    let known_head = "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
-    let newest_head = "system | version | lab | judged runs | unjudged | findings | remark";
-    let open = match unmeasured {
-        0 => String::new(),
-        _ => format!("; {unmeasured} are unmeasured"),
-    };
-    let mut parts = vec![
-        format!("**{counted} of {listed} listed bugs count**{open}."),
-        table(known_head, &known),
-        "## What makes the other bugs hard".to_owned(),
-        table("bug | obstacle", &obstacles),
-        "## The newest tested releases".to_owned(),
-        table(newest_head, &newest),
-    ];
-
-    if !plans.is_empty() {
-        parts.push("## Findings without a row".to_owned());
-        parts.push("Each plan is shrunk, and begins with the command that replays it.".to_owned());
-        parts.push(table("system | version | finding | plan", &plans));
+    fn headline(&self) -> String {
+        let found = self.found;
+        let listed = self.bugs.len();
+        let caveat = match self.unmeasured {
+            0 => String::new(),
+            unmeasured => format!("; {unmeasured} are unmeasured"),
+        };
+        format!("**{found} of {listed} listed bugs count**{caveat}.")
     }
-    Ok(parts.join("\n\n"))
+
+    fn to_markdown(&self) -> String {
+        let bugs_head =
+            "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
+        let newest_head = "system | version | lab | judged runs | unjudged | findings | remark";
+        let mut parts = vec![
+            self.headline(),
+            table(bugs_head, &self.bugs),
+            "## What makes the other bugs hard".to_owned(),
+            table("bug | obstacle", &self.obstacles),
+            "## The newest tested releases".to_owned(),
+            table(newest_head, &self.newest),
+        ];
+
+        if !self.plans.is_empty() {
+            parts.extend([
+                "## Findings without a row".to_owned(),
+                "Each plan is shrunk, and begins with the command that replays it.".to_owned(),
+                table("system | version | finding | plan", &self.plans),
+            ]);
+        }
+        parts.join("\n\n")
+    }
 }
 
 fn plan_rows(system: &System, results: &Results) -> Vec<String> {
@@ -87,45 +112,53 @@ fn plan_rows(system: &System, results: &Results) -> Vec<String> {
     rows
 }
 
+/// Renders the table row that says whether a known bug was found, and how soon.
 fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
-    // An unmeasured start is left out once the others have decided the bug.
-    let is_open = score.is_found_enough().is_none();
-    let mut starts = Vec::new();
-    for sighting in &score.starts {
-        match sighting {
-            Sighting::Found(runs) => starts.push(runs.to_string()),
-            Sighting::Late(runs) => starts.push(format!("{runs} (too late)")),
-            Sighting::Missed(runs) => starts.push(format!("not in {runs}")),
-            Sighting::Unmeasured if is_open => starts.push("unmeasured".to_owned()),
-            Sighting::Unmeasured => {}
-        }
-    }
-
-    // The control is the hunt of the fixed version, which should not show the bug.
-    let control = match score.control {
-        Sighting::Found(runs) | Sighting::Late(runs) => format!("shows it in {runs} runs"),
-        Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
-            0 => format!("no finding in {runs} runs"),
-            red => format!("not in {runs} runs; other findings: {red}"),
-        },
-        Sighting::Unmeasured if score.counts().is_some() => "not needed".to_owned(),
-        Sighting::Unmeasured => "unmeasured".to_owned(),
-    };
-    let counts = match score.counts() {
+    let counts_as_found = match score.counts() {
         Some(true) => "**yes**",
         Some(false) => "no",
         None => "unmeasured",
     };
-
+    let first_attempt = results.hunt(&bug.buggy, 1);
     row(&[
         link(bug),
         versions(bug),
         bug.symptom.clone(),
-        results.hunt(&bug.buggy, 1).lab().to_owned(),
-        starts.join(", "),
-        control,
-        counts.to_owned(),
+        first_attempt.lab().to_owned(),
+        describe_attempts(score),
+        describe_fixed_version(bug, score, results),
+        counts_as_found.to_owned(),
     ])
+}
+
+/// Lists how many runs each attempt needed to find the bug, such as `12, not in 300, 45`.
+fn describe_attempts(score: &Score) -> String {
+    let is_decided = score.is_found_enough().is_some();
+    let mut attempts = Vec::new();
+    for sighting in &score.starts {
+        match sighting {
+            Sighting::Found(runs) => attempts.push(runs.to_string()),
+            Sighting::Late(runs) => attempts.push(format!("{runs} (too late)")),
+            Sighting::Missed(runs) => attempts.push(format!("not in {runs}")),
+            // Leave out an attempt that the others have made unnecessary.
+            Sighting::Unmeasured if is_decided => {}
+            Sighting::Unmeasured => attempts.push("unmeasured".to_owned()),
+        }
+    }
+    attempts.join(", ")
+}
+
+/// Describes the hunt of the fixed version, which should not show the bug.
+fn describe_fixed_version(bug: &Bug, score: &Score, results: &Results) -> String {
+    match score.control {
+        Sighting::Found(runs) | Sighting::Late(runs) => format!("shows it in {runs} runs"),
+        Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
+            0 => format!("no finding in {runs} runs"),
+            others => format!("not in {runs} runs; other findings: {others}"),
+        },
+        Sighting::Unmeasured if score.counts().is_some() => "not needed".to_owned(),
+        Sighting::Unmeasured => "unmeasured".to_owned(),
+    }
 }
 
 /// A row for each lab in which the newest version was hunted. The first has the remark.

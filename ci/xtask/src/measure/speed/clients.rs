@@ -67,81 +67,22 @@ pub(super) struct Generated {
 }
 
 impl Generated {
-    /// Records the clients' calls to `store`. Each step advances a random client by one phase, so
-    /// calls overlap, and each takes effect between its call and its return.
+    /// Simulates concurrent clients that call `store`, and records their history.
     pub(super) fn record(
         header: &str,
         load: Load,
         store: &mut dyn FnMut(Turn<'_>) -> Exchange,
     ) -> Self {
-        let rng = &mut ChaCha8Rng::seed_from_u64(1);
-        let mut phases: Vec<_> = (0..load.clients)
-            .map(|process| (process, Phase::Call))
-            .collect();
-        let mut events = Vec::new();
-        let mut calls_started = 0;
-        let mut now = 0;
+        let mut clients = SimulatedClients::new(load);
 
         // Each call has two events: its invocation and its end.
-        while events.len() < 2 * load.calls {
-            let client = rng.random_range(0..load.clients);
-            let (process, phase) = &mut phases[client];
-            // A client goes back to `Phase::Call`, unless its arm sets another phase.
-            match std::mem::replace(phase, Phase::Call) {
-                Phase::Call if calls_started == load.calls => {}
-                Phase::Call => {
-                    // The store chooses the call when it takes effect, so its line is only reserved
-                    // here.
-                    calls_started += 1;
-                    *phase = Phase::TakeEffect { line: events.len() };
-                    events.push(Event {
-                        process: *process,
-                        fields: String::new(),
-                    });
-                }
-                Phase::TakeEffect { line } => {
-                    now += 1;
-                    // Half of the calls whose outcome stays unknown take effect.
-                    let is_known = !rng.random_bool(load.unknown);
-                    let happens = is_known || rng.random_bool(0.5);
-                    let process = *process;
-                    let Exchange { call, answer } = store(Turn {
-                        rng,
-                        now,
-                        client,
-                        process,
-                        is_known,
-                        happens,
-                    });
-
-                    events[line].fields = with_event_type("invoke", &call);
-                    let end = if is_known {
-                        with_event_type("ok", &answer)
-                    } else {
-                        with_event_type("info", &call)
-                    };
-                    *phase = Phase::Return {
-                        fields: end,
-                        is_known,
-                    };
-                }
-                Phase::Return { fields, is_known } => {
-                    events.push(Event {
-                        process: *process,
-                        fields,
-                    });
-
-                    // The call may still be pending, so the client goes on as a new process.
-                    if !is_known {
-                        *process += load.clients;
-                    }
-                }
-            }
+        while clients.events.len() < 2 * load.calls {
+            clients.advance_random_client(store);
         }
 
         Generated {
             header: header.to_owned(),
-            events,
+            events: clients.events,
             has_times: true,
             is_legal: true,
         }
@@ -186,6 +127,94 @@ impl Generated {
             writeln!(out, r#""process":{process},{fields}}}"#)?;
         }
         out.flush()
+    }
+}
+
+/// The state of all clients while a history is recorded.
+struct SimulatedClients {
+    load: Load,
+    rng: ChaCha8Rng,
+    /// The current process number of each client.
+    processes: Vec<usize>,
+    phases: Vec<Phase>,
+    events: Vec<Event>,
+    calls_started: usize,
+    calls_executed: usize,
+}
+
+impl SimulatedClients {
+    fn new(load: Load) -> Self {
+        SimulatedClients {
+            load,
+            rng: ChaCha8Rng::seed_from_u64(1),
+            processes: (0..load.clients).collect(),
+            phases: (0..load.clients).map(|_| Phase::Call).collect(),
+            events: Vec::new(),
+            calls_started: 0,
+            calls_executed: 0,
+        }
+    }
+
+    /// Advances one client by one phase. So calls overlap, and each takes effect between its
+    /// invocation and its return.
+    fn advance_random_client(&mut self, store: &mut dyn FnMut(Turn<'_>) -> Exchange) {
+        let client = self.rng.random_range(0..self.load.clients);
+        let phase = std::mem::replace(&mut self.phases[client], Phase::Call);
+        self.phases[client] = match phase {
+            Phase::Call if self.calls_started == self.load.calls => Phase::Call,
+            Phase::Call => self.start_call(client),
+            Phase::TakeEffect { line } => self.execute_call(client, line, store),
+            Phase::Return { fields, is_known } => {
+                self.push_event(client, fields);
+                // The call may still be pending, so the client goes on as a new process.
+                if !is_known {
+                    self.processes[client] += self.load.clients;
+                }
+                Phase::Call
+            }
+        };
+    }
+
+    /// Reserves an empty line for a call, because the store chooses it only when it takes effect.
+    fn start_call(&mut self, client: usize) -> Phase {
+        self.calls_started += 1;
+        let line = self.events.len();
+        self.push_event(client, String::new());
+        Phase::TakeEffect { line }
+    }
+
+    /// Lets the store choose and answer a call, and writes the invocation into its reserved `line`.
+    fn execute_call(
+        &mut self,
+        client: usize,
+        line: usize,
+        store: &mut dyn FnMut(Turn<'_>) -> Exchange,
+    ) -> Phase {
+        self.calls_executed += 1;
+        // Half of the calls whose outcome stays unknown take effect.
+        let is_known = !self.rng.random_bool(self.load.unknown);
+        let happens = is_known || self.rng.random_bool(0.5);
+        let Exchange { call, answer } = store(Turn {
+            rng: &mut self.rng,
+            now: self.calls_executed,
+            client,
+            process: self.processes[client],
+            is_known,
+            happens,
+        });
+
+        self.events[line].fields = with_event_type("invoke", &call);
+        let fields = if is_known {
+            with_event_type("ok", &answer)
+        } else {
+            with_event_type("info", &call)
+        };
+        Phase::Return { fields, is_known }
+    }
+
+    fn push_event(&mut self, client: usize, fields: String) {
+        let process = self.processes[client];
+        self.events.push(Event { process, fields });
     }
 }
 

@@ -265,54 +265,68 @@ pub(super) fn busy_registers(calls: usize) -> Generated {
     registers(load, 20)
 }
 
+/// The most reads and writes in a transaction on registers.
+const REGISTER_STEPS_MAX: usize = 4;
+
 /// Generates a serializable history of random transactions that read and write registers. A
 /// read-only transaction may see an old snapshot, so the history need not be strictly serializable.
 fn registers(load: Load, keys: usize) -> Generated {
-    const STEPS_MAX: usize = 4;
     const LAG_PER_CLIENT: usize = 16;
 
     let header = r#""model":"txn","level":"serializable","real-time":false"#;
     let mut log = LaggingLog::default();
     Generated::record(header, load, &mut |mut turn| {
-        let count = turn.rng.random_range(1..=STEPS_MAX);
-        let steps: Vec<RegisterStep> = (0..count)
-            .map(|_| RegisterStep {
-                key: turn.rng.random_range(0..keys),
-                writes: turn.rng.random_bool(0.5),
-            })
-            .collect();
-
-        let lag = if steps.iter().any(|step| step.writes) {
+        let steps = random_register_steps(&mut turn, keys);
+        let has_write = steps.iter().any(|step| step.writes);
+        let lag_max = if has_write {
             0
         } else {
             LAG_PER_CLIENT * load.clients
         };
-        let snapshot_time = log.catch_up(&mut turn, lag);
-
-        // Each transaction has a range of values of its own, so no value is written twice.
-        let fresh_values = STEPS_MAX * turn.now..;
-        let mut invoked = Vec::new();
-        let mut returned = Vec::new();
-        for (value, RegisterStep { key, writes }) in fresh_values.zip(steps) {
-            if writes {
-                log.write(&turn, key, value);
-                let step = format!(r#"["w",{key},{value}]"#);
-                invoked.push(step.clone());
-                returned.push(step);
-            } else {
-                invoked.push(format!(r#"["r",{key},null]"#));
-                returned.push(format!(
-                    r#"["r",{key},{}]"#,
-                    json(log.value(key, snapshot_time))
-                ));
-            }
-        }
-
-        Exchange {
-            call: format!(r#""f":"txn","value":[{}]"#, invoked.join(",")),
-            answer: format!(r#""f":"txn","value":[{}]"#, returned.join(",")),
-        }
+        let snapshot_time = log.catch_up(&mut turn, lag_max);
+        execute_register_steps(&mut log, &turn, steps, snapshot_time)
     })
+}
+
+/// Draws the reads and writes of one transaction.
+fn random_register_steps(turn: &mut Turn<'_>, keys: usize) -> Vec<RegisterStep> {
+    let count = turn.rng.random_range(1..=REGISTER_STEPS_MAX);
+    (0..count)
+        .map(|_| RegisterStep {
+            key: turn.rng.random_range(0..keys),
+            writes: turn.rng.random_bool(0.5),
+        })
+        .collect()
+}
+
+/// Executes a transaction whose reads see `log` as it was at `snapshot_time`.
+fn execute_register_steps(
+    log: &mut LaggingLog,
+    turn: &Turn<'_>,
+    steps: Vec<RegisterStep>,
+    snapshot_time: usize,
+) -> Exchange {
+    // Each transaction has a range of values of its own, so no value is written twice.
+    let fresh_values = REGISTER_STEPS_MAX * turn.now..;
+    let mut invoked = Vec::new();
+    let mut returned = Vec::new();
+    for (value, RegisterStep { key, writes }) in fresh_values.zip(steps) {
+        if writes {
+            log.write(turn, key, value);
+            let step = format!(r#"["w",{key},{value}]"#);
+            invoked.push(step.clone());
+            returned.push(step);
+        } else {
+            let found = json(log.value(key, snapshot_time));
+            invoked.push(format!(r#"["r",{key},null]"#));
+            returned.push(format!(r#"["r",{key},{found}]"#));
+        }
+    }
+
+    Exchange {
+        call: format!(r#""f":"txn","value":[{}]"#, invoked.join(",")),
+        answer: format!(r#""f":"txn","value":[{}]"#, returned.join(",")),
+    }
 }
 
 /// A read or a write of one register.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use rand::RngExt;
 
-use super::clients::{Exchange, Generated, Load};
+use super::clients::{Exchange, Generated, Load, Turn};
 
 /// The parameters of a simulated database table and its transactions.
 #[derive(Clone, Copy, Default)]
@@ -64,8 +64,7 @@ fn to_json_object(rows: &mut dyn Iterator<Item = (&usize, &usize)>) -> String {
 }
 
 impl TableShape {
-    /// Generates a history of `calls` transactions on this table. Each reads one row or queries by
-    /// a predicate, and then writes or deletes one row.
+    /// Generates a history of `calls` random transactions on this table.
     fn history(self, calls: usize) -> Generated {
         let mut values: BTreeMap<usize, usize> = BTreeMap::new();
         if self.is_filled {
@@ -84,38 +83,51 @@ impl TableShape {
             calls,
             unknown: 0.0,
         };
-        Generated::record(&header, load, &mut |turn| {
-            let read_key = turn.rng.random_range(0..self.rows);
-            let written_key = turn.rng.random_range(0..self.rows);
-
-            let (read, answer) = if self.has_queries && turn.now % 10 == 0 {
-                // About ten rows match this predicate.
-                let divisor = self.rows / 10;
-                let mut found = values.iter().filter(|&(_, value)| value % divisor == 1);
-                (
-                    format!(r#""rp",["mod",{divisor},1]"#),
-                    to_json_object(&mut found),
-                )
-            } else {
-                let found = values.get(&read_key).map(usize::to_string);
-                (
-                    format!(r#""r","k{read_key}""#),
-                    found.unwrap_or("null".into()),
-                )
-            };
-
-            let write = if self.has_deletes && turn.rng.random_bool(0.2) {
-                values.remove(&written_key);
-                format!(r#"["delete","k{written_key}"]"#)
-            } else {
-                values.insert(written_key, turn.now);
-                format!(r#"["w","k{written_key}",{}]"#, turn.now)
-            };
-
-            Exchange {
-                call: format!(r#""f":"txn","value":[[{read},null],{write}]"#),
-                answer: format!(r#""f":"txn","value":[[{read},{answer}],{write}]"#),
-            }
+        Generated::record(&header, load, &mut |mut turn| {
+            self.random_transaction(&mut values, &mut turn)
         })
     }
+
+    /// Reads one row or queries by a predicate, and then writes or deletes one row.
+    fn random_transaction(
+        self,
+        values: &mut BTreeMap<usize, usize>,
+        turn: &mut Turn<'_>,
+    ) -> Exchange {
+        let read_key = turn.rng.random_range(0..self.rows);
+        let written_key = turn.rng.random_range(0..self.rows);
+
+        let (read, answer) = if self.has_queries && turn.now.is_multiple_of(10) {
+            self.query_about_ten_rows(values)
+        } else {
+            read_row(values, read_key)
+        };
+
+        let write = if self.has_deletes && turn.rng.random_bool(0.2) {
+            values.remove(&written_key);
+            format!(r#"["delete","k{written_key}"]"#)
+        } else {
+            values.insert(written_key, turn.now);
+            format!(r#"["w","k{written_key}",{}]"#, turn.now)
+        };
+
+        Exchange {
+            call: format!(r#""f":"txn","value":[[{read},null],{write}]"#),
+            answer: format!(r#""f":"txn","value":[[{read},{answer}],{write}]"#),
+        }
+    }
+
+    /// Returns the JSON of a query by a predicate, and that of the rows which match it.
+    fn query_about_ten_rows(self, values: &BTreeMap<usize, usize>) -> (String, String) {
+        let divisor = self.rows / 10;
+        let query = format!(r#""rp",["mod",{divisor},1]"#);
+        let mut found = values.iter().filter(|&(_, value)| value % divisor == 1);
+        (query, to_json_object(&mut found))
+    }
+}
+
+/// Returns the JSON of a read of `key`, and that of its answer.
+fn read_row(values: &BTreeMap<usize, usize>, key: usize) -> (String, String) {
+    let found = values.get(&key).map(usize::to_string);
+    (format!(r#""r","k{key}""#), found.unwrap_or("null".into()))
 }

@@ -24,89 +24,122 @@ pub(super) const FIRST_RUNS_SEED: u64 = 0;
 const MORE_EVENTS: u64 = 4;
 
 impl HuntRuns<'_, '_> {
-    /// Repeats a run that had an unexplained symptom, to see whether that recurs. Returns a repeat
-    /// that is a violation, or else `first` marked with what the repeats showed.
+    /// Repeats a suspicious test run, to learn whether its symptom is a bug or a fluke.
+    ///
+    /// Returns the first repeat that shows a violation, or else `original` with the conclusion.
     pub(super) fn repeat_until_settled(
         &self,
         setup: &HuntSetup<'_>,
         draft: &Draft,
-        mut first: RunResult,
+        mut original: RunResult,
     ) -> Result<RunResult, Failure> {
-        // The run without faults is the baseline for the other runs, and has no baseline itself.
-        let is_control = first.id.first_run.is_some_and(FirstRun::is_without_faults);
-        let is_seen_in_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
+        let mut evidence_per_run = vec![original.proofs.clone()];
+        let mut shows_progress = !setup.lab.is_simulated();
 
-        let mut proofs_of_runs = vec![first.proofs.clone()];
-        let mut has_used_real_time = false;
-        let settlement = loop {
-            let repeat = match repeats::next(&proofs_of_runs, &is_seen_in_control) {
-                Next::Settle(settlement) => break settlement,
+        let conclusion = loop {
+            let repeat = match self.decide_next_step(setup, &original, &evidence_per_run) {
+                Next::Settle(conclusion) => break conclusion,
                 Next::Repeat(repeat) => repeat,
             };
-            if self.is_too_late() || interrupts::count() > 0 {
-                break Settlement::Unsettled;
-            }
 
-            if !setup.lab.is_simulated() && !has_used_real_time {
-                console::progress(&format!("repeating {}: {}", first.id, first.in_brief()));
+            // Announce each repeat, up to the first one that runs outside the sandbox.
+            if shows_progress {
+                announce_repeat(&original);
+                shows_progress = !repeat.leaves_the_box;
             }
-            has_used_real_time |= repeat.leaves_the_box;
-            let Some(run) = self.repeat(setup, draft, &first, repeat)? else {
+            let Some(rerun) = self.repeat(setup, draft, &original, repeat)? else {
                 break Settlement::Unsettled;
             };
 
-            if run.outcome == RunOutcome::Violation {
-                self.note_trial(TrialKind::Repeat, &first);
-                return Ok(run);
+            // A violation replaces the original as the result, so the original is the extra run.
+            if rerun.outcome == RunOutcome::Violation {
+                self.note_trial(TrialKind::Repeat, &original);
+                return Ok(rerun);
             }
-            self.note_trial(TrialKind::Repeat, &run);
-            if run.is_interrupted || self.is_too_late() {
+            self.note_trial(TrialKind::Repeat, &rerun);
+
+            // Draw no conclusion from a run that may have been cut short.
+            if rerun.is_interrupted || self.is_too_late() {
                 break Settlement::Unsettled;
             }
-            proofs_of_runs.push(run.proofs);
+            evidence_per_run.push(rerun.proofs);
         };
 
-        first.settlement = Some(settlement);
-        Ok(first)
+        original.settlement = Some(conclusion);
+        Ok(original)
     }
 
-    /// Makes one repeat. `None` if it needs a lab in real time, and the system runs in none.
+    /// Decides whether to repeat `original` once more. Gives up after the deadline or a Ctrl-C.
+    fn decide_next_step(
+        &self,
+        setup: &HuntSetup<'_>,
+        original: &RunResult,
+        evidence_per_run: &[Proofs],
+    ) -> Next {
+        // The run without faults is the baseline for the other runs, and has no baseline itself.
+        let is_control = original
+            .id
+            .first_run
+            .is_some_and(FirstRun::is_without_faults);
+        let is_seen_in_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
+
+        match repeats::next(evidence_per_run, &is_seen_in_control) {
+            Next::Repeat(_) if self.is_too_late() || interrupts::count() > 0 => {
+                Next::Settle(Settlement::Unsettled)
+            }
+            next => next,
+        }
+    }
+
+    /// Repeats a run once. Returns `None` if it has no plan, or if no suitable lab can run it.
     fn repeat(
         &self,
         setup: &HuntSetup<'_>,
         draft: &Draft,
-        first: &RunResult,
+        original: &RunResult,
         repeat: Repeat,
     ) -> Result<Option<RunResult>, Failure> {
-        if !repeat.leaves_the_box {
-            let Some(plan) = first.plan.clone() else {
+        if repeat.leaves_the_box {
+            let seed = original.id.seed;
+            let Some((lab, plan)) = self.find_real_time_lab(setup, draft, seed) else {
                 return Ok(None);
             };
-            let run = self.run(setup, first.id, plan_of_repeat(plan, repeat))?;
-            return Ok(Some(run));
+            let _lock = lab.take_turn();
+            let rerun = self.run(&lab.setup, original.id, plan_of_repeat(plan, repeat))?;
+            return Ok(Some(rerun));
         }
 
+        let Some(plan) = original.plan.clone() else {
+            return Ok(None);
+        };
+        let rerun = self.run(setup, original.id, plan_of_repeat(plan, repeat))?;
+        Ok(Some(rerun))
+    }
+
+    /// Finds a real-time lab in which the system works, and the plan for running `draft` there.
+    fn find_real_time_lab(
+        &self,
+        setup: &HuntSetup<'_>,
+        draft: &Draft,
+        seed: u64,
+    ) -> Option<(&RealTimeLab<'_>, RunSpec)> {
         let labs = self.real_time.all(&setup.hunt);
         let same_plans = labs.iter().filter_map(|lab| {
             let mut draft = draft.clone();
             draft.lab = Some(lab.setup.lab.name().to_owned());
             Some((lab, lab.setup.plan(draft).ok()?))
         });
+
         // If no lab supports the plan's faults, draw a plan for the lab from the same seed, which
         // keeps the drawn settings.
         let same_seeds = labs.iter().filter_map(|lab| {
-            let draft = lab.setup.draft(first.id.seed).ok()?;
+            let draft = lab.setup.draft(seed).ok()?;
             Some((lab, lab.setup.plan(draft).ok()?))
         });
 
-        for (lab, plan) in same_plans.chain(same_seeds) {
-            if self.works_in(lab) {
-                let _turn = lab.take_turn();
-                let run = self.run(&lab.setup, first.id, plan_of_repeat(plan, repeat))?;
-                return Ok(Some(run));
-            }
-        }
-        Ok(None)
+        same_plans
+            .chain(same_seeds)
+            .find(|(lab, _)| self.works_in(lab))
     }
 
     /// Which conditions for a pass (proofs) the scenario meets without faults. That control run is
@@ -140,6 +173,11 @@ impl HuntRuns<'_, '_> {
         }
         proofs
     }
+}
+
+/// Tells the user which run is being repeated, and what was suspicious about it.
+fn announce_repeat(run: &RunResult) {
+    console::progress(&format!("repeating {}: {}", run.id, run.in_brief()));
 }
 
 /// The plan for repeating a run. It names the condition for a pass (proof) that the earlier run

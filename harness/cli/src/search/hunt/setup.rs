@@ -119,38 +119,40 @@ impl<'a> HuntOptions<'a> {
 }
 
 impl<'a> HuntSetup<'a> {
-    /// Prepares a hunt of `draft`. `choices` are the values that the target offers for its
-    /// settings.
+    /// Prepares a hunt: a search for bugs that runs random variations of the test plan `draft`.
     pub(crate) fn new(
         options: HuntOptions<'a>,
-        scenario: Option<PathBuf>,
+        scenario_path: Option<PathBuf>,
         mut draft: Draft,
-        mut info: TargetInfo,
-        choices: Choices,
+        mut target: TargetInfo,
+        setting_choices: Choices,
     ) -> Result<Self, Failure> {
-        Hunt::blind(&mut info);
+        // Hide what is known about the target's planted bugs, so that the search gets no hints.
+        Hunt::blind(&mut target);
+
+        // Each run gets a seed of its own, so take the user's seed out and leave a placeholder.
         let first_seed = draft.seed.replace(0);
 
-        // Resolving the draft first reports a mistake in the scenario with its line.
-        let resolved = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
-        let usual = planning::overridden(resolved, options.overrides)?;
-
+        // Resolve the unvaried plan first, so that a mistake in the file is reported with its line.
+        let resolved = planning::resolved(draft.clone(), &target, scenario_path.as_deref())?;
+        let base_plan = planning::overridden(resolved, options.overrides)?;
         let names_a_system = scenario_file::names_a_system(&draft);
-        draft.lab = Some(usual.lab.clone());
-        let hunt = Hunt::new(draft.clone(), info, choices)?;
+
+        // Keep all variations in the base plan's test environment (lab).
+        draft.lab = Some(base_plan.lab.clone());
+        let hunt = Hunt::new(draft.clone(), target, setting_choices)?;
 
         Ok(HuntSetup {
             options,
-            lab: usual.lab_kind(),
-            // Warn only of scenario keys for other labs. Keys for other workloads may be used,
-            // since a hunt varies its workload.
-            unused_keys: usual.keys_of_other_labs(&draft),
-            usual_settings: hunt.settings_in(&usual),
+            lab: base_plan.lab_kind(),
+            // Warn only of settings for other labs, since a variation may use any workload's.
+            unused_keys: base_plan.keys_of_other_labs(&draft),
+            usual_settings: hunt.settings_in(&base_plan),
             hunt,
             draft,
-            usual,
+            usual: base_plan,
             first_seed,
-            scenario,
+            scenario: scenario_path,
             names_a_system,
             covers_real_time: false,
             weaker_lab: Vec::new(),
