@@ -419,7 +419,10 @@ fn analyze_takeover(
         completed: new.end?,
         old_expiry: delayed_by(lease_start, lease)?,
         was_released: release.is_some_and(|op| op.called <= taken_at),
-        late_renewal: later_renewal.filter(|_| !grants_overlap).map(|op| op.call),
+        late_renewal: match later_renewal {
+            Some(renewal) if !grants_overlap => Some(renewal.call),
+            _ => None,
+        },
     })
 }
 

@@ -188,7 +188,8 @@ impl Robustness {
         times: [u64; 2],
     ) -> Result<(), String> {
         let asks_for_values = !request.at("KeysOnly").is_set();
-        let Some(output) = output.filter(|_| asks_for_values) else {
+        let with_values = if asks_for_values { output } else { None };
+        let Some(output) = with_values else {
             self.note_unjudged("ranges that failed, or asked only for keys");
             return Ok(());
         };

@@ -262,7 +262,8 @@ impl Liveness {
         demands: &Demands,
     ) -> Option<Finding> {
         let is_check_enabled = demands.can_judge_stalls && demands.is_fault_phase;
-        let Some(majority) = majority.filter(|_| is_check_enabled) else {
+        let watched = if is_check_enabled { majority } else { None };
+        let Some(majority) = watched else {
             self.start_waiting_for(&[], now);
             return None;
         };
