@@ -48,7 +48,7 @@ use final_reads::readers::PastReads;
 use injections::Injections;
 use pace::Pace;
 use pace::focus::{Focus, Occasion};
-use processes::{Caller, Processes, Purpose};
+use processes::{Caller, OpenCall, Processes, Purpose};
 use real_time::RealTime;
 use recovery::load::LoadLimit;
 use recovery::lower_rate::LowerRate;
@@ -287,29 +287,15 @@ impl Conductor {
     fn handle_signal(&mut self, signal: Signal) -> Vec<Command> {
         match signal {
             Signal::Started => self.start(),
-            // A timer may round down, so a wake-up that is slightly early counts as the requested
-            // one.
-            Signal::Woke => {
-                self.armed = self.armed.filter(|armed| *armed > self.now + WAKE_MIN);
-            }
+            Signal::Woke => self.clear_expired_timer(),
             Signal::Replied {
                 process, ending, ..
             } => return self.replied(process, &ending).into_iter().collect(),
-            Signal::Injected { injection } => {
-                if self.injections.injected(injection, self.now) {
-                    self.focus_on(Occasion::Fault);
-                    self.workload.look_back(self.now);
-                }
-            }
+            Signal::Injected { injection } => self.on_fault_injected(injection),
             Signal::InjectFailed { injection, reason } => {
                 return self.injections.inject_failed(injection, &reason, self.now);
             }
-            Signal::Healed { injection } => {
-                if self.injections.healed(injection) {
-                    self.focus_on(Occasion::Heal);
-                    self.workload.look_back(self.now);
-                }
-            }
+            Signal::Healed { injection } => self.on_fault_healed(injection),
             Signal::HealFailed { injection, reason } => {
                 self.injections.heal_failed(injection, &reason, self.now);
             }
@@ -318,6 +304,30 @@ impl Conductor {
             Signal::Interrupted => return self.interrupted(),
         }
         Vec::new()
+    }
+
+    /// Forgets the requested wake-up if it is due. A timer may round down, so one that is slightly
+    /// early counts too.
+    fn clear_expired_timer(&mut self) {
+        self.armed = self.armed.filter(|armed| *armed > self.now + WAKE_MIN);
+    }
+
+    /// Notes that a fault has taken effect, and has the clients read recent updates back.
+    fn on_fault_injected(&mut self, injection: u64) {
+        let was_awaited = self.injections.injected(injection, self.now);
+        if was_awaited {
+            self.focus_on(Occasion::Fault);
+            self.workload.look_back(self.now);
+        }
+    }
+
+    /// Notes that a fault was undone, and has the clients read recent updates back.
+    fn on_fault_healed(&mut self, injection: u64) {
+        let was_awaited = self.injections.healed(injection);
+        if was_awaited {
+            self.focus_on(Occasion::Heal);
+            self.workload.look_back(self.now);
+        }
     }
 
     fn start(&mut self) {
@@ -362,63 +372,78 @@ impl Conductor {
         }
     }
 
-    /// Records the end of a process's call. Returns a command to retire the process if the call's
-    /// outcome is unknown.
-    fn replied(&mut self, process: ProcessId, ending: &Ending) -> Option<Command> {
-        let open = self.processes.end(process)?;
-        let completed = matches!(ending, Ending::Ok(_));
+    /// Handles the outcome of a client's request to the cluster. Returns a command to replace the
+    /// client process if the outcome is unknown, as after a timeout.
+    fn replied(&mut self, process: ProcessId, outcome: &Ending) -> Option<Command> {
+        let request = self.processes.end(process)?;
+        self.record_call_statistics(process, &request, outcome);
 
-        tally::ended(&mut self.summary, &open.call, ending);
-        self.monitor_call(process, &open, ending);
-        let took = self.now.since(open.invoked_at);
-        self.lower_rate.note_call(ending, took);
-        if completed && self.phase == Phase::Faults {
+        // Not every success shows that its node serves: a cluster that has lost its quorum may
+        // still answer reads.
+        let has_served = matches!(outcome, Ending::Ok(_)) && self.shows_service(&request.call);
+        if has_served {
+            self.record_served_call(&request.call, outcome);
+        }
+        self.pass_outcome_to_issuer(process, &request, outcome);
+
+        // Only a call that began after the last heal shows that the node has recovered.
+        let began_after_heal = self.healed_at.is_some_and(|at| request.invoked_at >= at);
+        if has_served && began_after_heal {
+            self.served.insert(request.node);
+        }
+
+        // A call whose outcome is unknown may still take effect, so its process makes no other.
+        if matches!(outcome, Ending::Info(_)) {
+            self.processes.retire(process);
+            self.summary.processes_retired += 1;
+            return Some(Command::Retire { process });
+        }
+        None
+    }
+
+    /// Reports a finished call to the summary, the monitor and the control of the call rate.
+    fn record_call_statistics(&mut self, process: ProcessId, request: &OpenCall, outcome: &Ending) {
+        tally::ended(&mut self.summary, &request.call, outcome);
+        self.monitor_call(process, request, outcome);
+        let latency = self.now.since(request.invoked_at);
+        self.lower_rate.note_call(outcome, latency);
+        if matches!(outcome, Ending::Ok(_)) && self.phase == Phase::Faults {
             self.summary.completed_during_faults += 1;
         }
+    }
 
-        // Not every completed call shows that its node serves: a cluster that has lost its quorum
-        // may still answer reads.
-        let has_served = completed && self.shows_service(&open.call);
-        if has_served && self.injections.wants_events() {
+    /// Tells the triggers and the plan's list of calls that the cluster has served `call`.
+    fn record_served_call(&mut self, call: &Call, outcome: &Ending) {
+        if self.injections.wants_events() {
             self.injections.note_update(self.now);
         }
-        if has_served && let (Some(calls), Ending::Ok(answer)) = (&mut self.calls, ending) {
-            calls.note_update(&open.call, answer);
+        if let Some(calls) = &mut self.calls
+            && let Ending::Ok(answer) = outcome
+        {
+            calls.note_update(call, answer);
         }
+    }
 
-        match open.purpose {
+    /// Passes a call's outcome to the workload or to the final reads, whichever made the call.
+    fn pass_outcome_to_issuer(&mut self, process: ProcessId, request: &OpenCall, outcome: &Ending) {
+        let completed = matches!(outcome, Ending::Ok(_));
+        match request.purpose {
             Purpose::Work => {
-                self.workload.observe(process, &open.call, ending);
-                self.note_read(&open, ending);
+                self.workload.observe(process, &request.call, outcome);
+                self.note_read(request, outcome);
                 if completed {
-                    self.note_completed(&open.call);
+                    self.note_completed(&request.call);
                 }
             }
             Purpose::FinalRead(index) => {
                 if let Some(reads) = &mut self.final_reads {
-                    reads.end(index, ending, self.now, &self.workload);
+                    reads.end(index, outcome, self.now, &self.workload);
                 }
                 if completed {
                     self.prolong_reading();
                 }
             }
         }
-
-        // Only a call that began after the last heal shows that the node has recovered.
-        if has_served
-            && let Some(healed_at) = self.healed_at
-            && open.invoked_at >= healed_at
-        {
-            self.served.insert(open.node);
-        }
-
-        // A call whose outcome is unknown may still take effect, so its process makes no other.
-        if matches!(ending, Ending::Info(_)) {
-            self.processes.retire(process);
-            self.summary.processes_retired += 1;
-            return Some(Command::Retire { process });
-        }
-        None
     }
 
     /// Goes on to the next phases as far as they have come, and does what is due in the present

@@ -47,36 +47,52 @@ pub(crate) fn resolved(
     })
 }
 
-/// Applies the options `--set` and `--program` to a plan.
+/// Applies the command-line options `--set` and `--program` to a plan.
 pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<RunSpec, Failure> {
-    let mut typed = Vec::new();
-    for pair in &overrides.variables {
-        // The error does not quote the argument, which may be a secret.
-        let pair = pair.split_once('=').context("--set takes NAME=VALUE");
-        let (name, value) = pair.map_err(Failure::usage)?;
-        let set = plan.set_variable(name, value).context("--set");
-        let hint = "--set changes only variables and secrets; a setting goes into [settings]";
-        set.map_err(|error| Failure::usage_with_hint(error, Some(hint)))?;
-        typed.push(name);
+    let mut overridden_names = Vec::new();
+    for assignment in &overrides.variables {
+        overridden_names.push(apply_assignment(&mut plan, assignment)?);
     }
+    warn_of_ignored_environment(&plan, &overridden_names);
+
+    if let Some(path) = &overrides.server {
+        let path = std::path::absolute(path)
+            .context("--program")
+            .map_err(Failure::usage)?;
+        plan.change_keys(|keys| keys.server.program = Some(path.display().to_string()));
+    }
+    #[cfg(feature = "cli")]
+    targets::refuse_unused_server(&plan)?;
+    Ok(plan)
+}
+
+/// Applies one `NAME=VALUE` of `--set` to the plan, and returns the name.
+fn apply_assignment<'a>(plan: &mut RunSpec, assignment: &'a str) -> Result<&'a str, Failure> {
+    // The error does not quote the argument, which may be a secret.
+    let (name, value) = assignment
+        .split_once('=')
+        .context("--set takes NAME=VALUE")
+        .map_err(Failure::usage)?;
+
+    let hint = "--set changes only variables and secrets; a setting goes into [settings]";
+    plan.set_variable(name, value)
+        .context("--set")
+        .map_err(|error| Failure::usage_with_hint(error, Some(hint)))?;
+    Ok(name)
+}
+
+/// Warns of each variable that has another value in the environment, unless `--set` gave it.
+fn warn_of_ignored_environment(plan: &RunSpec, overridden_names: &[&str]) {
     for (name, value) in plan.variables() {
         let differs =
             std::env::var(&name).is_ok_and(|exported| !exported.is_empty() && exported != value);
-        if differs && !typed.contains(&name.as_str()) {
+        if differs && !overridden_names.contains(&name.as_str()) {
             console::warn(&format!(
                 "this run takes {name} from its plan and not from the environment; \
                  --set {name}=VALUE changes it"
             ));
         }
     }
-    if let Some(path) = &overrides.server {
-        let path = std::path::absolute(path).context("--program");
-        let path = path.map_err(Failure::usage)?.display().to_string();
-        plan.change_keys(|keys| keys.server.program = Some(path));
-    }
-    #[cfg(feature = "cli")]
-    targets::refuse_unused_server(&plan)?;
-    Ok(plan)
 }
 
 /// Warns of the scenario's keys that this plan's lab or workload ignores.

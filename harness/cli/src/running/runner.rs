@@ -110,41 +110,45 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// The plan in one line.
+/// Summarises a plan in one line: its seed, system, cluster size, load, faults and length.
 pub(crate) fn headline(plan: &RunSpec) -> String {
+    let seed = plan.seed;
+    let system = plan.system_name();
     let bug = match &plan.bug {
         Some(bug) => format!(", planted bug {bug}"),
         None => String::new(),
     };
-    let triggers = match plan.keys().triggers.len() as u64 {
-        0 => String::new(),
-        count => format!(" and {}", counted(count, "trigger")),
-    };
-
-    let place = if plan.clients_at == Some(ClientPlace::Beside) {
-        " beside the nodes"
-    } else {
-        ""
-    };
-    let load = match plan.workload_program() {
-        Some(_) => "a workload program".to_owned(),
-        None => format!(
-            "{}{place}, {}/s",
-            counted(plan.clients.into(), "client"),
-            counted(plan.rate.into(), "operation")
-        ),
-    };
+    let nodes = counted(plan.nodes.into(), "node");
+    let load = describe_load(plan);
+    let faults = describe_fault_count(plan);
 
     // Round down to milliseconds, since the time of a shrunk plan is exact to the nanosecond.
-    let time = Duration::new(plan.time.as_secs(), plan.time.subsec_millis() * 1_000_000);
-    format!(
-        "seed {}: {}{bug}, {}, {load}, {} in {}",
-        plan.seed,
-        plan.system_name(),
-        counted(plan.nodes.into(), "node"),
-        counted(plan.injections.len() as u64, "fault") + &triggers,
-        testimony_engine::span::format(time),
-    )
+    let rounded_time = Duration::new(plan.time.as_secs(), plan.time.subsec_millis() * 1_000_000);
+    let time = testimony_engine::span::format(rounded_time);
+    format!("seed {seed}: {system}{bug}, {nodes}, {load}, {faults} in {time}")
+}
+
+/// Describes what calls the system, such as "5 clients, 100 operations/s".
+fn describe_load(plan: &RunSpec) -> String {
+    if plan.workload_program().is_some() {
+        return "a workload program".to_owned();
+    }
+    let clients = counted(plan.clients.into(), "client");
+    let operations = counted(plan.rate.into(), "operation");
+    if plan.clients_at == Some(ClientPlace::Beside) {
+        format!("{clients} beside the nodes, {operations}/s")
+    } else {
+        format!("{clients}, {operations}/s")
+    }
+}
+
+/// Counts a plan's faults in words, such as "3 faults and 1 trigger".
+fn describe_fault_count(plan: &RunSpec) -> String {
+    let faults = counted(plan.injections.len() as u64, "fault");
+    match plan.keys().triggers.len() as u64 {
+        0 => faults,
+        count => format!("{faults} and {}", counted(count, "trigger")),
+    }
 }
 
 /// Labels and texts for the plan's variables, secrets and third-party program, if it has any.
@@ -170,23 +174,34 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
     for (label, text) in inputs(plan) {
         console::progress(&format!("{label}: {text}"));
     }
-
     if plan.lab_kind().row().has_interleavings {
-        let virtual_lab = plan.virtual_lab();
-        let inherited: Vec<&str> = virtual_lab
-            .environment
-            .keys()
-            .filter(|name| std::env::var_os(name).is_some())
-            .map(String::as_str)
-            .collect();
-        let mut line = format!("thread order: interleaving {}", virtual_lab.interleaving);
-        if !inherited.is_empty() {
-            line += "; programs inherit only the environment variables ";
-            line += &inherited.join(", ");
-        }
-        console::progress(&line);
+        print_sandbox_settings(plan);
     }
+    print_checked_property(plan);
+    warn_of_partial_upgrade(plan);
+    print_fault_schedule(plan);
+    console::progress(&format!("plan: {}", folder.file("plan.toml").display()));
+}
 
+/// Prints the thread order of a sandboxed run, and the environment variables that it inherits.
+fn print_sandbox_settings(plan: &RunSpec) {
+    let virtual_lab = plan.virtual_lab();
+    let inherited: Vec<&str> = virtual_lab
+        .environment
+        .keys()
+        .filter(|name| std::env::var_os(name).is_some())
+        .map(String::as_str)
+        .collect();
+    let mut line = format!("thread order: interleaving {}", virtual_lab.interleaving);
+    if !inherited.is_empty() {
+        line += "; programs inherit only the environment variables ";
+        line += &inherited.join(", ");
+    }
+    console::progress(&line);
+}
+
+/// Prints the promise or isolation level by which the run is judged, if it has one.
+fn print_checked_property(plan: &RunSpec) {
     match plan.property() {
         Property::Promise(promise) => {
             console::progress(&format!("judged at its end by the promise \"{promise}\""));
@@ -201,7 +216,10 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
         }
         _ => {}
     }
+}
 
+/// Warns if the system has an upgrade that the plan does not apply to every node.
+fn warn_of_partial_upgrade(plan: &RunSpec) {
     let upgrades = plan
         .injections
         .iter()
@@ -217,18 +235,17 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
              --nemesis, and give it enough --time"
         ));
     }
+}
 
+/// Lists each planned fault with its start and its duration.
+fn print_fault_schedule(plan: &RunSpec) {
     for injection in &plan.injections {
-        let at = testimony_engine::span::format(injection.at);
-        let lasts = if injection.duration.is_zero() {
-            String::new()
-        } else {
-            format!(
-                " for {}",
-                testimony_engine::span::format(injection.duration)
-            )
-        };
-        console::detail(&format!("  {at:>8}  {}{lasts}", injection.name()));
+        let start = testimony_engine::span::format(injection.at);
+        let mut line = format!("  {start:>8}  {}", injection.name());
+        if !injection.duration.is_zero() {
+            line += " for ";
+            line += &testimony_engine::span::format(injection.duration);
+        }
+        console::detail(&line);
     }
-    console::progress(&format!("plan: {}", folder.file("plan.toml").display()));
 }

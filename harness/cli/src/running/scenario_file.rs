@@ -72,31 +72,17 @@ pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> 
 /// returns the lab that the scenario names.
 pub(crate) fn as_written(
     path: Option<&Path>,
-    typed: Draft,
+    command_line: Draft,
 ) -> Result<(Draft, Option<String>), Failure> {
     let Some(path) = path else {
-        return Ok((typed, None));
+        return Ok((command_line, None));
     };
-
-    let name = path.display().to_string();
-    let refuse = |error| Failure::usage(wrong_command_error(path).unwrap_or(error));
-    let text = fs::read_to_string(path)
-        .with_context(|| format!("{name} cannot be read"))
-        .map_err(refuse)?;
-    let mut scenario = Draft::from_toml(&text)
-        .context(name.clone())
-        .map_err(refuse)?;
-    if scenario == Draft::default() {
-        return Err(Failure::usage(anyhow!(
-            "{name} has no settings; remove it, and `testimony init {name}` \
-             writes one to start from"
-        )));
-    }
+    let (mut scenario, text) = read_scenario(path)?;
 
     // Environment variables override a scenario's defaults, but not a complete plan, which has to
     // repeat its run.
-    let is_plan = Plan::from_toml(&text).is_ok();
-    if !is_plan {
+    let is_complete_plan = Plan::from_toml(&text).is_ok();
+    if !is_complete_plan {
         scenario
             .take_variables(&|name| std::env::var(name).ok())
             .map_err(Failure::usage)?;
@@ -105,7 +91,26 @@ pub(crate) fn as_written(
     }
 
     let lab = scenario.lab.clone();
-    Ok((scenario.overlay(typed), lab))
+    Ok((scenario.overlay(command_line), lab))
+}
+
+/// Reads a scenario file, and returns its settings and its text. Fails if it has no settings.
+fn read_scenario(path: &Path) -> Result<(Draft, String), Failure> {
+    let name = path.display().to_string();
+    let usage_error = |error| Failure::usage(wrong_command_error(path).unwrap_or(error));
+    let text = fs::read_to_string(path)
+        .with_context(|| format!("{name} cannot be read"))
+        .map_err(usage_error)?;
+    let scenario = Draft::from_toml(&text)
+        .context(name.clone())
+        .map_err(usage_error)?;
+    if scenario == Draft::default() {
+        return Err(Failure::usage(anyhow!(
+            "{name} has no settings; remove it, and `testimony init {name}` \
+             writes one to start from"
+        )));
+    }
+    Ok((scenario, text))
 }
 
 /// Refuses to judge a run by a model program that only its folder names. The folder may be a

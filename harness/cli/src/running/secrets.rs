@@ -23,39 +23,46 @@ pub(crate) fn look_up(plan: &RunSpec) -> Result<Secrets, Failure> {
 /// values contain a secret. Warns of each secret that cannot be hidden.
 pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
     plan.name_passwords();
-    let named = look_up(plan)?;
-    if named.values().is_empty() {
-        return Ok(named);
+    let declared = look_up(plan)?;
+    if declared.values().is_empty() {
+        return Ok(declared);
     }
 
-    let inherited = plan
-        .virtual_lab()
-        .inherit
-        .clone()
+    mark_variables_containing(&declared, plan);
+    let secrets = look_up(plan)?;
+    warn_of_exposed_secrets(plan, &secrets);
+    Ok(secrets)
+}
+
+/// Marks as secret each variable, inherited or the plan's own, that contains one of `secrets`.
+fn mark_variables_containing(secrets: &Secrets, plan: &mut RunSpec) {
+    let inherited_names = plan.virtual_lab().inherit.clone();
+    let inherited = inherited_names
         .into_iter()
         .filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
     for (name, value) in inherited.chain(plan.variables()) {
-        if !named.values().contains_key(&name) && named.occur_in(&value) {
+        if !secrets.values().contains_key(&name) && secrets.occur_in(&value) {
             plan.add_secret(&name, &value);
         }
     }
+}
 
-    let secrets = look_up(plan)?;
-    let text = plan.to_toml();
+/// Warns of each secret that is too short to redact, or that the plan spells out.
+fn warn_of_exposed_secrets(plan: &RunSpec, secrets: &Secrets) {
+    let plan_text = plan.to_toml();
     for (name, value) in secrets.values() {
         if value.trim().chars().count() < LENGTH_MIN {
             console::warn(&format!(
                 "the secret {name} has fewer than {LENGTH_MIN} characters, so it cannot \
                  be told from other text and stays in logs"
             ));
-        } else if text.contains(value.trim()) {
+        } else if plan_text.contains(value.trim()) {
             console::warn(&format!(
                 "the scenario spells out the value of the secret {name}, so plan.toml \
                  holds it; write {{var.{name}}} there, or ${{{name}}} in a header"
             ));
         }
     }
-    Ok(secrets)
 }
 
 /// Removes the secrets from the files that programs left in the folder of a run that is over.

@@ -15,8 +15,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// Carries the plan out in virtual time, and leaves in `folder` what any run leaves, and the story
-/// of what went on inside.
+/// Runs the plan in the simulator, and writes the run's history and logs to `folder`.
 pub(crate) fn perform(
     simulator: Simulator,
     plan: &RunSpec,
@@ -33,9 +32,14 @@ pub(crate) fn perform(
         error => Failure::Broken(error.into()),
     })?;
 
-    // The run cannot be judged without its history. Any other file that fails is only a warning.
-    let ended = &run.simulated;
-    folder.write("history.jsonl", &ended.history)?;
+    // The run cannot be judged without its history, so only that file is required.
+    folder.write("history.jsonl", &run.simulated.history)?;
+    write_optional_files(&run, folder);
+    Ok(run_end(run))
+}
+
+/// Writes a run's files other than its history, and warns of those that cannot be written.
+fn write_optional_files(run: &SimRun, folder: &RunFolder) {
     console::warn_on_error(folder.write(EndRecord::FILE, run.ending.to_json().as_bytes()));
     if let Some(strikes) = &run.strikes {
         console::warn_on_error(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
@@ -43,11 +47,9 @@ pub(crate) fn perform(
     if !run.findings.is_empty() {
         console::warn_on_error(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
     }
-    console::warn_on_error(folder.write("injections.jsonl", &ended.injections));
-    console::warn_on_error(folder.write("status.jsonl", &ended.status));
-    console::warn_on_error(folder.write("story.jsonl", &ended.story));
-
-    Ok(run_end(run))
+    console::warn_on_error(folder.write("injections.jsonl", &run.simulated.injections));
+    console::warn_on_error(folder.write("status.jsonl", &run.simulated.status));
+    console::warn_on_error(folder.write("story.jsonl", &run.simulated.story));
 }
 
 /// Judges a simulated run that has no folder.

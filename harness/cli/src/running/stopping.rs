@@ -97,38 +97,46 @@ impl When {
         end: Result<RunEnd, Failure>,
         limits: &Limits,
     ) -> Result<Occasion, Failure> {
-        let judge = |end: RunEnd| -> Result<DecidedRun, Failure> {
-            let artifacts = folder.artifacts_with(Some(end))?;
-            let mut run = DecidedRun::load_with(folder.clone(), artifacts, limits)?;
-            run.recall_all()?;
-            Ok(run)
-        };
-
         match self {
             When::Time(time) => Ok(Occasion::Time(*time, "as asked".to_owned())),
             When::Log(node, text) => Ok(Occasion::Log(node.clone(), text.clone())),
-            When::Finding => finding(&judge(end?)?.report()),
-            When::Hold => {
-                let mut run = judge(end?)?;
-                if run.plan().lab_kind().row().has_interleavings {
-                    run.complete(run.plan().clone())?;
-                }
-                let hold = run.report().named_hold();
-                hold.map(Occasion::Hold).ok_or_else(no_hold)
+            When::Finding => finding(&judge_run(folder, end?, limits)?.report()),
+            When::Hold => find_thread_hold(judge_run(folder, end?, limits)?),
+            When::Operation(number) => {
+                operation(&judge_run(folder, end?, limits)?.report(), *number)
             }
-            When::Operation(number) => operation(&judge(end?)?.report(), *number),
-            When::Injection(number) => {
-                let all = folder.artifacts_with(Some(end?))?.injections;
-                let Some(record) = all.iter().find(|record| record.injection == *number) else {
-                    let made = counted(all.len() as u64, "injection");
-                    let why = format!("the run made {made}, and none has the number {number}");
-                    return Err(refusal(&why));
-                };
-                let words = format!("before injection {number} ({})", record.name());
-                Ok(Occasion::Time(record.requested_at, words))
-            }
+            When::Injection(number) => find_injection(folder, end?, *number),
         }
     }
+}
+
+/// Judges the run in `folder`, and loads all its events.
+fn judge_run(folder: &RunFolder, end: RunEnd, limits: &Limits) -> Result<DecidedRun, Failure> {
+    let artifacts = folder.artifacts_with(Some(end))?;
+    let mut run = DecidedRun::load_with(folder.clone(), artifacts, limits)?;
+    run.recall_all()?;
+    Ok(run)
+}
+
+/// Finds the moment at which the run's report says that a thread was held.
+fn find_thread_hold(mut run: DecidedRun) -> Result<Occasion, Failure> {
+    if run.plan().lab_kind().row().has_interleavings {
+        run.complete(run.plan().clone())?;
+    }
+    let hold = run.report().named_hold();
+    hold.map(Occasion::Hold).ok_or_else(no_hold)
+}
+
+/// Finds the moment at which the fault with this number was requested.
+fn find_injection(folder: &RunFolder, end: RunEnd, number: u64) -> Result<Occasion, Failure> {
+    let records = folder.artifacts_with(Some(end))?.injections;
+    let Some(record) = records.iter().find(|record| record.injection == number) else {
+        let made = counted(records.len() as u64, "injection");
+        let why = format!("the run made {made}, and none has the number {number}");
+        return Err(refusal(&why));
+    };
+    let description = format!("before injection {number} ({})", record.name());
+    Ok(Occasion::Time(record.requested_at, description))
 }
 
 impl RecordedAnswer {

@@ -97,55 +97,98 @@ impl VirtualRun {
         })
     }
 
-    /// Runs the plan in `folder`, and has `judge` judge it. With `repeats_findings`, a violation is
-    /// run again to see whether it is repeatable.
+    /// Runs the test in the deterministic sandbox, records it in `folder`, and passes the result to
+    /// `judge` for a verdict.
+    ///
+    /// If `may_replay` is set, a failed run is replayed to confirm it and to collect backtraces.
     pub(crate) fn perform(
         &self,
         folder: &RunFolder,
-        repeats_findings: bool,
+        may_replay: bool,
         judge: impl FnOnce(RunEnd) -> Result<DecidedRun, Failure>,
     ) -> Result<DecidedRun, Failure> {
-        let account = self.run_in_box(folder, &self.first_order(folder)?, true)?;
-        if let Ending::FoundLoop(instruction) = &account.ending {
-            // The run is repeatable only if the box knows this waiting loop from the start.
-            let informed = self.with_loop(instruction);
-            folder.start_over(&informed.plan)?;
-            return informed.perform(folder, repeats_findings, judge);
+        let execution = self.run_first_time(folder)?;
+
+        // A busy-wait loop is only deterministic if the sandbox knows it in advance, so start over.
+        if let Ending::FoundLoop(address) = &execution.ending {
+            let retry = self.with_loop(address);
+            folder.start_over(&retry.plan)?;
+            return retry.perform(folder, may_replay, judge);
         }
 
-        console::warn_on_error(holds::record(&account, folder));
-        let mut fingerprint =
-            dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
+        // Save the run's hash and dependencies, so that later replays can be compared with it.
+        let mut fingerprint = self.save_execution(folder, &execution);
+
+        // Collect the evidence of any crash first, because the verdict quotes it.
+        let mut failure = take_failure(folder);
+        if may_replay && !self.was_interrupted() {
+            self.add_crash_backtraces(folder, failure.as_mut(), &execution);
+        }
+        let result = self.prepare_for_judging(folder, &execution, failure)?;
+        let mut verdict = judge(result)?;
+
+        // The user will want to reproduce a violation, so confirm it and keep the files it needs.
+        if self.is_uninterrupted_violation(&verdict) {
+            if may_replay {
+                fingerprint.repeated = self.is_repeatable(folder, &fingerprint);
+            }
+            console::warn_on_error(self.copy_files_for_replay(&fingerprint, folder));
+        }
+        let final_plan = self.write_plan(folder, &fingerprint);
+        verdict.complete(final_plan)?;
+
+        // If holding a thread back provoked the violation, show that thread's stack frames.
+        if may_replay && self.is_uninterrupted_violation(&verdict) {
+            self.add_frames_of_hold(&mut verdict, &execution);
+        }
+        Ok(verdict)
+    }
+
+    /// Makes the run that is recorded, as opposed to its replays.
+    fn run_first_time(&self, folder: &RunFolder) -> Result<Account, Failure> {
+        self.run_in_box(folder, &self.first_order(folder)?, true)
+    }
+
+    /// Saves a run's held threads and its fingerprint, and says how it compares with a recorded
+    /// run of the same plan.
+    fn save_execution(&self, folder: &RunFolder, account: &Account) -> Fingerprint {
+        console::warn_on_error(holds::record(account, folder));
+        let fingerprint = dependencies::fingerprint(account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
             dependencies::tell_comparison(recorded, &fingerprint);
         }
         self.write_plan(folder, &fingerprint);
+        fingerprint
+    }
 
-        let mut failure = take_failure(folder);
-        if repeats_findings && !self.was_interrupted() {
-            self.add_backtrace(folder, &account);
-            if let Some(failure) = &mut failure {
-                self.add_backtrace_at_start(folder, failure, &account);
-            }
+    /// Adds a backtrace to the run's first crash, and to the `failure` of a node to start.
+    fn add_crash_backtraces(
+        &self,
+        folder: &RunFolder,
+        failure: Option<&mut StoredFailure>,
+        account: &Account,
+    ) {
+        self.add_backtrace(folder, account);
+        if let Some(failure) = failure {
+            self.add_backtrace_at_start(folder, failure, account);
         }
+    }
 
-        let run_end = secrets::redact(run_end(folder, &account, failure), &self.secrets)?;
+    /// Returns the run's summary without secrets, and puts its model program in place.
+    fn prepare_for_judging(
+        &self,
+        folder: &RunFolder,
+        account: &Account,
+        failure: Option<StoredFailure>,
+    ) -> Result<RunEnd, Failure> {
+        let end = secrets::redact(run_end(folder, account, failure), &self.secrets)?;
         self.pass_on_carried_model(folder)?;
-        let mut decided = judge(run_end)?;
+        Ok(end)
+    }
 
-        if decided.outcome() == RunOutcome::Violation && !self.was_interrupted() {
-            if repeats_findings {
-                fingerprint.repeated = self.repeats(folder, &fingerprint);
-            }
-            console::warn_on_error(self.carry(&fingerprint, folder));
-        }
-        decided.complete(self.write_plan(folder, &fingerprint))?;
-
-        if repeats_findings && decided.outcome() == RunOutcome::Violation && !self.was_interrupted()
-        {
-            self.add_frames_of_hold(&mut decided, &account);
-        }
-        Ok(decided)
+    /// Whether the run found a violation, and the user has not asked to stop.
+    fn is_uninterrupted_violation(&self, run: &DecidedRun) -> bool {
+        run.outcome() == RunOutcome::Violation && !self.was_interrupted()
     }
 
     /// The same run, in which the box knows one more loop from the start.
@@ -178,7 +221,11 @@ impl VirtualRun {
 
     /// Copies the files of the project that a replay needs into the run's folder: those that the
     /// run has read, and those of its model program.
-    fn carry(&self, fingerprint: &Fingerprint, folder: &RunFolder) -> Result<(), Failure> {
+    fn copy_files_for_replay(
+        &self,
+        fingerprint: &Fingerprint,
+        folder: &RunFolder,
+    ) -> Result<(), Failure> {
         let mut needed = fingerprint.clone();
         if let Some(command) = self.plan.model_program() {
             if self.surroundings.is_carried {
@@ -204,18 +251,24 @@ impl VirtualRun {
         self.interrupted.get()
     }
 
-    /// Runs the plan a second time, unless it already matched a recorded run, and returns whether
-    /// both runs are identical. `None` if that cannot be told.
-    fn repeats(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Option<bool> {
+    /// Whether running the plan again gives an identical run. `None` if that cannot be told.
+    fn is_repeatable(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Option<bool> {
+        // A run in which a thread was preempted depends on real time, so a rerun proves nothing.
         if !fingerprint.preempted.is_empty() {
             return None;
         }
+        // A run that equals an earlier recording has been repeated already.
         if let Some(recorded) = &self.recorded
             && recorded.digest == fingerprint.digest
         {
             return Some(true);
         }
+        self.rerun_and_compare(folder, fingerprint)
+    }
 
+    /// Runs the plan again, and returns whether that run equals the one in `folder`. `None` if it
+    /// fails or is interrupted.
+    fn rerun_and_compare(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Option<bool> {
         console::progress("a finding: running it again, to see whether it is repeatable");
         let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
         let account = self
@@ -231,7 +284,8 @@ impl VirtualRun {
         };
 
         // A second run that differs is kept, so that the user can compare the two.
-        if is_same != Some(false) {
+        let differs = is_same == Some(false);
+        if !differs {
             console::warn_on_error(disk::remove(second.path()));
         }
         is_same
@@ -260,43 +314,56 @@ impl VirtualRun {
         Ok(order)
     }
 
-    /// The box's settings for a run of this plan in `folder`: its seed, interleaving, environment
-    /// and visible files.
+    /// Builds the sandbox's settings for a run of this plan in `folder`.
     fn order(&self, folder: &RunFolder) -> Result<Order, Failure> {
-        let virtual_lab = self.plan.virtual_lab();
-        let mut order = order(&["--quiet", HARNESS], folder.path())?;
-        order.seed = self.plan.seed;
-        order.interleaving = virtual_lab.interleaving;
+        let mut settings = order(&["--quiet", HARNESS], folder.path())?;
+        self.configure_execution(&mut settings);
+        self.configure_environment(&mut settings);
+        self.configure_files(&mut settings);
 
-        order.environment = surroundings::fixed_environment();
-        order.environment.extend(virtual_lab.environment.clone());
+        settings.trace = std::env::var_os(TRACE).is_some();
+        if program::is_delegate() {
+            settings.grace = WORKER_GRACE;
+        }
+        if let Some(patience) = self.plan.keys().findings.patience {
+            settings.patience = settings.patience.max(patience);
+        }
+        Ok(settings)
+    }
+
+    /// Sets what decides the course of the run, such as its seed and the order of its threads.
+    fn configure_execution(&self, settings: &mut Order) {
+        let virtual_lab = self.plan.virtual_lab();
+        settings.seed = self.plan.seed;
+        settings.interleaving = virtual_lab.interleaving;
+        settings.lean = self.plan.behaviours().is_lean;
+        settings.revision = self.plan.behaviours().revision;
+        settings.breakpoints = virtual_lab.breakpoints().to_vec();
+        settings.hit = virtual_lab.hit;
+        settings.loops.clone_from(&virtual_lab.loops);
+        settings.has_addresses = self.plan.has_addresses();
+    }
+
+    /// Sets the environment variables of the programs in the sandbox.
+    fn configure_environment(&self, settings: &mut Order) {
+        settings.environment = surroundings::fixed_environment();
+        settings
+            .environment
+            .extend(self.plan.virtual_lab().environment.clone());
         // Secrets may go into these settings, because they reach the box through a pipe and not a
         // file.
-        order.environment.extend(self.secrets.values().clone());
+        settings.environment.extend(self.secrets.values().clone());
+    }
 
-        order.lean = self.plan.behaviours().is_lean;
-        order.revision = self.plan.behaviours().revision;
-        order.breakpoints = virtual_lab.breakpoints().to_vec();
-        order.hit = virtual_lab.hit;
-        order.loops.clone_from(&virtual_lab.loops);
-        order.has_addresses = self.plan.has_addresses();
-
-        let with_data = [self.plan.node_names(), self.plan.service_names()].concat();
-        order.in_memory = with_data
+    /// Sets which folders the sandbox keeps in memory, and which of this machine's it shows.
+    fn configure_files(&self, settings: &mut Order) {
+        let servers = [self.plan.node_names(), self.plan.service_names()].concat();
+        settings.in_memory = servers
             .into_iter()
             .map(|node| format!("nodes/{node}/data").into())
             .collect();
-        order.project.clone_from(&self.surroundings.project);
-        order.shown.clone_from(&self.surroundings.shown);
-
-        order.trace = std::env::var_os(TRACE).is_some();
-        if program::is_delegate() {
-            order.grace = WORKER_GRACE;
-        }
-        if let Some(patience) = self.plan.keys().findings.patience {
-            order.patience = order.patience.max(patience);
-        }
-        Ok(order)
+        settings.project.clone_from(&self.surroundings.project);
+        settings.shown.clone_from(&self.surroundings.shown);
     }
 
     fn run_in_box(
@@ -382,8 +449,9 @@ fn take_failure(folder: &RunFolder) -> Option<StoredFailure> {
     Some(failure)
 }
 
-/// Derives a run's summary from how its sandbox ended. A run that stalled counts as broken, but its
-/// history is still judged.
+/// Converts the way in which the sandbox ended into the summary of a test run.
+///
+/// A run that ended early is still worth checking if it recorded events. Otherwise it is an error.
 fn run_end(
     folder: &RunFolder,
     account: &Account,
@@ -392,50 +460,64 @@ fn run_end(
     let has_events =
         fs::metadata(folder.file("history.jsonl")).is_ok_and(|history| history.len() > 0);
 
-    let why = match &account.ending {
-        Ending::Exited(0) => return folder.run_end().map_err(Failure::Broken),
-        Ending::Stalled(why) if has_events => {
-            return Ok(RunEnd {
-                untested_reasons: vec![why.clone()],
-                broke_off: Some(BreakOff::VirtualLab),
-                ..RunEnd::default()
-            });
+    if matches!(account.ending, Ending::Exited(0)) {
+        return folder.run_end().map_err(Failure::Broken);
+    }
+    if has_events && let Some(end) = partial_run_end(&account.ending) {
+        return Ok(end);
+    }
+    let cause = explain_early_end(&account.ending, failure);
+    Err(with_differences(cause, account))
+}
+
+/// The summary of a run that stalled, ran out of time or was interrupted. `None` for any other.
+fn partial_run_end(ending: &Ending) -> Option<RunEnd> {
+    let mut end = RunEnd::default();
+    match ending {
+        Ending::Stalled(why) => {
+            end.untested_reasons.push(why.clone());
+            end.broke_off = Some(BreakOff::VirtualLab);
         }
         Ending::Overrun { host, thread } => {
-            let node = NodeName::numbered(host.0.into());
-            let why = format!(
-                "the run has used up its real time, because on {node} {thread} made system calls \
-                 without a pause. If it is meant to, raise `findings.patience`"
-            );
-            if has_events {
-                return Ok(RunEnd {
-                    untested_reasons: vec![why],
-                    broke_off: Some(BreakOff::VirtualLab),
-                    spinning: Some(node),
-                    ..RunEnd::default()
-                });
-            }
-            why
+            let node = breakpoints::node_on(*host);
+            end.untested_reasons.push(describe_overrun(&node, thread));
+            end.broke_off = Some(BreakOff::VirtualLab);
+            end.spinning = Some(node);
         }
-        Ending::Interrupted if has_events => {
-            let mut end = RunEnd::default();
-            end.summary.interrupted = true;
+        Ending::Interrupted => {
             end.untested_reasons.push(CUT_OFF.to_owned());
-            return Ok(end);
+            end.summary.interrupted = true;
+        }
+        _ => return None,
+    }
+    Some(end)
+}
+
+/// Says why a run left nothing to judge. `reported` is what the harness in the sandbox said.
+fn explain_early_end(ending: &Ending, reported: Option<StoredFailure>) -> StoredFailure {
+    match ending {
+        Ending::Stalled(why) => StoredFailure::broken(why.clone()),
+        Ending::Overrun { host, thread } => {
+            StoredFailure::broken(describe_overrun(&breakpoints::node_on(*host), thread))
         }
         Ending::Interrupted => {
             let mut failure =
                 StoredFailure::broken("it was interrupted before its first call".to_owned());
             failure.broke_off.get_or_insert_default().was_interrupted = true;
-            return Err(with_differences(failure, account));
+            failure
         }
-        Ending::Stalled(why) => why.clone(),
-        ending => match failure {
-            Some(failure) => return Err(with_differences(failure, account)),
-            None => format!("the harness in the virtual lab ended: {ending:?}"),
-        },
-    };
-    Err(with_differences(StoredFailure::broken(why), account))
+        _ => reported.unwrap_or_else(|| {
+            StoredFailure::broken(format!("the harness in the virtual lab ended: {ending:?}"))
+        }),
+    }
+}
+
+/// The message for a run whose real time was used up by a busy `thread`.
+fn describe_overrun(node: &NodeName, thread: &str) -> String {
+    format!(
+        "the run has used up its real time, because on {node} {thread} made system calls \
+         without a pause. If it is meant to, raise `findings.patience`"
+    )
 }
 
 fn read_history(folder: &RunFolder) -> Option<Vec<u8>> {

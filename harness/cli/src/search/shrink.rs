@@ -133,38 +133,47 @@ fn conclude(
 /// Builds the result of shrinking: the summary, followed by the folder, the timeline and the
 /// finding of the shrunk run.
 fn with_story(summary: ShrinkSummary, shrunk_run: &DecidedRun) -> Shrunk {
-    let ShrinkSummary { mut text, ending } = summary;
-    let _ = writeln!(text, "  recorded in {}", shrunk_run.folder().display());
+    let mut brief_text = summary.text;
+    let _ = writeln!(
+        brief_text,
+        "  recorded in {}",
+        shrunk_run.folder().display()
+    );
+
     let report = shrunk_run.report();
-    let brief_text = text.clone();
     let finding = report
         .finding()
-        .filter(|finding| finding.kind != FindingKind::Invariant);
-    let finding = finding.map(|finding| format!("  {}", finding.text));
-    // The 2 is for the lines printed afterwards: the report's path and the next command.
-    let other_lines =
-        text.lines().count() + finding.iter().flat_map(|text| text.lines()).count() + 2;
-    for sentence in shrunk_run
-        .story_beside(other_lines)
-        .into_iter()
-        .chain(finding)
-    {
-        let _ = writeln!(text, "{sentence}");
-    }
-    if let Some(page) = shrunk_run.page() {
-        let _ = writeln!(text, "report: {page}");
-    }
-    let summary = report.run.as_ref().map(|run| run.summary);
+        .filter(|finding| finding.kind != FindingKind::Invariant)
+        .map(|finding| format!("  {}", finding.text));
+    let counts = report.run.as_ref().map(|run| run.summary);
     Shrunk {
         folder: shrunk_run.folder().to_owned(),
-        text,
+        text: full_text(&brief_text, shrunk_run, finding),
         brief_text,
         fault_names: report.fault_names(),
         what: report.in_a_sentence(),
-        operations: summary.map_or(0, |summary| summary.invoked()),
-        faults: summary.map_or(0, |summary| summary.all_injections().verified),
-        ending,
+        operations: counts.map_or(0, |counts| counts.invoked()),
+        faults: counts.map_or(0, |counts| counts.all_injections().verified),
+        ending: summary.ending,
     }
+}
+
+/// Extends `brief_text` by as much of the timeline as fits, the finding, and the report's path.
+fn full_text(brief_text: &str, run: &DecidedRun, finding: Option<String>) -> String {
+    /// The lines for the report's path and the next command.
+    const FOOTER_LINES: usize = 2;
+
+    let finding_lines = finding.as_ref().map_or(0, |text| text.lines().count());
+    let timeline = run.story_beside(brief_text.lines().count() + finding_lines + FOOTER_LINES);
+
+    let mut text = brief_text.to_owned();
+    for sentence in timeline.into_iter().chain(finding) {
+        let _ = writeln!(text, "{sentence}");
+    }
+    if let Some(page) = run.page() {
+        let _ = writeln!(text, "report: {page}");
+    }
+    text
 }
 
 /// Replaces the plan's triggers by the faults that they injected in its run, so that each fault can

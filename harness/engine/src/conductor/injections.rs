@@ -129,19 +129,15 @@ pub(super) struct Injections {
 }
 
 impl Injections {
+    /// Creates the state of a run in which no fault has been scheduled yet.
     pub(super) fn new(plan: &RunSpec) -> Self {
-        let mut counts: BTreeMap<FaultKind, InjectionCounts> = BTreeMap::new();
-        for injection in &plan.injections {
-            counts.entry(injection.kind).or_default().planned += 1;
-        }
-
         Injections {
             nodes: plan.node_names(),
             verify_timeout: plan.verify_timeout,
             start_wait: plan.start_wait,
             list: Vec::new(),
             upcoming: None,
-            counts,
+            counts: count_planned_by_kind(plan),
             troubles: Vec::new(),
             cut_off: 0,
             futile: BTreeSet::new(),
@@ -380,13 +376,7 @@ impl Injections {
         now: Nanos,
         status: Option<&ClusterStatus>,
     ) -> Option<Command> {
-        // A kind is futile if it cannot take effect, such as a slow disk that is never synced.
-        if self.futile.contains(&self.list[index].planned.kind) {
-            self.give_up(index, Trouble::Skipped, FUTILE);
-            return None;
-        }
-        if self.leave_out_if_too_soon(index) {
-            self.counts_of(index).planned -= 1;
+        if self.drop_if_pointless(index) {
             return None;
         }
 
@@ -397,15 +387,35 @@ impl Injections {
 
         match self.action(index, status) {
             Ok(action) => Some(self.request(index, action, now)),
-            Err(obstacle @ Obstacle::Refuses(_)) => {
-                self.give_up(index, Trouble::NodeRefused, &obstacle.to_string());
-                None
-            }
             Err(obstacle) => {
-                self.make_way(&obstacle, now);
-                self.wait_or_skip(index, &obstacle, now);
+                self.handle_obstacle(index, &obstacle, now);
                 None
             }
+        }
+    }
+
+    /// Drops the injection at `index` if it would test nothing. Returns whether it was dropped.
+    fn drop_if_pointless(&mut self, index: usize) -> bool {
+        // A kind is futile if it cannot take effect, such as a slow disk that is never synced.
+        if self.futile.contains(&self.list[index].planned.kind) {
+            self.give_up(index, Trouble::Skipped, FUTILE);
+            return true;
+        }
+        if self.leave_out_if_too_soon(index) {
+            self.counts_of(index).planned -= 1;
+            return true;
+        }
+        false
+    }
+
+    /// Postpones or skips the injection at `index`, which cannot begin now.
+    fn handle_obstacle(&mut self, index: usize, obstacle: &Obstacle, now: Nanos) {
+        if matches!(obstacle, Obstacle::Refuses(_)) {
+            // A node that refuses to run stays down, so waiting would not help.
+            self.give_up(index, Trouble::NodeRefused, &obstacle.to_string());
+        } else {
+            self.make_way(obstacle, now);
+            self.wait_or_skip(index, obstacle, now);
         }
     }
 
@@ -438,30 +448,45 @@ impl Injections {
             });
         }
 
+        self.check_for_conflicts(index, &action)?;
+        self.check_targets_available(&action, &down)?;
+        Ok(action)
+    }
+
+    /// Fails if a fault in effect cannot overlap with `action`, that of the injection at `index`.
+    fn check_for_conflicts(&self, index: usize, action: &Action) -> Result<(), Obstacle> {
         let new_kind = self.list[index].planned.kind;
-        let nodes_to_stop = self.taken_down(new_kind, &action);
+        let nodes_to_stop = self.taken_down(new_kind, action);
         for (id, kind, other) in self.in_effect() {
             if action.fights(other)
                 || !nodes_to_stop.is_disjoint(&self.taken_down(kind, other))
-                || self.declared.conflict(&action, other)
+                || self.declared.conflict(action, other)
                 || takes_turns(new_kind, kind)
                 || self.strikes_a_second_member(index, id)
             {
                 return Err(Obstacle::Conflicts { id, kind });
             }
         }
+        Ok(())
+    }
 
+    /// Fails if `action` targets a node that refuses to run, or needs one that is `down`.
+    fn check_targets_available(
+        &self,
+        action: &Action,
+        down: &BTreeSet<&NodeName>,
+    ) -> Result<(), Obstacle> {
         if let Targets::Nodes(nodes) = action.targets()
             && let Some(node) = self.refusing.iter().find(|node| nodes.contains(node))
         {
             return Err(Obstacle::Refuses(node.clone()));
         }
-        if let Some(node) = needs_up(&action)
+        if let Some(node) = needs_up(action)
             && down.contains(node)
         {
             return Err(Obstacle::Down(node.clone()));
         }
-        Ok(action)
+        Ok(())
     }
 
     fn request(&mut self, index: usize, action: Action, now: Nanos) -> Command {
@@ -585,6 +610,15 @@ impl Injections {
         let wanted = |injection: &Injection| injection.planned.id == id && fits(&injection.state);
         self.list.iter().position(wanted)
     }
+}
+
+/// Counts how many faults of each kind the plan lists.
+fn count_planned_by_kind(plan: &RunSpec) -> BTreeMap<FaultKind, InjectionCounts> {
+    let mut counts: BTreeMap<FaultKind, InjectionCounts> = BTreeMap::new();
+    for injection in &plan.injections {
+        counts.entry(injection.kind).or_default().planned += 1;
+    }
+    counts
 }
 
 /// The reason why an injection cannot begin.

@@ -15,7 +15,7 @@ use crate::files::run_folder::model::SCENARIO;
 use crate::running::scenario_file::written::WrittenKeys;
 use crate::running::scenario_file::{as_written, is_plan};
 use crate::shell::failure::Failure;
-use changes::ScenarioChanges;
+use changes::{ScenarioChanges, UpdatedPlan};
 
 /// A stored plan that starts and calls the system as its scenario now says.
 pub(crate) struct TodaysPlan {
@@ -67,39 +67,40 @@ impl TodaysPlan {
         }
     }
 
-    /// Updates a stored plan with the changes made to `scenario` since, and notes which changed
-    /// keys were applied and which were not.
+    /// Updates the plan of an earlier run with the edits made to its `scenario` file since.
     fn from_scenario(stored: &RunSpec, scenario: &Path) -> Result<Self, Failure> {
-        let name = scenario.display();
-        let written = WrittenKeys::parse(&fs::read_to_string(scenario)?);
-        let updated = match ScenarioChanges::since(stored, &written).apply() {
-            Ok(updated) => updated,
+        let current_keys = WrittenKeys::parse(&fs::read_to_string(scenario)?);
+        match ScenarioChanges::since(stored, &current_keys).apply() {
+            Ok(updated) => Ok(TodaysPlan {
+                remarks: describe_differences(&updated, scenario),
+                plan: updated.plan,
+                warning: None,
+            }),
             Err(Failure::Usage { error, .. } | Failure::Broken(error)) => {
-                return Err(Failure::usage(
-                    error.context(format!("{name} does not fit the plan")),
-                ));
+                let context = format!("{} does not fit the plan", scenario.display());
+                Err(Failure::usage(error.context(context)))
             }
-        };
-
-        let mut remarks = Vec::new();
-        if !updated.taken.is_empty() {
-            let keys = updated.taken.join(", ");
-            remarks.push(format!(
-                "{name} differs in {keys}, so these runs follow that file"
-            ));
         }
-        if !updated.kept.is_empty() {
-            let keys = updated.kept.join(", ");
-            remarks.push(format!(
-                "{name} differs in {keys}, which the plan keeps as recorded"
-            ));
-        }
-        Ok(TodaysPlan {
-            plan: updated.plan,
-            remarks,
-            warning: None,
-        })
     }
+}
+
+/// Tells the user which differing keys of `scenario` were applied, and which were not.
+fn describe_differences(updated: &UpdatedPlan, scenario: &Path) -> Vec<String> {
+    let name = scenario.display();
+    let mut remarks = Vec::new();
+    if !updated.taken.is_empty() {
+        let keys = updated.taken.join(", ");
+        remarks.push(format!(
+            "{name} differs in {keys}, so these runs follow that file"
+        ));
+    }
+    if !updated.kept.is_empty() {
+        let keys = updated.kept.join(", ");
+        remarks.push(format!(
+            "{name} differs in {keys}, which the plan keeps as recorded"
+        ));
+    }
+    remarks
 }
 
 /// The scenarios of the plan's system that lie beside the one in use, or else in this folder.

@@ -80,37 +80,15 @@ impl VirtualRun {
             })
     }
 
-    /// A heading and the frames. `None` if a debugger could add nothing to the node's log.
+    /// Replays the run up to a node's `death`, and returns its backtrace below a heading. `None` if
+    /// a debugger could add nothing to the node's log.
     fn try_backtrace(
         &self,
         death: &Landmark,
         account: &Account,
     ) -> Result<Option<Vec<String>>, Failure> {
         let run = self.stopped_at(death.point, account)?;
-        let process = first_process(&run)?;
-        let runtime = Runtime::detect(process.thread);
-
-        let tool;
-        let mut frames = Vec::new();
-        match runtime.stack_command(process.thread) {
-            Some(command) if runtime == Runtime::Jvm => {
-                tool = "jhsdb";
-                frames = exiting_java_thread(&self.output_of(&command, process)?);
-            }
-            // An exception has unwound Python's stack by the exit, and has logged its traceback.
-            Some(command) if !is_by_signal(death) => {
-                tool = "py-spy";
-                if is_installed(tool) {
-                    frames = python_frames(&self.output_of(&command, process)?);
-                }
-            }
-            _ => {
-                tool = "gdb";
-                if is_installed(tool) {
-                    frames = self.native_frames(&run)?;
-                }
-            }
-        }
+        let StackTrace { tool, mut frames } = self.read_stack(&run, death)?;
 
         // A Go program dies on its runtime's own stack, and has logged the trace that matters.
         let is_go_panic = frames
@@ -123,6 +101,23 @@ impl VirtualRun {
         let node = breakpoints::node_on(death.host);
         frames.insert(0, format!("backtrace of {node}, from {tool} in a replay:"));
         Ok(Some(frames))
+    }
+
+    /// Reads the stack of a dying process with the debugger that suits its language.
+    fn read_stack(&self, run: &StoppedRun, death: &Landmark) -> Result<StackTrace, Failure> {
+        let process = first_process(run)?;
+        let runtime = Runtime::detect(process.thread);
+        match runtime.stack_command(process.thread) {
+            Some(command) if runtime == Runtime::Jvm => Ok(StackTrace {
+                tool: "jhsdb",
+                frames: exiting_java_thread(&self.output_of(&command, process)?),
+            }),
+            // An exception has unwound Python's stack by the exit, and has logged its traceback.
+            Some(command) if !is_by_signal(death) => StackTrace::if_installed("py-spy", || {
+                Ok(python_frames(&self.output_of(&command, process)?))
+            }),
+            _ => StackTrace::if_installed("gdb", || self.native_frames(run)),
+        }
     }
 
     /// Replays the run up to a point that its `account` names.
@@ -167,6 +162,27 @@ impl VirtualRun {
         // Remove the process id, so that every replay writes the same files.
         let output = output.replace(&format!("/proc/{}/root", process.thread), "");
         Ok(self.secrets.redact(&output).into_owned())
+    }
+}
+
+/// The frames of a thread, and the debugger that read them.
+struct StackTrace {
+    tool: &'static str,
+    frames: Vec<String>,
+}
+
+impl StackTrace {
+    /// Reads the frames if `tool` is installed. Otherwise the trace is empty.
+    fn if_installed(
+        tool: &'static str,
+        read_frames: impl FnOnce() -> Result<Vec<String>, Failure>,
+    ) -> Result<Self, Failure> {
+        let frames = if is_installed(tool) {
+            read_frames()?
+        } else {
+            Vec::new()
+        };
+        Ok(StackTrace { tool, frames })
     }
 }
 

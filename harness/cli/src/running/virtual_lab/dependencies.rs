@@ -27,31 +27,40 @@ pub(super) fn fingerprint(
     surroundings: &Surroundings,
     secrets: &Secrets,
 ) -> Fingerprint {
-    let processor = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let flags = processor
-        .lines()
-        .find(|line| line.starts_with("flags"))
-        .unwrap_or_default();
-    let features: Vec<&str> = FEATURES
-        .split(' ')
-        .filter(|feature| flags.split(' ').any(|flag| flag == *feature))
-        .collect();
-    let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-
     let mut fingerprint = Fingerprint::default();
     fingerprint.digest = hex(account.digest);
     fingerprint.unknown_calls.clone_from(&account.unknown_calls);
     fingerprint.differences.clone_from(&account.differences);
     fingerprint.preempted.clone_from(&account.preempted);
+
     fingerprint.testimony = env!("CARGO_PKG_VERSION").to_owned();
-    fingerprint.kernel = kernel.trim().to_owned();
-    fingerprint.processor = features.join(" ");
+    fingerprint.processor = processor_features().join(" ");
+    fingerprint.kernel = kernel_version();
     fingerprint.files = account
         .files
         .iter()
         .filter_map(|path| name_and_hash(path, surroundings, secrets))
         .collect();
     fingerprint
+}
+
+/// Those of [`FEATURES`] that this machine's processor has.
+fn processor_features() -> Vec<&'static str> {
+    let cpu_info = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let flags = cpu_info
+        .lines()
+        .find(|line| line.starts_with("flags"))
+        .unwrap_or_default();
+    FEATURES
+        .split(' ')
+        .filter(|feature| flags.split(' ').any(|flag| flag == *feature))
+        .collect()
+}
+
+/// This machine's version of Linux, which is empty if it cannot be read.
+fn kernel_version() -> String {
+    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+    release.trim().to_owned()
 }
 
 /// A fingerprint's entry for a file that the run has read. `None` if it cannot be read now.
@@ -123,19 +132,17 @@ fn compare(then: &Fingerprint, now: &Fingerprint) -> String {
     )
 }
 
+/// Lists how the dependencies of two runs differ, in lines such as "this processor lacks: avx2".
 fn differences(then: &Fingerprint, now: &Fingerprint) -> Vec<String> {
     let mut lines = Vec::new();
-    for (what, then, now) in [
-        ("Testimony", &then.testimony, &now.testimony),
-        ("Linux", &then.kernel, &now.kernel),
-    ] {
-        if then != now {
-            lines.push(format!("{what} is {now}, and was {then}"));
-        }
-    }
+    lines.extend(version_change("Testimony", &then.testimony, &now.testimony));
+    lines.extend(version_change("Linux", &then.kernel, &now.kernel));
 
     let had: BTreeSet<&str> = then.processor.split_whitespace().collect();
     let has: BTreeSet<&str> = now.processor.split_whitespace().collect();
+    lines.extend(list_names("this processor lacks", &had - &has));
+    lines.extend(list_names("this processor also has", &has - &had));
+
     let was_read: BTreeSet<&str> = then.files.keys().map(String::as_str).collect();
     let is_read: BTreeSet<&str> = now.files.keys().map(String::as_str).collect();
     let changed = was_read
@@ -143,30 +150,39 @@ fn differences(then: &Fingerprint, now: &Fingerprint) -> Vec<String> {
         .copied()
         .filter(|path| then.files[*path] != now.files[*path])
         .collect();
-
-    for (what, names) in [
-        ("this processor lacks", &had - &has),
-        ("this processor also has", &has - &had),
-        ("changed", changed),
-        ("read then and not now", &was_read - &is_read),
-        ("read now and not then", &is_read - &was_read),
-    ] {
-        if names.is_empty() {
-            continue;
-        }
-
-        // List programs and the project's files first: they matter more than a runtime's many small
-        // files.
-        let mut names: Vec<&str> = names.into_iter().collect();
-        names.sort_by_key(|name| (!name.starts_with("/box"), !name.contains("/bin/")));
-        let more = match names.len().saturating_sub(NAMED_MAX) {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
-        names.truncate(NAMED_MAX);
-        lines.push(format!("{what}: {}{more}", names.join(", ").escape_debug()));
-    }
+    lines.extend(list_names("changed", changed));
+    lines.extend(list_names("read then and not now", &was_read - &is_read));
+    lines.extend(list_names("read now and not then", &is_read - &was_read));
     lines
+}
+
+/// A line such as "Linux is 6.8, and was 6.5". `None` if the versions are equal.
+fn version_change(software: &str, then: &str, now: &str) -> Option<String> {
+    if then == now {
+        return None;
+    }
+    Some(format!("{software} is {now}, and was {then}"))
+}
+
+/// A line with `label` and the first few `names`. `None` if there are none.
+fn list_names(label: &str, names: BTreeSet<&str>) -> Option<String> {
+    if names.is_empty() {
+        return None;
+    }
+
+    // List programs and the project's files first: they matter more than a runtime's many small
+    // files.
+    let mut names: Vec<&str> = names.into_iter().collect();
+    names.sort_by_key(|name| (!name.starts_with("/box"), !name.contains("/bin/")));
+    let more = match names.len().saturating_sub(NAMED_MAX) {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    names.truncate(NAMED_MAX);
+    Some(format!(
+        "{label}: {}{more}",
+        names.join(", ").escape_debug()
+    ))
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use testimony_engine::NodeName;
 use super::breakpoints::{self, node_on};
 use super::watcher::Watcher;
 use super::{VirtualRun, dependencies, holds, run_end, supervisor, take_failure};
+use crate::files::run_folder::RunFolder;
 use crate::running::secrets;
 use crate::running::stopping::{self, Occasion, When};
 use crate::shell::failure::Failure;
@@ -29,45 +30,24 @@ pub(crate) struct StoppedRun {
 }
 
 impl VirtualRun {
-    /// Replays the run up to `when`. Returns the stopped run, and a line that says where it
-    /// stopped.
+    /// Replays a recorded run and pauses it at `when`, so that the user can attach a debugger.
+    /// Returns the paused run, and a message that says where it stopped.
     pub(crate) fn stop_at(
         &self,
         when: &When,
         limits: &Limits,
     ) -> Result<(StoppedRun, String), Failure> {
-        // A recording does not show when an answer was sent, so a first replay notes each send, log
-        // line and exit.
+        // The recording is too coarse to place a breakpoint, so first replay it with tracing on.
         console::progress("replaying the whole run, to find the moment");
-        let (scratch, folder) = stopping::scratch(&self.plan)?;
-        let mut order = self.order(&folder)?;
-        order.survey = true;
-        let account = self.run_in_box(&folder, &order, true)?;
-        self.check_interrupts()?;
-        self.compare_with_recorded(&account);
-        holds::record(&account, &folder)?;
+        let (temp_dir, folder) = stopping::scratch(&self.plan)?;
+        let trace = self.replay_with_tracing(&folder)?;
+        let moment = self.find_moment(when, &folder, &trace, limits)?;
+        let (breakpoint, description) = breakpoints::find(moment, &trace)?;
+        drop(temp_dir);
 
-        let mut failure = take_failure(&folder);
-        let mut crash = None;
-        if let Some(failure) = &mut failure {
-            // The scratch folder is about to be removed, so the failure must not point to it.
-            if let Some(broke_off) = &mut failure.broke_off {
-                broke_off.folder = None;
-            }
-            crash = breakpoints::crash_at_start(&folder, failure, &account.landmarks);
-        }
-
-        let end = run_end(&folder, &account, failure);
-        self.pass_on_carried_model(&folder)?;
-        let occasion = match crash {
-            Some(crash) if *when == When::Finding => Occasion::Found(crash),
-            _ => when.find(&folder, secrets::redact(end, &self.secrets), limits)?,
-        };
-        let (breakpoint, words) = breakpoints::find(occasion, &account)?;
-        drop(scratch);
-
+        // The run is deterministic, so a second replay should reach the same breakpoint.
         console::progress("replaying it up to that moment");
-        let run = self.run_to(breakpoint, &account)?;
+        let run = self.run_to(breakpoint, &trace)?;
         if !run.is_same {
             console::warn(
                 "this is not the recorded run: its two replays differ, so the nodes may \
@@ -75,11 +55,48 @@ impl VirtualRun {
             );
         }
 
-        let time = match breakpoint {
-            Breakpoint::Time(time) => time,
+        let stop_time = match breakpoint {
+            Breakpoint::Time(requested_time) => requested_time,
             _ => run.stopped.standstill.point.time,
         };
-        Ok((run, stopping::headline(time.into(), &words)))
+        Ok((run, stopping::headline(stop_time.into(), &description)))
+    }
+
+    /// Replays the whole run in `folder`, and notes each send, log line and exit.
+    fn replay_with_tracing(&self, folder: &RunFolder) -> Result<Account, Failure> {
+        let mut order = self.order(folder)?;
+        order.survey = true;
+        let account = self.run_in_box(folder, &order, true)?;
+        self.check_interrupts()?;
+        self.compare_with_recorded(&account);
+        holds::record(&account, folder)?;
+        Ok(account)
+    }
+
+    /// Looks up `when` in a finished replay. A node's crash at its start counts as the finding.
+    fn find_moment(
+        &self,
+        when: &When,
+        folder: &RunFolder,
+        account: &Account,
+        limits: &Limits,
+    ) -> Result<Occasion, Failure> {
+        let mut failure = take_failure(folder);
+        let mut crash = None;
+        if let Some(failure) = &mut failure {
+            // The scratch folder is about to be removed, so the failure must not point to it.
+            if let Some(broke_off) = &mut failure.broke_off {
+                broke_off.folder = None;
+            }
+            crash = breakpoints::crash_at_start(folder, failure, &account.landmarks);
+        }
+
+        let end = run_end(folder, account, failure);
+        self.pass_on_carried_model(folder)?;
+        match crash {
+            Some(crash) if *when == When::Finding => Ok(Occasion::Found(crash)),
+            _ => when.find(folder, secrets::redact(end, &self.secrets), limits),
+        }
     }
 
     /// Replays the plan up to `breakpoint`, and leaves the nodes stopped. `account` describes the

@@ -62,61 +62,51 @@ pub(super) fn fixed_environment() -> BTreeMap<String, String> {
 }
 
 impl Surroundings {
-    /// Finds the project's files and the environment variables for a run, and returns them with a
-    /// plan that records them. `fingerprint` is that of the `earlier` run.
+    /// Decides which files and environment variables a sandboxed test run gets from this machine.
+    /// Also returns a copy of `plan` that records the choice, so that replays get the same.
     pub(super) fn find(
         plan: &RunSpec,
-        earlier: Option<&RunFolder>,
-        fingerprint: Option<&Fingerprint>,
+        earlier_run: Option<&RunFolder>,
+        earlier_dependencies: Option<&Fingerprint>,
     ) -> Result<(Self, RunSpec), Failure> {
-        if plan.system.is_none() {
+        // A built-in target needs none of the user's project files.
+        let is_built_in_target = plan.system.is_none();
+        if is_built_in_target {
             return Ok(Surroundings::find_for_target(plan));
         }
 
-        let working_dir = env::current_dir()?;
-        let mut virtual_lab = plan.virtual_lab().clone();
+        let mut settings = plan.virtual_lab().clone();
+        let is_first_run = settings.folder.is_none();
+        let plan_text = toml_without_generated_paths(plan);
+        let project = locate_project(&mut settings, &plan_text)?;
 
-        // The text is searched for paths, and those that Testimony has added must not count.
-        let mut user_plan = plan.with_virtual_lab(|settings| *settings = Virtual::default());
-        user_plan.change_keys(|keys| keys.origin = None);
-        let plan_text = user_plan.to_toml();
-
-        let is_first_run = virtual_lab.folder.is_none();
-        let path_in_project = virtual_lab
-            .folder
-            .get_or_insert_with(|| path_from_project_top(&working_dir, &plan_text));
-        let mut project = project_at(&working_dir, Path::new(path_in_project))?;
-
-        // The first run records its environment in the plan, and later runs follow the plan.
+        // A replay keeps the first run's environment, unless its programs are no longer there.
         if is_first_run {
-            let searches_output = plan.searches_node_output() || plan.searches_workload_output();
-            virtual_lab.switch_on_for_first_run(searches_output);
-            let scenario_environment = std::mem::replace(
-                &mut virtual_lab.environment,
-                inherited(plan.virtual_lab(), &project),
-            );
-            // Only a first run gets this variable, since a changed environment would change a
-            // stored run.
-            virtual_lab
-                .environment
-                .insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
-            virtual_lab.environment.extend(scenario_environment);
-        } else if fingerprint.is_some_and(lacks_programs) {
-            console::tell(
-                "some programs of the recorded run are missing, so this run takes your search paths",
-            );
-            virtual_lab
-                .environment
-                .extend(inherited(&Virtual::default(), &project));
+            record_first_run_settings(&mut settings, plan, &project);
+        } else if earlier_dependencies.is_some_and(lacks_programs) {
+            use_current_search_paths(&mut settings, &project);
         }
+
+        // The plan is written to disk, so keep secrets out of it.
         let secrets = plan.secret_names();
-        virtual_lab
+        settings
             .environment
             .retain(|name, _| !secrets.contains(name));
 
-        let recorded_copy = earlier.and_then(|folder| stand_in(folder.path(), &project));
-        let is_carried = recorded_copy.is_some();
-        if let Some(source) = recorded_copy {
+        // The sandbox hides temporary files, so show those that the run refers to.
+        let mut surroundings = Surroundings::from_project_or_saved_copy(project, earlier_run);
+        let variable_values = settings.environment.values().map(String::as_str);
+        surroundings.shown = named_temporary_entries(variable_values.chain([plan_text.as_str()]));
+
+        let updated_plan = plan.with_virtual_lab(|old_settings| *old_settings = settings);
+        Ok((surroundings, updated_plan))
+    }
+
+    /// Uses the project's own files, or the copy in an earlier run's folder if they are missing.
+    fn from_project_or_saved_copy(mut project: Project, earlier_run: Option<&RunFolder>) -> Self {
+        let saved_copy = earlier_run.and_then(|folder| stand_in(folder.path(), &project));
+        let is_carried = saved_copy.is_some();
+        if let Some(source) = saved_copy {
             console::tell(&format!(
                 "the project's files are not here, so this run uses {}",
                 source.display()
@@ -124,16 +114,11 @@ impl Surroundings {
             project.source = source;
             project.place = PathBuf::new();
         }
-
-        let values = virtual_lab.environment.values().map(String::as_str);
-        let shown = named_temporary_entries(values.chain([plan_text.as_str()]));
-        let surroundings = Surroundings {
+        Surroundings {
             project: Some(project),
-            shown,
+            shown: Vec::new(),
             is_carried,
-        };
-        let updated_plan = plan.with_virtual_lab(|settings| *settings = virtual_lab);
-        Ok((surroundings, updated_plan))
+        }
     }
 
     /// The environment for a built-in target: the variables that the plan inherits. A third party's
@@ -172,12 +157,29 @@ impl Surroundings {
         }
     }
 
-    /// Copies the files of the project that the run has read into its folder.
+    /// Copies the project files that a run has read into its folder, so that it replays elsewhere.
     pub(super) fn carry(
         &self,
         fingerprint: &Fingerprint,
         folder: &RunFolder,
     ) -> Result<(), Failure> {
+        let files = self.files_to_copy(fingerprint);
+        let total_bytes: u64 = files.iter().filter_map(ProjectFile::size).sum();
+        if total_bytes > CARRIED_BYTES_MAX {
+            console::warn(
+                "the run has read over 500 MB of the project, which its folder does not carry",
+            );
+            return Ok(());
+        }
+
+        for file in files {
+            file.copy_into(&folder.file(CARRIED))?;
+        }
+        Ok(())
+    }
+
+    /// The project files that a run has read. Those with a secret are reported and left out.
+    fn files_to_copy<'a>(&self, fingerprint: &'a Fingerprint) -> Vec<ProjectFile<'a>> {
         let mut files = Vec::new();
         for (path, hash) in &fingerprint.files {
             if hash == HOLDS_SECRET {
@@ -190,30 +192,74 @@ impl Surroundings {
             } else if let Ok(relative) = Path::new(path).strip_prefix(paths::PROJECT)
                 && let Some(source) = self.locate(Path::new(path))
             {
-                files.push((relative, source));
+                files.push(ProjectFile { relative, source });
             }
         }
+        files
+    }
+}
 
-        let bytes: u64 = files
-            .iter()
-            .filter_map(|(_, source)| Some(source.metadata().ok()?.len()))
-            .sum();
-        if bytes > CARRIED_BYTES_MAX {
-            console::warn(
-                "the run has read over 500 MB of the project, which its folder does not carry",
-            );
-            return Ok(());
-        }
+/// A file's path within the project, and its path on this machine.
+struct ProjectFile<'a> {
+    relative: &'a Path,
+    source: PathBuf,
+}
 
-        for (relative, source) in files {
-            let copy = folder.file(CARRIED).join(relative);
-            fs::create_dir_all(copy.parent().unwrap_or(&copy))
-                .and_then(|()| fs::copy(source, &copy))
-                .with_context(|| format!("{} cannot be written", copy.display()))
-                .map_err(Failure::Broken)?;
-        }
+impl ProjectFile<'_> {
+    /// The file's size in bytes, if that can be read.
+    fn size(&self) -> Option<u64> {
+        Some(self.source.metadata().ok()?.len())
+    }
+
+    /// Copies the file to the same relative path below `folder`.
+    fn copy_into(&self, folder: &Path) -> Result<(), Failure> {
+        let copy = folder.join(self.relative);
+        fs::create_dir_all(copy.parent().unwrap_or(&copy))
+            .and_then(|()| fs::copy(&self.source, &copy))
+            .with_context(|| format!("{} cannot be written", copy.display()))
+            .map_err(Failure::Broken)?;
         Ok(())
     }
+}
+
+/// The text of the plan that is searched for paths. Those that Testimony has added must not count.
+fn toml_without_generated_paths(plan: &RunSpec) -> String {
+    let mut user_plan = plan.with_virtual_lab(|settings| *settings = Virtual::default());
+    user_plan.change_keys(|keys| keys.origin = None);
+    user_plan.to_toml()
+}
+
+/// Finds the project around the working directory. A first run records in `settings` where in the
+/// project that directory lies.
+fn locate_project(settings: &mut Virtual, plan_text: &str) -> Result<Project, Failure> {
+    let working_dir = env::current_dir()?;
+    let path_in_project = settings
+        .folder
+        .get_or_insert_with(|| path_from_project_top(&working_dir, plan_text));
+    let project = project_at(&working_dir, Path::new(path_in_project))?;
+    Ok(project)
+}
+
+/// Records the defaults and the inherited variables of a first run. The scenario's variables win.
+fn record_first_run_settings(settings: &mut Virtual, plan: &RunSpec, project: &Project) {
+    let searches_output = plan.searches_node_output() || plan.searches_workload_output();
+    settings.switch_on_for_first_run(searches_output);
+
+    let mut environment = inherited(plan.virtual_lab(), project);
+    // Only a first run gets this variable, since a changed environment would change a stored run.
+    environment.insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
+    environment.append(&mut settings.environment);
+    settings.environment = environment;
+}
+
+/// Overrides the recorded search paths, such as `PATH`, with the user's, and says so.
+fn use_current_search_paths(settings: &mut Virtual, project: &Project) {
+    console::tell(
+        "some programs of the recorded run are missing, so this run takes your search paths",
+    );
+    settings
+        .environment
+        .extend(inherited(&Virtual::default(), project));
 }
 
 /// The path of `here` relative to the project's top. The top is that of its Git repository, or

@@ -43,45 +43,77 @@ const EXPECTED_HITS: u64 = 2;
 const PATIENCE_MIN: u64 = 10;
 const PATIENCE_MAX: u64 = 100;
 
-/// Shrinks a failed run of real programs by running smaller plans, and returns the smallest run
-/// that has the same finding. It continues from an earlier shrinking if there is one.
-pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let allowance = options.allowance(WITHIN);
-    let original = DecidedRun::load(earlier.clone(), &options.limits)?;
+/// Minimises a failed test run of real programs: runs ever smaller versions of the test, and
+/// returns the smallest one that still fails in the same way.
+pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shrunk, Failure> {
+    let budget = options.allowance(WITHIN);
+    let original = DecidedRun::load(failed_run.clone(), &options.limits)?;
     let symptom = Symptom::of(&original)?;
     let size_before = size_of(&original);
-    let is_virtual = original.plan().lab_kind().row().repeatable;
-    let start = load_earlier_best(earlier, &symptom, options).unwrap_or(original);
-    let mut tries = Tries::new(options, earlier, symptom, start, allowance)?;
+    let is_deterministic = original.plan().lab_kind().row().repeatable;
 
-    let mut remark = String::new();
-    if is_virtual {
-        remark = shrink_in_virtual_time(&mut tries)?;
+    // Each try is slow, so resume from an earlier attempt at shrinking if there is one.
+    let start = load_earlier_best(failed_run, &symptom, options).unwrap_or(original);
+    let mut search = Tries::new(options, failed_run, symptom, start, budget)?;
+
+    let mut failure_rate_note = String::new();
+    if is_deterministic {
+        failure_rate_note = shrink_in_virtual_time(&mut search)?;
     } else {
-        console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
-        try_named_faults(&mut tries)?;
-        shrink_coarsely(&mut tries, &REAL_ROUNDS)?;
+        shrink_in_real_time(&mut search)?;
+    }
+    let mut summary = summarize(&search, &size_before);
+    summary.text += &failure_rate_note;
+
+    // If nothing smaller was found, there is no new run to save.
+    if !search.has_shrunk {
+        return Ok(with_story(summary, &search.best));
     }
 
+    // Only a deterministic run can be confirmed by repeating it.
+    let was_interrupted = interrupts::count() > 0;
+    if is_deterministic && !was_interrupted {
+        confirm_and_save_best(&search, options, summary)
+    } else {
+        save_best(&mut search, options, summary)
+    }
+}
+
+/// Shrinks in coarse steps only, because each try runs the cluster in real time.
+fn shrink_in_real_time(tries: &mut Tries<'_>) -> Result<(), Failure> {
+    console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
+    try_named_faults(tries)?;
+    shrink_coarsely(tries, &REAL_ROUNDS)
+}
+
+/// Says how much smaller the best plan is, and how many tries that took.
+fn summarize(tries: &Tries<'_>, size_before: &Size) -> ShrinkSummary {
     let size_after = size_of(&tries.best);
     let finding = &tries.symptom.signature;
     let caller = Caller::of(tries.best.plan());
-    let mut summary =
-        ShrinkSummary::new(finding, &size_before, &size_after, &tries.allowance, caller);
-    summary.text += &remark;
-    if !tries.has_shrunk {
-        return Ok(with_story(summary, &tries.best));
-    }
-    if !is_virtual || interrupts::count() > 0 {
-        tries.best.write();
-        tries.best_folder()?.point_latest_here(&options.out);
-        return Ok(with_story(summary, &tries.best));
-    }
+    ShrinkSummary::new(finding, size_before, &size_after, &tries.allowance, caller)
+}
 
-    // Run the smallest plan once more, to see whether it is repeatable.
+/// Runs the best plan once more, to see whether it is repeatable, and keeps only the new run.
+fn confirm_and_save_best(
+    tries: &Tries<'_>,
+    options: &ShrinkOptions,
+    summary: ShrinkSummary,
+) -> Result<Shrunk, Failure> {
     let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), summary)?;
     console::warn_on_error(disk::remove(tries.best.folder()));
     Ok(shrunk)
+}
+
+/// Writes the report of the best run, and marks that run as the latest.
+fn save_best(
+    tries: &mut Tries<'_>,
+    options: &ShrinkOptions,
+    summary: ShrinkSummary,
+) -> Result<Shrunk, Failure> {
+    tries.best.write();
+    tries.best_folder()?.point_latest_here(&options.out);
+    Ok(with_story(summary, &tries.best))
 }
 
 /// The smallest run of an earlier `shrink`, from which this one can go on.
@@ -272,29 +304,36 @@ fn shrink_operations(tries: &mut Tries<'_>, times: u64) -> Result<(), Failure> {
     tries.best.recall_all()?;
     let report = tries.best.report();
     let events = report.recording.events.as_slice();
-    let guesses = guesses(report.counterexample(), events);
+    let likely_subsets = guesses(report.counterexample(), events);
     let with_listed_calls = tries.symptom.listing(tries.best.plan(), events);
     tries.try_candidates(&[("list of operations", with_listed_calls)], times)?;
 
+    remove_unneeded_parts(tries, &likely_subsets, times)
+}
+
+/// Runs delta debugging on the best plan. `likely_subsets` of its operations may suffice.
+fn remove_unneeded_parts(
+    tries: &mut Tries<'_>,
+    likely_subsets: &[Vec<usize>],
+    times: u64,
+) -> Result<(), Failure> {
     let start = Plan::clone(tries.best.plan());
-    let mut failure = None;
-    smallest(start, &guesses, |plan, what| {
-        let has_finding = match tries.try_candidates(&[(what, plan.clone())], times) {
-            Ok(index) => index.is_some(),
+    // The callback cannot return an error, so keep it for afterwards.
+    let mut outcome = Ok(());
+    smallest(start, likely_subsets, |plan, step| {
+        let reproducing = match tries.try_candidates(&[(step, plan.clone())], times) {
+            Ok(Some(_)) => Some(Plan::clone(tries.best.plan())),
+            Ok(None) => None,
             Err(error) => {
-                failure = Some(error);
-                false
+                outcome = Err(error);
+                None
             }
         };
         tries.allowance.patience = patience(&tries.best, times);
         TryResult {
-            reproducing: has_finding.then(|| Plan::clone(tries.best.plan())),
+            reproducing,
             is_last: tries.is_over(),
         }
     });
-
-    match failure {
-        Some(failure) => Err(failure),
-        None => Ok(()),
-    }
+    outcome
 }

@@ -46,62 +46,25 @@ const MISSES_MAX: u32 = 1_500;
 const PATIENCE: u64 = 18_000;
 const WITHIN: Duration = Duration::from_secs(120);
 
-/// Shrinks a failed simulation. It lists the faults and operations in the plan, finds a small
-/// starting point that has the same finding, and then removes parts while the finding stays.
-pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let mut decided = DecidedRun::load(earlier.clone(), &options.limits)?;
-    decided.recall_all()?;
-    let plan = decided.plan();
-    let report = decided.report();
+/// Minimises a failed simulation: removes faults and operations from its plan for as long as it
+/// fails in the same way, and records the smallest plan as a new run.
+pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shrunk, Failure> {
+    let mut original = DecidedRun::load(failed_run.clone(), &options.limits)?;
+    original.recall_all()?;
+    let report = original.report();
     let events = report.recording.events.as_slice();
-    let with_listed_faults = with_strikes(plan, earlier.strikes().as_ref());
+
+    // List the faults that triggers injected, so that each can be counted and removed.
+    let with_listed_faults = with_strikes(original.plan(), failed_run.strikes().as_ref());
     let size_before = Size::of(&with_listed_faults.scripted(events));
 
-    let mut trials = SimulatedTrials {
-        limits: &options.limits,
-        simulator: options.simulator,
-        symptom: Symptom::of(&decided)?,
-        calls: 0,
-        size: size_before.to_string(),
-        allowance: options.allowance(WITHIN),
-        silence: Stopwatch::start(),
-    };
-    trials.allowance.begin_stage(PATIENCE);
+    let mut trials = SimulatedTrials::new(options, Symptom::of(&original)?, &size_before);
+    let mut likely_subsets = guesses(report.counterexample(), events);
+    let start = trials.find_start(&original, &with_listed_faults, events, &mut likely_subsets);
+    let shrunk = RunSpec::try_from(trials.minimize(start, &likely_subsets))?;
 
-    // Begin with the faults that the report names, a short excerpt, or else the whole run.
-    let end = trials.symptom.end_in(&decided).unwrap_or(plan.time);
-    let with_listed_calls = trials.symptom.listing(&with_listed_faults, events);
-    let mut guesses = guesses(report.counterexample(), events);
-    let start = if let Some(with_named_faults) =
-        with_only_injections(&with_listed_calls, &decided.named_injections())
-        && let Some(reproducing) = trials.reproduce(&with_named_faults, "injections")
-    {
-        reproducing
-    } else if let Some(short_excerpt) = trials.find_excerpt(plan, with_listed_faults.until(end)) {
-        // An excerpt has other operations than those that the guesses name.
-        guesses.clear();
-        short_excerpt
-    } else {
-        let reproducing = trials.reproduce(&with_listed_calls, "list of operations");
-        reproducing.unwrap_or_else(|| Plan::clone(plan))
-    };
-
-    let shrunk = smallest(start, &guesses, |plan, what| TryResult {
-        reproducing: trials.reproduce(plan, what),
-        is_last: trials.allowance.is_stage_over(),
-    });
-    let shrunk = RunSpec::try_from(shrunk)?;
-
-    let size_after = Size::of(&trials.pinned(&shrunk));
-    let finding = &trials.symptom.signature;
-    let summary = ShrinkSummary::new(
-        finding,
-        &size_before,
-        &size_after,
-        &trials.allowance,
-        Caller::of(plan),
-    );
-    conclude(options, earlier, &shrunk, summary)
+    let summary = trials.summarize(&size_before, &shrunk, Caller::of(original.plan()));
+    conclude(options, failed_run, &shrunk, summary)
 }
 
 /// Simulates smaller plans, within an allowance, to see whether they show the finding.
@@ -116,7 +79,64 @@ struct SimulatedTrials<'a> {
     silence: Stopwatch,
 }
 
-impl SimulatedTrials<'_> {
+impl<'a> SimulatedTrials<'a> {
+    /// Starts the clock for shrinking a plan of this `size`.
+    fn new(options: &'a ShrinkOptions, symptom: Symptom, size: &Size) -> Self {
+        let mut allowance = options.allowance(WITHIN);
+        allowance.begin_stage(PATIENCE);
+        SimulatedTrials {
+            limits: &options.limits,
+            simulator: options.simulator,
+            symptom,
+            calls: 0,
+            size: size.to_string(),
+            allowance,
+            silence: Stopwatch::start(),
+        }
+    }
+
+    /// Finds a plan to begin with: the faults that the report names, a short excerpt, or else the
+    /// whole run. An excerpt has other operations, so it clears their `likely_subsets`.
+    fn find_start(
+        &mut self,
+        original: &DecidedRun,
+        with_listed_faults: &Plan,
+        events: &[Event],
+        likely_subsets: &mut Vec<Vec<usize>>,
+    ) -> Plan {
+        let plan = original.plan();
+        let end = self.symptom.end_in(original).unwrap_or(plan.time);
+        let with_listed_calls = self.symptom.listing(with_listed_faults, events);
+
+        let named_faults = original.named_injections();
+        if let Some(with_named_faults) = with_only_injections(&with_listed_calls, &named_faults)
+            && let Some(reproducing) = self.reproduce(&with_named_faults, "injections")
+        {
+            return reproducing;
+        }
+        if let Some(short_excerpt) = self.find_excerpt(plan, with_listed_faults.until(end)) {
+            likely_subsets.clear();
+            return short_excerpt;
+        }
+        self.reproduce(&with_listed_calls, "list of operations")
+            .unwrap_or_else(|| Plan::clone(plan))
+    }
+
+    /// Removes parts of `start` for as long as the finding stays and tries are left.
+    fn minimize(&mut self, start: Plan, likely_subsets: &[Vec<usize>]) -> Plan {
+        smallest(start, likely_subsets, |plan, step| TryResult {
+            reproducing: self.reproduce(plan, step),
+            is_last: self.allowance.is_stage_over(),
+        })
+    }
+
+    /// Says how much smaller the `shrunk` plan is, and how many tries that took.
+    fn summarize(&self, size_before: &Size, shrunk: &RunSpec, caller: Caller) -> ShrinkSummary {
+        let size_after = Size::of(&self.pinned(shrunk));
+        let finding = &self.symptom.signature;
+        ShrinkSummary::new(finding, size_before, &size_after, &self.allowance, caller)
+    }
+
     /// Searches random excerpts of `plan` for one that shows the finding with fewer faults than
     /// `best`, and returns it with its operations listed. It uses at most a third of the time.
     fn find_excerpt(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
@@ -189,38 +209,45 @@ impl SimulatedTrials<'_> {
     }
 
     /// Simulates the plan once, and returns the run if it shows the finding.
-    fn try_once(&mut self, plan: &RunSpec, what: &'static str) -> Option<SimRun> {
+    fn try_once(&mut self, plan: &RunSpec, step: &'static str) -> Option<SimRun> {
         if !self.allowance.take() {
             return None;
         }
+        self.print_progress_if_due(step);
+
+        let run = self.simulator.run(plan, self.simulator_options()).ok()?;
+        let verdict = simulation::judge(plan, run.clone(), &self.limits.for_verdict());
+
+        // A smaller plan is of no use if even a fixed system would fail it.
+        if !fairness::could_pass(plan, &verdict.proofs, &run.simulated.summary) {
+            return None;
+        }
+
+        let signature = verdict.signature.as_deref();
+        let harm = || simulated::harm(plan, &run.simulated, self.limits);
+        let is_shown = self.symptom.is_shown(signature, &run.findings, harm);
+        is_shown.then_some(run)
+    }
+
+    /// Prints how far shrinking has come, if nothing was printed for a while.
+    fn print_progress_if_due(&mut self, step: &str) {
         if self.silence.seconds() > PROGRESS_SECONDS {
             let made = self.allowance.made;
             let size = &self.size;
-            console::progress(&format!("{made} tries: {size}; trying less: {what}"));
+            console::progress(&format!("{made} tries: {size}; trying less: {step}"));
             self.silence = Stopwatch::start();
         }
+    }
 
-        // Stop at the first broken invariant if that is the finding, since diverged nodes may go on
-        // with much useless work.
-        let options = SimOptions {
+    /// The options for one try. It stops at the first broken invariant if that is the finding,
+    /// since diverged nodes may go on with much useless work.
+    fn simulator_options(&self) -> SimOptions {
+        SimOptions {
             until_breach: matches!(
                 self.symptom.kind,
                 Some(FindingKind::Invariant | FindingKind::Divergence)
             ),
             ..SimOptions::default()
-        };
-        let run = self.simulator.run(plan, options).ok()?;
-        let assessed = simulation::judge(plan, run.clone(), &self.limits.for_verdict());
-
-        // A smaller plan is of no use if even a fixed system would fail it.
-        if !fairness::could_pass(plan, &assessed.proofs, &run.simulated.summary) {
-            return None;
         }
-
-        let signature = assessed.signature.as_deref();
-        let is_shown = self.symptom.is_shown(signature, &run.findings, || {
-            simulated::harm(plan, &run.simulated, self.limits)
-        });
-        is_shown.then_some(run)
     }
 }

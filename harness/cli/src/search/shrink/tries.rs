@@ -2,16 +2,16 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tempfile::TempDir;
 use testimony_engine::{Plan, RunSpec};
 
-use super::ShrinkOptions;
 use super::allowance::Allowance;
 use super::fairness;
 use super::recorded::size_of;
 use super::symptom::Symptom;
+use super::{ShrinkOptions, Size};
 use crate::campaign::repetition::interleaved;
 use crate::campaign::schedule::RunId;
 use crate::campaign::workers::{StopRequest, Workers};
@@ -38,12 +38,12 @@ pub(super) struct Tries<'a> {
     pub(super) has_shrunk: bool,
     pub(super) allowance: Allowance,
     /// The seconds that are kept back for a second run of the best plan.
-    reserve: f64,
+    reserved_seconds: f64,
     /// How many interleavings have been tried besides a plan's own.
     interleavings: u64,
     workers: Workers<'a>,
     jobs: usize,
-    silence: Stopwatch,
+    since_last_message: Stopwatch,
     _scratch: TempDir,
     _hold: Hold,
 }
@@ -65,6 +65,7 @@ struct Batch<'a, P> {
 }
 
 impl<'a> Tries<'a> {
+    /// Sets up the workers that search for a smaller run than `best` with the same `symptom`.
     pub(super) fn new(
         options: &'a ShrinkOptions,
         original: &'a RunFolder,
@@ -72,37 +73,32 @@ impl<'a> Tries<'a> {
         best: DecidedRun,
         allowance: Allowance,
     ) -> Result<Self, Failure> {
+        // Catch Ctrl-C, so that an interrupted search still reports its best run.
         interrupts::listen(OnSecondInterrupt::Count);
 
+        // Most runs are thrown away, so put them in a temporary folder and do not confirm them.
         fs::create_dir_all(&options.out)?;
         let scratch = tempfile::tempdir_in(&options.out)?;
         let mut runner = Runner::new(Runs::unlimited(scratch.path()), &options.limits);
         runner.repeats_findings = false;
 
-        // A busy machine disturbs runs in real time, so there each node gets a core.
-        let cores_each = if best.plan().lab_kind().row().repeatable {
-            1
-        } else {
-            best.plan().nodes as usize
-        };
-        let jobs = match options.jobs {
-            Some(jobs) => usize::from(jobs),
-            None => (limits::cores() / cores_each).max(1),
-        };
+        let jobs = parallel_run_count(options, best.plan());
+        let workers = Workers::in_processes(runner, Some(RunFolder::open(best.folder())?), jobs);
 
         Ok(Tries {
             options,
             original,
             symptom,
-            workers: Workers::in_processes(runner, Some(RunFolder::open(best.folder())?), jobs),
+            workers,
             best,
             has_shrunk: false,
             allowance,
-            reserve: 0.0,
+            reserved_seconds: 0.0,
             interleavings: 0,
             jobs,
-            silence: Stopwatch::start(),
+            since_last_message: Stopwatch::start(),
             _scratch: scratch,
+            // This keeps the original run from being pruned during the search.
             _hold: Hold::on(original.path()),
         })
     }
@@ -115,47 +111,60 @@ impl<'a> Tries<'a> {
         self.allowance.is_stage_over()
     }
 
-    /// Runs each plan up to `times` times, and makes the first run that shows the finding the new
-    /// best. Returns the index of its plan, if there was one.
+    /// Looks for a smaller test plan that still reproduces the bug, and keeps the first such run as
+    /// the new best. Returns the index of its plan in `labelled_plans`, if there is one.
     pub(super) fn try_candidates(
         &mut self,
-        plans: &[(&str, Plan)],
-        times: u64,
+        labelled_plans: &[(&str, Plan)],
+        runs_per_plan: u64,
     ) -> Result<Option<usize>, Failure> {
-        let mut plan_indexes = Vec::new();
-        let mut candidates = Vec::new();
-        for (index, (_, plan)) in plans.iter().enumerate() {
-            if let Some(plan) = self.symptom.original.fit(plan) {
-                plan_indexes.push(index);
-                candidates.push(plan);
-            }
-        }
+        let candidates = self.usable_candidates(labelled_plans);
 
-        // Try the plan's own interleaving first, which repeats the run up to the first change.
-        let first_unused = self.reserve_interleavings(times);
-        let attempts = candidates.iter().flat_map(|plan| {
-            (0..times).map(move |attempt| match attempt {
-                0 => plan.clone(),
-                _ => interleaved(plan, first_unused + attempt),
-            })
-        });
-        let mut hits = self.run(attempts, 1)?.into_iter();
-        let Some(hit) = hits.next() else {
+        // The bug may be a race, so run each plan under several thread interleavings.
+        let first_unused = self.reserve_interleavings(runs_per_plan);
+        let attempts = candidates
+            .iter()
+            .flat_map(|candidate| vary_interleaving(&candidate.plan, first_unused, runs_per_plan));
+        let Some(hit) = self.run_until_first_hit(attempts)? else {
             return Ok(None);
         };
+
+        // The runs of each plan are consecutive, so a division finds the plan.
+        let winner = &candidates[hit.place / usize::try_from(runs_per_plan).unwrap_or(1)];
+        self.replace_best(&hit)?;
+        self.note_success(winner.label);
+        Ok(Some(winner.index))
+    }
+
+    /// Prepares the plans for running, and leaves out those that cannot show the finding.
+    fn usable_candidates<'p>(&self, plans: &[(&'p str, Plan)]) -> Vec<SmallerPlan<'p>> {
+        let mut candidates = Vec::new();
+        for (index, (label, plan)) in plans.iter().enumerate() {
+            if let Some(plan) = self.symptom.original.fit(plan) {
+                candidates.push(SmallerPlan { index, label, plan });
+            }
+        }
+        candidates
+    }
+
+    /// Returns the first run that shows the finding, and deletes any that were made beside it.
+    fn run_until_first_hit(
+        &mut self,
+        plans: impl Iterator<Item = RunSpec> + Send,
+    ) -> Result<Option<Hit>, Failure> {
+        let mut hits = self.run(plans, 1)?.into_iter();
+        let first = hits.next();
         for other in hits {
             disk::remove(other.folder.path())?;
         }
+        Ok(first)
+    }
 
-        // Each plan had `times` attempts in a row.
-        let index = plan_indexes[hit.place / usize::try_from(times).unwrap_or(1)];
-        self.replace_best(&hit)?;
-
+    /// Records that `step` has made the best plan smaller, and tells the user.
+    fn note_success(&mut self, step: &str) {
         self.allowance.note_gain();
-        let (what, _) = plans[index];
-        console::progress(&format!("shrunk to {} (step: {what})", size_of(&self.best)));
-        self.silence = Stopwatch::start();
-        Ok(Some(index))
+        console::progress(&format!("shrunk to {} (step: {step})", size_of(&self.best)));
+        self.since_last_message = Stopwatch::start();
     }
 
     /// Makes the run of `hit` the best one, and removes the folder of the previous best.
@@ -171,7 +180,7 @@ impl<'a> Tries<'a> {
 
         // Keep back the time that the best plan needs for its second run.
         if self.best.plan().lab_kind().row().repeatable {
-            self.reserve = hit.seconds;
+            self.reserved_seconds = hit.seconds;
         }
         Ok(())
     }
@@ -199,77 +208,157 @@ impl<'a> Tries<'a> {
         self.interleavings - count
     }
 
-    /// Runs the plans in order until `enough` have shown the finding, and returns those in order.
+    /// Runs test plans in parallel until `hits_wanted` of them have reproduced the bug, or the
+    /// budget is spent. Returns the runs that did (the hits), in the order of their plans.
     fn run(
         &mut self,
         plans: impl Iterator<Item = RunSpec> + Send,
-        enough: usize,
+        hits_wanted: usize,
     ) -> Result<Vec<Hit>, Failure> {
-        let watch = self.allowance.watch;
-        let seconds = self.allowance.seconds_max - self.reserve;
-        let is_late = || watch.seconds() > seconds || interrupts::count() > 0;
-        let stop_request = || {
-            if is_late() {
-                StopRequest::Kill
-            } else {
-                StopRequest::None
-            }
+        // Stop early enough to leave time for confirming the final result.
+        let cutoff = Cutoff {
+            stopwatch: self.allowance.watch,
+            seconds: self.allowance.seconds_max - self.reserved_seconds,
         };
 
-        let workers = &self.workers;
-        let symptom = &self.symptom;
-        let state = Mutex::new(Batch {
+        // All threads take their plans from this batch, and put their results into it.
+        let batch = Mutex::new(Batch {
             plans: plans.enumerate(),
             allowance: &mut self.allowance,
             hits: Vec::new(),
             failure: None,
         });
-        let lock = || state.lock().unwrap_or_else(PoisonError::into_inner);
+        let work = || work_on_batch(&batch, &self.workers, &self.symptom, hits_wanted, &cutoff);
 
-        let work = || loop {
-            let Some((place, plan)) = lock().next_plan(enough, is_late) else {
-                break;
-            };
-            match try_plan(workers, symptom, place, &plan, &stop_request) {
-                Ok(Some(hit)) => lock().hits.push(hit),
-                Ok(None) => {}
-                Err(failure) => lock().failure = Some(failure),
-            }
-        };
+        // Runs can be slow, so keep the user informed meanwhile.
+        let best_size = size_of(&self.best);
+        let mut show_progress =
+            || print_progress_if_due(&mut self.since_last_message, &batch, &best_size);
+        pool::run_on_threads(self.jobs, &work, &mut show_progress);
 
-        let silence = &mut self.silence;
-        let best = size_of(&self.best);
-        pool::run_on_threads(self.jobs, &work, &mut || {
-            if silence.seconds() > PROGRESS_SECONDS {
-                let made = lock().allowance.made;
-                let now = watch.seconds();
-                console::progress(&format!(
-                    "{now:.0} s: {made} tries; the smallest so far has {best}"
-                ));
-                *silence = Stopwatch::start();
-            }
-        });
-
-        let mut batch = state.into_inner().unwrap_or_else(PoisonError::into_inner);
-        if batch.failure.is_some() || is_late() {
-            batch.allowance.give_up();
-        }
-        if let Some(failure) = batch.failure {
-            return Err(failure);
-        }
-        batch.hits.sort_by_key(|hit| hit.place);
-        Ok(batch.hits)
+        let finished_batch = batch.into_inner().unwrap_or_else(PoisonError::into_inner);
+        finished_batch.into_sorted_hits(&cutoff)
     }
+}
+
+/// The time at which a batch has to stop.
+struct Cutoff {
+    stopwatch: Stopwatch,
+    seconds: f64,
+}
+
+impl Cutoff {
+    /// Whether the time is up, or the user has interrupted the search.
+    fn is_reached(&self) -> bool {
+        self.stopwatch.seconds() > self.seconds || interrupts::count() > 0
+    }
+
+    /// What is to happen to a run that is under way.
+    fn stop_request(&self) -> StopRequest {
+        if self.is_reached() {
+            StopRequest::Kill
+        } else {
+            StopRequest::None
+        }
+    }
+}
+
+/// Runs plans from the batch and stores their results there, until the batch is over.
+fn work_on_batch<P: Iterator<Item = (usize, RunSpec)>>(
+    batch: &Mutex<Batch<'_, P>>,
+    workers: &Workers<'_>,
+    symptom: &Symptom,
+    hits_wanted: usize,
+    cutoff: &Cutoff,
+) {
+    loop {
+        // A `while let` would keep the batch locked during the run.
+        let Some((place, plan)) = lock(batch).next_plan(hits_wanted, cutoff) else {
+            return;
+        };
+        match try_plan(workers, symptom, place, &plan, &|| cutoff.stop_request()) {
+            Ok(Some(hit)) => lock(batch).hits.push(hit),
+            Ok(None) => {}
+            Err(failure) => lock(batch).failure = Some(failure),
+        }
+    }
+}
+
+/// Prints how far shrinking has come, if nothing was printed for a while.
+fn print_progress_if_due<P>(
+    since_last_message: &mut Stopwatch,
+    batch: &Mutex<Batch<'_, P>>,
+    best: &Size,
+) {
+    if since_last_message.seconds() > PROGRESS_SECONDS {
+        let Allowance { made, watch, .. } = *lock(batch).allowance;
+        let now = watch.seconds();
+        console::progress(&format!(
+            "{now:.0} s: {made} tries; the smallest so far has {best}"
+        ));
+        *since_last_message = Stopwatch::start();
+    }
+}
+
+/// Locks the mutex, even if another thread has panicked.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A candidate plan that is ready to run, with its index and label in the caller's list.
+struct SmallerPlan<'a> {
+    index: usize,
+    label: &'a str,
+    plan: RunSpec,
+}
+
+/// Yields `plan` under `count` interleavings. Its own comes first, because that repeats the run up
+/// to the first change.
+fn vary_interleaving(
+    plan: &RunSpec,
+    first_unused: u64,
+    count: u64,
+) -> impl Iterator<Item = RunSpec> {
+    (0..count).map(move |attempt| match attempt {
+        0 => plan.clone(),
+        _ => interleaved(plan, first_unused + attempt),
+    })
+}
+
+/// How many runs of `plan` to make at once: as `--jobs` says, or as the cores allow.
+fn parallel_run_count(options: &ShrinkOptions, plan: &RunSpec) -> usize {
+    if let Some(jobs) = options.jobs {
+        return usize::from(jobs);
+    }
+    // A busy machine disturbs runs in real time, so there each node gets a core.
+    let cores_per_run = if plan.lab_kind().row().repeatable {
+        1
+    } else {
+        plan.nodes as usize
+    };
+    (limits::cores() / cores_per_run).max(1)
 }
 
 impl<P: Iterator> Batch<'_, P> {
     /// Takes the next plan and one try of the allowance, unless the batch is over.
-    fn next_plan(&mut self, enough: usize, is_late: impl Fn() -> bool) -> Option<P::Item> {
+    fn next_plan(&mut self, hits_wanted: usize, cutoff: &Cutoff) -> Option<P::Item> {
         let next = self.plans.next()?;
-        if self.hits.len() >= enough || self.failure.is_some() || is_late() {
+        if self.hits.len() >= hits_wanted || self.failure.is_some() || cutoff.is_reached() {
             return None;
         }
         self.allowance.take().then_some(next)
+    }
+
+    /// Returns the hits in the order of their plans. An error or the cutoff ends all shrinking.
+    fn into_sorted_hits(mut self, cutoff: &Cutoff) -> Result<Vec<Hit>, Failure> {
+        if self.failure.is_some() || cutoff.is_reached() {
+            self.allowance.give_up();
+        }
+        if let Some(failure) = self.failure {
+            return Err(failure);
+        }
+        self.hits.sort_by_key(|hit| hit.place);
+        Ok(self.hits)
     }
 }
 

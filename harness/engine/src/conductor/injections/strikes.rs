@@ -122,36 +122,51 @@ impl Injections {
         if !self.wants_events() {
             return false;
         }
-
-        // No trigger fires before the time of faults, while a backlog grows, or while the present
-        // faults are held.
-        if self.upcoming.is_none() || self.backlog().is_some() || self.hold.is_on() {
+        if self.are_triggers_suspended() {
             self.strikes.triggers.learn(now, node, event);
             return false;
         }
 
-        let held = match event {
+        // Ignore the system calls of a restarting node. They would use up the triggers, whose
+        // faults cannot begin while the node is down.
+        let is_system_call = matches!(event, NodeEvent::Before { .. });
+        if is_system_call && self.is_node_down(node) {
+            return false;
+        }
+        self.fire_triggers(now, node, event)
+    }
+
+    /// Whether no trigger may fire: before the time of faults, while a backlog grows, or while the
+    /// present faults are held.
+    fn are_triggers_suspended(&self) -> bool {
+        self.upcoming.is_none() || self.backlog().is_some() || self.hold.is_on()
+    }
+
+    /// Whether a fault has taken down the node with this index.
+    fn is_node_down(&self, node: usize) -> bool {
+        self.nodes
+            .get(node)
+            .is_some_and(|name| self.down().contains(name))
+    }
+
+    /// Schedules the fault of each trigger that `event` fires. Returns whether any fired.
+    fn fire_triggers(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> bool {
+        self.note_strikes(now);
+        let since_last_fault = now.since(self.strikes.busy_at);
+        let decisions = self
+            .strikes
+            .triggers
+            .decide(now, node, event, since_last_fault);
+
+        let held_call = match event {
             NodeEvent::Before { id, .. } => Some(HeldCall { node, id: *id }),
             _ => None,
         };
-        // Ignore the system calls of a restarting node. They would use up the triggers, whose
-        // faults cannot begin while the node is down.
-        if held.is_some()
-            && let Some(name) = self.nodes.get(node)
-            && self.down().contains(name)
-        {
-            return false;
-        }
-
-        self.note_strikes(now);
-        let calm = now.since(self.strikes.busy_at);
-        let decisions = self.strikes.triggers.decide(now, node, event, calm);
-
         let has_fired = !decisions.is_empty();
         for decision in decisions {
-            self.schedule_strike(decision, held, now);
-            let strike_id = self.strikes.last_id;
-            self.strikes.events.insert(strike_id, (node, event.clone()));
+            self.schedule_strike(decision, held_call, now);
+            let fault_id = self.strikes.last_id;
+            self.strikes.events.insert(fault_id, (node, event.clone()));
         }
         has_fired
     }
@@ -423,14 +438,8 @@ impl Injections {
     /// Queues the fault that a trigger has chosen as an injection, to begin after the trigger's
     /// delay.
     fn schedule_strike(&mut self, decision: Decision, held: Option<HeldCall>, now: Nanos) {
-        // A timer in real time cannot keep a very short delay. A simulated fault always comes after
-        // its event, so that a plan which lists the fault at its time gives the same order.
-        let delay = if self.has_real_servers() && decision.after < TIMER_STEP {
-            Duration::ZERO
-        } else {
-            decision.after.max(INSTANT)
-        };
-
+        let start = now + self.achievable_delay(decision.after);
+        let trigger_state = Struck::from_decision(&decision, held);
         let planned = PlannedInjection {
             id: self.strikes.next_id(),
             at: Duration::ZERO,
@@ -438,26 +447,27 @@ impl Injections {
             kind: decision.kind,
             fault: decision.fault,
         };
-        let struck = Struck {
-            moves: decision.moves,
-            chain: decision.chain,
-            max_down: decision.max_down,
-            max_removed: decision.max_removed,
-            holds: decision.holds,
-            spacing: decision.spacing,
-            resets: decision.resets,
-            ends_early: false,
-            held,
-        };
         let backlog = decision
             .until
             .map(|until| Growing::new(until.backlog, until.node));
 
         self.list.push(Injection {
-            struck: Some(struck),
+            struck: Some(trigger_state),
             backlog,
-            ..Injection::waiting(planned, now + delay)
+            ..Injection::waiting(planned, start)
         });
+    }
+
+    /// Adjusts the delay between an event and its fault to what the lab can do.
+    fn achievable_delay(&self, wanted: Duration) -> Duration {
+        if self.has_real_servers() && wanted < TIMER_STEP {
+            // A timer in real time cannot keep a very short delay.
+            Duration::ZERO
+        } else {
+            // A simulated fault always comes after its event, so that a plan which lists the fault
+            // at its time gives the same order.
+            wanted.max(INSTANT)
+        }
     }
 
     fn respects_max_down(&self, index: usize, action: &Action) -> bool {
@@ -481,6 +491,23 @@ impl Injections {
                 .struck
                 .is_some_and(|struck| struck.ends_early)
         })
+    }
+}
+
+impl Struck {
+    /// The initial state of the fault that a trigger has chosen.
+    fn from_decision(decision: &Decision, held: Option<HeldCall>) -> Self {
+        Struck {
+            moves: decision.moves,
+            chain: decision.chain,
+            max_down: decision.max_down,
+            max_removed: decision.max_removed,
+            holds: decision.holds,
+            spacing: decision.spacing,
+            resets: decision.resets,
+            ends_early: false,
+            held,
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::{Injection, Injections, State};
 use crate::cluster::node::{Link, NodeName};
 use crate::cluster::status::ClusterStatus;
+use crate::fault::PlannedInjection;
 use crate::fault::action::Action;
 use crate::plan::{Tempo, Until};
 use crate::units::nanos::Nanos;
@@ -82,41 +83,58 @@ impl Injections {
         let Some(mut pacing) = self.pacing.take() else {
             return;
         };
+        self.pace_faults_in_effect(&mut pacing, now, status);
 
+        // Remember the leader, because the next fault may depose it.
+        let down = self.down();
+        pacing.leader = status.and_then(|status| leadership(status, |node| !down.contains(node)));
+        self.pacing = Some(pacing);
+    }
+
+    /// Checks each fault in effect for a failover, and prolongs it if need be.
+    fn pace_faults_in_effect(
+        &mut self,
+        pacing: &mut Pacing,
+        now: Nanos,
+        status: Option<&ClusterStatus>,
+    ) {
         // Only the watches of the faults that are still in effect are put back.
         let mut old_watches = std::mem::take(&mut pacing.watches);
         for index in 0..self.list.len() {
             let injection = &self.list[index];
             let is_in_effect = matches!(injection.state, State::Requested(_) | State::Active(_));
-            if !is_in_effect || !injection.is_under_way() {
-                continue;
-            }
-
-            let id = injection.planned.id;
-            let mut watch = old_watches.remove(&id).unwrap_or_else(|| FailoverWatch {
-                leader: pacing.leader.clone(),
-                ..FailoverWatch::default()
-            });
-            if let Some(took) = self.watch_failover(injection, &mut watch, now, status) {
-                pacing.first_failover.get_or_insert(took);
-                pacing.keeps_its_leader = false;
-            }
-
-            // A fault whose time is up may get a later end, and the rest of the schedule waits.
-            if let State::Active(until) = injection.state {
-                let planned_end = *watch.planned_end.get_or_insert(until);
-                if until <= now {
-                    let end = self.prolonged_end(injection, &watch, planned_end, &mut pacing, now);
-                    self.allow_lag(end.since(until));
-                    self.list[index].state = State::Active(end);
+            if is_in_effect && injection.is_under_way() {
+                let id = injection.planned.id;
+                let mut watch = old_watches
+                    .remove(&id)
+                    .unwrap_or_else(|| pacing.new_watch());
+                if let Some(took) = self.watch_failover(injection, &mut watch, now, status) {
+                    pacing.record_failover(took);
                 }
+                self.prolong_if_due(index, &mut watch, pacing, now);
+                pacing.watches.insert(id, watch);
             }
-            pacing.watches.insert(id, watch);
         }
+    }
 
-        let down = self.down();
-        pacing.leader = status.and_then(|status| leadership(status, |node| !down.contains(node)));
-        self.pacing = Some(pacing);
+    /// May give the fault at `index` a later end if its time is up. The rest of the schedule waits.
+    fn prolong_if_due(
+        &mut self,
+        index: usize,
+        watch: &mut FailoverWatch,
+        pacing: &mut Pacing,
+        now: Nanos,
+    ) {
+        let injection = &self.list[index];
+        let State::Active(current_end) = injection.state else {
+            return;
+        };
+        let planned_end = *watch.planned_end.get_or_insert(current_end);
+        if current_end <= now {
+            let new_end = self.prolonged_end(injection, watch, planned_end, pacing, now);
+            self.allow_lag(new_end.since(current_end));
+            self.list[index].state = State::Active(new_end);
+        }
     }
 
     /// Returns how long the failover took if a node has just replaced the leader that the injection
@@ -150,8 +168,8 @@ impl Injections {
         None
     }
 
-    /// When an injection ends, as far as that is known now. It lasts beyond `planned_end` if
-    /// failovers are slow, or while it waits for a restarted node, an update or a new leader.
+    /// Decides when an injected fault should end. That is later than `planned_end` if the cluster
+    /// needs more time to react to it, for example to elect a new leader.
     fn prolonged_end(
         &self,
         injection: &Injection,
@@ -160,46 +178,31 @@ impl Injections {
         pacing: &mut Pacing,
         now: Nanos,
     ) -> Nanos {
-        let conditions = &pacing.tempo.until;
-        let end_condition = conditions.get(&injection.planned.kind).copied();
+        let fault = &injection.planned;
 
-        // The default lengths assume a quick failover, so a slower one adds its excess.
-        let follows_failover = pacing.tempo.measures(&injection.planned);
-        let end = match pacing.first_failover {
-            Some(failover) if follows_failover => {
-                planned_end + failover.saturating_sub(USUAL_FAILOVER)
-            }
-            _ => planned_end,
+        // Default durations assume a quick failover, so give a slower cluster extra time.
+        let end = planned_end + pacing.extra_failover_time(fault);
+
+        // If the fault has to last until something happens, extend it a little and look again.
+        let is_still_waiting = match pacing.end_condition(fault) {
+            Some(Until::NodeBack) => self.is_restart_pending(pacing),
+            Some(Until::Progress) => self.is_stalled_at(end),
+            _ => false,
         };
-
-        // While a fault waits for something, its end stays one `STEP` ahead of the present.
-        if end_condition == Some(Until::NodeBack) && self.is_restart_pending(pacing) {
+        if is_still_waiting {
             return end.max(now + STEP);
         }
 
-        if end_condition == Some(Until::Progress)
-            && let Some(since) = self.stalled_since
-            && since + STALL_MIN <= end
-        {
-            return end.max(now + STEP);
+        if pacing.should_await_new_leader(fault) {
+            return pacing.extend_for_election(fault, watch, end, now);
         }
+        end
+    }
 
-        let needs_leader = end_condition == Some(Until::NewLeader)
-            || (follows_failover && !pacing.keeps_its_leader);
-        if !needs_leader {
-            return end;
-        }
-        match (watch.replaced_at, watch.deposed_since) {
-            // The fault goes on under the new leader, so that both leaders get calls.
-            (Some(at), _) => end.max(at + AFTER_FAILOVER.min(injection.planned.duration)),
-            (None, Some(since)) if now < since + pacing.patience => end.max(now + STEP),
-            (None, Some(_)) => {
-                // No node took over in time, so later faults wait only if their `until` says so.
-                pacing.keeps_its_leader = true;
-                end
-            }
-            (None, None) => end,
-        }
+    /// Whether the cluster's present lack of progress lasts for [`STALL_MIN`] by `time`.
+    fn is_stalled_at(&self, time: Nanos) -> bool {
+        self.stalled_since
+            .is_some_and(|since| since + STALL_MIN <= time)
     }
 
     /// Whether a node is down and worth waiting for. Only its first attempt to restart counts,
@@ -216,6 +219,65 @@ impl Injections {
     }
 }
 
+impl Pacing {
+    /// Begins to watch whether the present leader is replaced.
+    fn new_watch(&self) -> FailoverWatch {
+        FailoverWatch {
+            leader: self.leader.clone(),
+            ..FailoverWatch::default()
+        }
+    }
+
+    /// Notes that a new leader has taken over, and how long that took.
+    fn record_failover(&mut self, took: Duration) {
+        self.first_failover.get_or_insert(took);
+        self.keeps_its_leader = false;
+    }
+
+    /// What has to happen before `fault` ends, if anything.
+    fn end_condition(&self, fault: &PlannedInjection) -> Option<Until> {
+        self.tempo.until.get(&fault.kind).copied()
+    }
+
+    /// How much longer `fault` lasts because the first failover was slower than usual.
+    fn extra_failover_time(&self, fault: &PlannedInjection) -> Duration {
+        match self.first_failover {
+            Some(failover) if self.tempo.measures(fault) => failover.saturating_sub(USUAL_FAILOVER),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Whether `fault` has to last until a leader that it deposes is replaced.
+    fn should_await_new_leader(&self, fault: &PlannedInjection) -> bool {
+        self.end_condition(fault) == Some(Until::NewLeader)
+            || (self.tempo.measures(fault) && !self.keeps_its_leader)
+    }
+
+    /// Postpones the `end` of a fault that has deposed the leader, until another has led a while.
+    fn extend_for_election(
+        &mut self,
+        fault: &PlannedInjection,
+        watch: &FailoverWatch,
+        end: Nanos,
+        now: Nanos,
+    ) -> Nanos {
+        // The fault goes on under the new leader, so that both leaders get calls.
+        if let Some(replaced_at) = watch.replaced_at {
+            return end.max(replaced_at + AFTER_FAILOVER.min(fault.duration));
+        }
+        let Some(deposed_since) = watch.deposed_since else {
+            return end;
+        };
+        if now < deposed_since + self.patience {
+            return end.max(now + STEP);
+        }
+
+        // No node took over in time, so later faults wait only if their `until` says so.
+        self.keeps_its_leader = true;
+        end
+    }
+}
+
 fn leadership(status: &ClusterStatus, eligible: impl Fn(&NodeName) -> bool) -> Option<Leadership> {
     let leader = status.leader_among(eligible)?;
     Some(Leadership {
@@ -224,46 +286,53 @@ fn leadership(status: &ClusterStatus, eligible: impl Fn(&NodeName) -> bool) -> O
     })
 }
 
-/// Whether, under these actions, some node reaches a majority that no longer hears the leader, or
-/// the leader is cut off from a service.
-fn can_replace(leader: &NodeName, actions: &[&Action], nodes: &[NodeName]) -> bool {
-    let mut down = BTreeSet::new();
-    let mut is_cut_from_service = false;
-    for action in actions {
-        down.extend(action.lives());
-        match action {
-            Action::Command { node, .. } => {
-                down.insert(node);
-            }
-            // A link to anything but a node leads to a service.
-            Action::Cut { links } => {
-                is_cut_from_service |= links
-                    .iter()
-                    .any(|link| link.from == *leader && !nodes.contains(&link.to));
-            }
-            _ => {}
-        }
-    }
-    if nodes.len() > 1 && is_cut_from_service {
+/// Whether the cluster could elect a node in place of `leader` while `faults` are in effect.
+fn can_replace(leader: &NodeName, faults: &[&Action], nodes: &[NodeName]) -> bool {
+    if nodes.len() > 1 && is_cut_from_service(leader, faults, nodes) {
         return true;
     }
 
     // Only a running node that no longer hears the leader would vote for another.
+    let down = nodes_taken_down(faults);
     let voters: Vec<&NodeName> = nodes
         .iter()
         .filter(|node| *node != leader && !down.contains(node))
-        .filter(|node| down.contains(leader) || is_cut(actions, leader, node))
+        .filter(|node| down.contains(leader) || is_cut(faults, leader, node))
         .collect();
 
-    voters.iter().any(|candidate| {
-        let votes = voters
-            .iter()
-            .filter(|voter| {
-                !is_cut(actions, candidate, voter) && !is_cut(actions, voter, candidate)
-            })
-            .count();
-        votes > nodes.len() / 2
+    let majority = nodes.len() / 2 + 1;
+    voters
+        .iter()
+        .any(|candidate| count_reachable(candidate, &voters, faults) >= majority)
+}
+
+/// Whether a fault cuts a link from `node` to a service, which is anything but one of `nodes`.
+fn is_cut_from_service(node: &NodeName, faults: &[&Action], nodes: &[NodeName]) -> bool {
+    let leads_to_service = |link: &Link| link.from == *node && !nodes.contains(&link.to);
+    faults.iter().any(|fault| match fault {
+        Action::Cut { links } => links.iter().any(leads_to_service),
+        _ => false,
     })
+}
+
+/// The nodes that the faults stop, kill or remove, or on which they run a command.
+fn nodes_taken_down<'a>(faults: &[&'a Action]) -> BTreeSet<&'a NodeName> {
+    let mut down = BTreeSet::new();
+    for &fault in faults {
+        down.extend(fault.lives());
+        if let Action::Command { node, .. } = fault {
+            down.insert(node);
+        }
+    }
+    down
+}
+
+/// Counts the `voters` that are connected with `candidate` in both directions.
+fn count_reachable(candidate: &NodeName, voters: &[&NodeName], faults: &[&Action]) -> usize {
+    voters
+        .iter()
+        .filter(|voter| !is_cut(faults, candidate, voter) && !is_cut(faults, voter, candidate))
+        .count()
 }
 
 /// Whether one of the actions cuts the link in this direction.

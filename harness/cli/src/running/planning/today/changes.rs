@@ -146,58 +146,75 @@ impl<'a> ScenarioChanges<'a> {
         self.has_changed(key) || (is_plain && KeyRole::of(key) == KeyRole::Setting)
     }
 
-    /// The stored plan, with the values that today's scenario has for the keys in `taken`. Fails if
-    /// the system would then be checked for another property, or without its leader being known.
-    fn plan_with(&self, taken: &[String]) -> Result<RunSpec, Failure> {
-        if taken.is_empty() {
+    /// Returns the stored plan, with the current scenario's values for `changed_keys`.
+    fn plan_with(&self, changed_keys: &[String]) -> Result<RunSpec, Failure> {
+        if changed_keys.is_empty() {
             return Ok(self.plan.clone());
         }
 
-        // A key that today's scenario no longer has is removed.
+        let draft = self.draft_with(changed_keys)?;
+        let target = targets::info(&draft)?;
+        let mut plan = resolved(draft, &target, None)?;
+        self.require_same_checks(&plan)?;
+
+        // Update the hashes too, because this plan may be compared with the scenario in its turn.
+        let mut origin = self.plan.keys().origin.clone();
+        if let Some(origin) = &mut origin
+            && !origin.hashes.is_empty()
+        {
+            origin.hashes = self.hashes_with(changed_keys);
+        }
+        plan.change_keys(|keys| keys.origin = origin);
+        Ok(plan)
+    }
+
+    /// The stored plan as a draft, with `changed_keys` replaced or removed as in the scenario.
+    fn draft_with(&self, changed_keys: &[String]) -> Result<Draft, Failure> {
         let mut written = self.stored.clone();
-        let mut hashes = self.hashes.clone();
-        for key in taken {
+        for key in changed_keys {
             written.0.remove(key);
             if let Some(value) = self.today.0.get(key) {
                 written.0.insert(key.clone(), value.clone());
             }
-            hashes.remove(key);
-            if let Some(hash) = self.today.hash(key) {
-                hashes.insert(key.clone(), hash);
-            }
         }
 
+        // The environment may override only the variables that have changed.
         let mut draft = Draft::from_toml(&written.into_toml())?;
         draft.take_variables(&|name| {
-            let is_taken = taken.contains(&format!("variables.{name}"));
-            if is_taken {
+            if changed_keys.contains(&format!("variables.{name}")) {
                 std::env::var(name).ok()
             } else {
                 None
             }
         })?;
-        let info = targets::info(&draft)?;
-        let mut plan = resolved(draft, &info, None)?;
-        if plan.property() != self.plan.property() {
+        Ok(draft)
+    }
+
+    /// The stored hashes, with those of `changed_keys` brought up to date.
+    fn hashes_with(&self, changed_keys: &[String]) -> BTreeMap<String, String> {
+        let mut hashes = self.hashes.clone();
+        for key in changed_keys {
+            hashes.remove(key);
+            if let Some(hash) = self.today.hash(key) {
+                hashes.insert(key.clone(), hash);
+            }
+        }
+        hashes
+    }
+
+    /// Fails if `updated` checks another property, or no longer knows the system's leader.
+    fn require_same_checks(&self, updated: &RunSpec) -> Result<(), Failure> {
+        if updated.property() != self.plan.property() {
             return Err(Failure::usage(anyhow!(
                 "its system promises another property"
             )));
         }
-        if is_led(self.plan) && !is_led(&plan) {
+        if is_led(self.plan) && !is_led(updated) {
             return Err(Failure::usage(anyhow!(
                 "its client no longer names the leader"
             )));
         }
-
-        // A run of this plan may be confirmed in its turn.
-        let mut origin = self.plan.keys().origin.clone();
-        if let Some(origin) = &mut origin
-            && !origin.hashes.is_empty()
-        {
-            origin.hashes = hashes;
-        }
-        plan.change_keys(|keys| keys.origin = origin);
-        Ok(plan)
+        Ok(())
     }
 }
 
