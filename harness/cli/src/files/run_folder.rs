@@ -309,24 +309,13 @@ impl RunFolder {
             .map_err(Failure::usage)
     }
 
-    /// Reads the files of the run's folder, except for the history. A given `run_end` is used in
-    /// place of `summary.json`.
-    fn read_artifacts(&self, run_end: Option<RunEnd>) -> anyhow::Result<RunArtifacts> {
-        let mut run_end = match run_end {
-            Some(run_end) => run_end,
-            None => self.run_end()?,
-        };
-
-        // The findings and the ending have files of their own, and are not in `summary.json`.
-        if run_end.findings.is_empty() {
-            run_end.findings = self.findings()?;
-        }
-        if run_end.ending.is_none() {
-            run_end.ending = self.ending()?;
-        }
-
-        // A simulation from before 0.1.2 stored no findings, so they are derived from its summary.
+    /// Loads the files that a test run left in its folder, except for the history of operations.
+    /// A given `summary` is used in place of `summary.json`.
+    fn read_artifacts(&self, summary: Option<RunEnd>) -> anyhow::Result<RunArtifacts> {
+        let mut run_end = self.read_complete_run_end(summary)?;
         let plan = self.plan()?;
+
+        // A simulation from before 0.1.2 stored no findings, so derive them from its summary.
         if run_end.findings.is_empty() {
             run_end.findings = run_end.findings_of_older_simulation(&plan);
         }
@@ -334,17 +323,35 @@ impl RunFolder {
         Ok(RunArtifacts {
             plan,
             run_end,
-            injections: self
-                .read_json_lines("injections.jsonl", |line| serde_json::from_slice(line))?,
-            exits: self.read_json_lines(DeclaredExit::FILE, |line| serde_json::from_slice(line))?,
-            holds: self.read_json_lines(ThreadHold::FILE, |line| serde_json::from_slice(line))?,
-            status: self.read_json_lines("status.jsonl", |line| serde_json::from_slice(line))?,
+            injections: self.read_records("injections.jsonl")?,
+            exits: self.read_records(DeclaredExit::FILE)?,
+            holds: self.read_records(ThreadHold::FILE)?,
+            status: self.read_records("status.jsonl")?,
             story: self.read_json_lines("story.jsonl", Moment::from_line)?,
-            outages: self.read_json_lines(Outage::FILE, |line| serde_json::from_slice(line))?,
-            failed_restarts: self
-                .read_json_lines(FailedRestart::FILE, |line| serde_json::from_slice(line))?,
+            outages: self.read_records(Outage::FILE)?,
+            failed_restarts: self.read_records(FailedRestart::FILE)?,
             rule_effects: self.rule_effects()?,
         })
+    }
+
+    /// Takes `summary`, or else reads `summary.json`, and adds the parts that have their own files.
+    fn read_complete_run_end(&self, summary: Option<RunEnd>) -> anyhow::Result<RunEnd> {
+        let mut run_end = match summary {
+            Some(summary) => summary,
+            None => self.run_end()?,
+        };
+        if run_end.findings.is_empty() {
+            run_end.findings = self.findings()?;
+        }
+        if run_end.ending.is_none() {
+            run_end.ending = self.ending()?;
+        }
+        Ok(run_end)
+    }
+
+    /// Deserialises each line of a file of JSON lines. A missing file has no records.
+    fn read_records<T: serde::de::DeserializeOwned>(&self, name: &str) -> anyhow::Result<Vec<T>> {
+        self.read_json_lines(name, |line| serde_json::from_slice(line))
     }
 
     /// Adds a hint to the failure of a replay if the plan was first run in another working

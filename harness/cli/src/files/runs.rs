@@ -167,50 +167,52 @@ impl Runs {
     /// Frees disk space if the runs exceed a size limit, and returns the bytes still used. It
     /// removes passed runs first, then nodes' data, and then other runs, each oldest first and
     /// never `newest`.
-    ///
-    /// `disk_limit` is a second limit, which the disk's free space sets. A run that did not pass is
-    /// never removed for that one.
-    fn prune(&self, newest: &Path, limit: u64, disk_limit: u64) -> u64 {
-        // A folder that has changed since its run may hold the user's own files.
+    fn prune(&self, newest: &Path, user_limit: u64, disk_limit: u64) -> u64 {
+        // Spare a folder that has changed since its run, because it may hold the user's own files.
         let mut runs = self.prunable_runs();
         runs.retain(|run| contents::is_untouched(run));
         let mut used_bytes = size(&runs);
         runs.retain(|run| run != newest);
 
         for stage in [PruneStage::Passes, PruneStage::Data, PruneStage::Others] {
-            let limit = if stage == PruneStage::Others {
-                limit
-            } else {
-                limit.min(disk_limit)
+            let limit = match stage {
+                PruneStage::Passes | PruneStage::Data => user_limit.min(disk_limit),
+                // A run that did not pass is never removed just because the disk is filling up.
+                PruneStage::Others => user_limit,
             };
             if used_bytes <= limit {
                 break;
             }
-
-            // Leave a tenth of the limit free for the next runs.
-            let target_bytes = limit - limit / 10;
-            let mut pruned_runs = 0;
-            for run in &runs {
-                if used_bytes <= target_bytes {
-                    break;
-                }
-                let freed = stage.remove_from(run);
-                used_bytes = used_bytes.saturating_sub(freed);
-                if freed > 0 {
-                    pruned_runs += 1;
-                }
-            }
-
-            if pruned_runs > 0 {
-                let out = self.out.display();
-                let what = stage.in_words(pruned_runs);
-                let limit = disk::in_words(limit);
-                console::tell(&format!(
-                    "{out}: removed {what}, to stay below {limit} (--out-limit)"
-                ));
-            }
+            self.prune_stage(stage, &runs, limit, &mut used_bytes);
         }
         used_bytes
+    }
+
+    /// Applies `stage` to one run after another until `used_bytes` is well below `limit`, and tells
+    /// the user what was removed.
+    fn prune_stage(&self, stage: PruneStage, runs: &[PathBuf], limit: u64, used_bytes: &mut u64) {
+        // Leave a tenth of the limit free for the next runs.
+        let target_bytes = limit - limit / 10;
+        let mut pruned_runs = 0;
+        for run in runs {
+            if *used_bytes <= target_bytes {
+                break;
+            }
+            let freed = stage.remove_from(run);
+            *used_bytes = used_bytes.saturating_sub(freed);
+            if freed > 0 {
+                pruned_runs += 1;
+            }
+        }
+
+        if pruned_runs > 0 {
+            console::tell(&format!(
+                "{}: removed {}, to stay below {} (--out-limit)",
+                self.out.display(),
+                stage.in_words(pruned_runs),
+                disk::in_words(limit)
+            ));
+        }
     }
 }
 

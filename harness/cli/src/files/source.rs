@@ -241,40 +241,50 @@ impl Source {
     /// Parses the events on the lines that `origins` name, and skips the rest of the file. The
     /// lines must be in ascending order.
     fn parse_lines(&self, origins: &[Origin], format: Format) -> io::Result<Vec<Event>> {
-        let mut file = BufReader::with_capacity(1 << 20, self.open()?);
+        const BUFFER_BYTES: usize = 1 << 20;
+        let mut file = BufReader::with_capacity(BUFFER_BYTES, self.open()?);
 
-        // The lines are parsed as a history of their own, so they need the format's header.
-        let empty = Recording {
-            order: Order::Lines,
-            ..Recording::default()
-        };
-        let mut excerpt = Vec::new();
-        testimony_history::write(&empty, format, &mut excerpt)?;
-
-        let mut lines_read = 0;
-        for origin in origins {
-            let lines_before = origin.line.saturating_sub(1);
-            while lines_read < lines_before {
-                file.skip_until(b'\n')?;
-                lines_read += 1;
-            }
-            file.read_until(b'\n', &mut excerpt)?;
-            lines_read += 1;
-        }
-
+        // The parser expects a whole file, so put a header in front of the selected lines.
+        let mut excerpt = format_header(format)?;
+        copy_lines(&mut file, origins, &mut excerpt)?;
         let options = ReadOptions {
             format: Some(format),
             ..ReadOptions::default()
         };
         let mut events = read(&excerpt, &options).map_err(io::Error::other)?.events;
+
+        // The parser numbers events and shifts negative times relative to the excerpt, so restore
+        // the values that they have in the whole file.
         for (event, origin) in events.iter_mut().zip(origins) {
-            // An event without an index was numbered within these lines, so restore its index in
-            // the file.
             event.index = origin.index;
-            // Negative times were shifted to the first of these lines, so restore the time in the
-            // file.
             event.time = event.time.map(|time| origin.time.unwrap_or(time));
         }
         Ok(events)
     }
+}
+
+/// Returns the bytes with which a history in `format` begins.
+fn format_header(format: Format) -> io::Result<Vec<u8>> {
+    let empty = Recording {
+        order: Order::Lines,
+        ..Recording::default()
+    };
+    let mut header = Vec::new();
+    testimony_history::write(&empty, format, &mut header)?;
+    Ok(header)
+}
+
+/// Appends to `out` the lines of `file` that `origins` name in ascending order.
+fn copy_lines(file: &mut impl BufRead, origins: &[Origin], out: &mut Vec<u8>) -> io::Result<()> {
+    let mut lines_read = 0;
+    for origin in origins {
+        let lines_before = origin.line.saturating_sub(1);
+        while lines_read < lines_before {
+            file.skip_until(b'\n')?;
+            lines_read += 1;
+        }
+        file.read_until(b'\n', out)?;
+        lines_read += 1;
+    }
+    Ok(())
 }

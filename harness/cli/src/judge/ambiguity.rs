@@ -39,60 +39,83 @@ use first_values::SeededDatabase;
 use trial::{Closest, Trial};
 
 /// Judges a history, and makes the verdict undecided if another plausible interpretation of the
-/// file would change it.
+/// file would change it. For example, the file may not say whether `523` and `"523"` are equal.
 ///
 /// # Errors
 /// Refuses the file if a flaw in the recording may explain the violation, such as an update by a
 /// process without a number.
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<DetailedJudgement, Failure> {
-    let mut as_read = AsRead::judge(file, limits)?;
-    let watch = Stopwatch::start();
+    let mut original = AsRead::judge(file, limits)?;
+    let stopwatch = Stopwatch::start();
 
-    let baseline = as_read.baseline(file, limits);
-    let alternatives = alternatives_to_try(&baseline, &as_read.detailed);
+    // Withdraw the verdict if another interpretation disagrees, since it would rest on a guess.
+    let baseline = original.baseline(file, limits);
+    let alternatives = alternatives_to_try(&baseline, &original.detailed);
+    let mut trial = prepare_trial(&baseline, &original.detailed, &alternatives);
+    if let Some(disagreement) = trial.run(&baseline, alternatives) {
+        let reason = advice::reason(&baseline, disagreement)?;
+        original.detailed.withdraw(reason);
+        return Ok(original.detailed);
+    }
 
+    // The verdict stands, so it only remains to explain it as well as possible.
+    let earlier_seconds = original.detailed.explain_seconds;
+    let mut result = original.into_reported_judgement(file, limits);
+    if let Some(closest) = trial.closest {
+        result = prefer_fewer_contradictions(result, closest, file, limits);
+    }
+    if matches!(result.judgement.verdict, Verdict::Illegal(_)) {
+        add_note_on_clock_error(&mut result, file, limits);
+        result.explain_seconds = earlier_seconds + stopwatch.seconds();
+    }
+    Ok(result)
+}
+
+/// Sets up a search through `alternatives` and their combinations.
+fn prepare_trial(
+    baseline: &BaselineVerdict<'_>,
+    detailed: &DetailedJudgement,
+    alternatives: &[Alternative],
+) -> Trial {
     // The closest interpretation is the one with the fewest contradictions. It is worth looking for
     // only if a violation has several.
     let finds_closest = baseline.standing == Standing::Broken
         && alternatives
             .iter()
             .any(|other| other.name_in_report.is_some())
-        && contradictions_of(&as_read.detailed, file) > 1;
-    let mut trial = Trial {
+        && contradictions_of(detailed, baseline.file) > 1;
+    Trial {
         combines: true,
         finds_closest,
         closest: None,
+    }
+}
+
+/// Switches to the `closest` interpretation if `current` has several contradictions and that one
+/// has fewer. Otherwise the counterexample might blame an answer that was only misread.
+fn prefer_fewer_contradictions(
+    current: DetailedJudgement,
+    closest: Closest,
+    file: &mut HistoryFile,
+    limits: &Limits,
+) -> DetailedJudgement {
+    if contradictions_of(&current, file) > closest.contradictions.max(1) {
+        judge_closest(file, closest, limits).unwrap_or(current)
+    } else {
+        current
+    }
+}
+
+/// Tells the user if an error of the clocks may explain a violation on a single key.
+fn add_note_on_clock_error(detailed: &mut DetailedJudgement, file: &HistoryFile, limits: &Limits) {
+    let Verdict::Illegal(counterexample) = &mut detailed.judgement.verdict else {
+        return;
     };
-    if let Some(changed) = trial.run(&baseline, alternatives) {
-        let why = advice::reason(&baseline, changed)?;
-        as_read.detailed.withdraw(why);
-        return Ok(as_read.detailed);
+    let is_of_one_key = file.property() == Property::Linearizable && !detailed.keys.is_across_keys;
+    if is_of_one_key && clocks::may_excuse(detailed.detail.examination.as_ref()) {
+        let note = clocks::explain(file, limits);
+        counterexample.explanation.sentences.extend(note);
     }
-
-    let explain_seconds = as_read.detailed.explain_seconds;
-    let mut detailed = as_read.into_reported_judgement(file, limits);
-
-    // The verdict holds under every interpretation. Show it under the closest, or the
-    // counterexample might blame an answer that was only misread.
-    if let Some(closest) = trial.closest
-        && contradictions_of(&detailed, file) > closest.contradictions.max(1)
-    {
-        detailed = judge_closest(file, closest, limits).unwrap_or(detailed);
-    }
-
-    // Tell the user if an error of the clocks may explain the violation.
-    if let Verdict::Illegal(counterexample) = &mut detailed.judgement.verdict {
-        let is_of_one_key =
-            file.property() == Property::Linearizable && !detailed.keys.is_across_keys;
-        if is_of_one_key && clocks::may_excuse(detailed.detail.examination.as_ref()) {
-            counterexample
-                .explanation
-                .sentences
-                .extend(clocks::explain(file, limits));
-        }
-        detailed.explain_seconds = explain_seconds + watch.seconds();
-    }
-    Ok(detailed)
 }
 
 /// Lists the other interpretations of the file that may change the verdict in `detailed`.
@@ -163,37 +186,45 @@ impl AsRead {
     /// is judged again from the values that explain most. Otherwise the counterexample might blame
     /// a correct read of an initial value.
     fn into_reported_judgement(self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
-        let AsRead {
-            detailed,
-            initial_search,
-        } = self;
-        if let Some(seeded) = SeededDatabase::assume_initial_values(file, &detailed) {
+        let original = self.detailed;
+
+        // For transactions, assume that values that are read but never written were there at first.
+        if let Some(seeded) = SeededDatabase::assume_initial_values(file, &original) {
             file.database = Some(seeded.database);
             return properties::judge_by(&Isolation, file, limits);
         }
 
-        // The search over initial values names a key that is illegal however it started.
-        let Some(search) = initial_search else {
-            return detailed;
+        // Otherwise report the key that no initial value could explain, if the search found one.
+        let Some(search) = self.initial_search else {
+            return original;
         };
         let Verdict::Illegal(counterexample) = &search.judgement.verdict else {
-            return detailed;
+            return original;
         };
-        let assumed_initial = search
-            .beginnings
-            .iter()
-            .find(|(key, _)| *key == counterexample.key)
-            .map(|(_, value)| value.clone());
-        let original = detailed.judgement.verdict.counterexample();
-        let is_same_key = original.is_some_and(|original| original.key == counterexample.key);
-        if assumed_initial.is_none() && is_same_key {
-            return detailed;
+        let key = counterexample.key.as_ref();
+        let initial_value = assumed_initial_value(&search, key);
+        if initial_value.is_none() && blames_key(&original, key) {
+            // Judging again would give the same result.
+            return original;
         }
 
-        file.history = keys::only(&file.history, counterexample.key.as_ref());
-        file.initial = assumed_initial;
-        judge_remaining_key(file, &detailed, limits)
+        file.history = keys::only(&file.history, key);
+        file.initial = initial_value;
+        judge_remaining_key(file, &original, limits)
     }
+}
+
+/// Returns the initial value that `search` chose for `key`, if any.
+fn assumed_initial_value(search: &AnyBeginning, key: Option<&Value>) -> Option<Value> {
+    let mut initial_values = search.beginnings.iter();
+    let (_, value) = initial_values.find(|(other, _)| other.as_ref() == key)?;
+    Some(value.clone())
+}
+
+/// Whether the judgement has a counterexample on `key`.
+fn blames_key(detailed: &DetailedJudgement, key: Option<&Value>) -> bool {
+    let counterexample = detailed.judgement.verdict.counterexample();
+    counterexample.is_some_and(|found| found.key.as_ref() == key)
 }
 
 /// Judges a file that has been cut down to one illegal key. `whole` is the judgement of all its
@@ -282,44 +313,64 @@ pub(crate) fn decisive(file: &mut HistoryFile, limits: &Limits) -> Option<Vec<Do
 /// Tests whether the key of the counterexample `found` is also illegal under other interpretations,
 /// such as another initial value. A report may call the key illegal only if it is.
 fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Certainty {
-    let limits = &Limits {
-        step_limit: Some(budget.steps),
-        memory_limit: Some(budget.bytes),
-        threads: Some(budget.threads),
-        ..Limits::for_doubts()
-    };
-    let mut baseline = BaselineVerdict {
-        file,
-        limits,
-        standing: Standing::Broken,
-        detailed: None,
-        found: Some(found),
-        initial_search: None,
-    };
+    let limits = limits_within(budget);
 
     // Return early if nothing is ambiguous, as in most files, since copying a key's long history
     // takes much memory.
-    if file.beginning == Beginning::Known
-        && trial::alternatives_for_operations(&baseline).is_empty()
-    {
+    if is_unambiguous(&baseline_of_violation(file, found, &limits)) {
         return Certainty::Certain;
     }
     if budget.stopped() {
         return Certainty::Doubted;
     }
 
+    // Try the other interpretations on this key alone.
     let key_file = extract_key(file, found.key.as_ref());
-    let initial_search = beginning::search_initial_values(&key_file, limits);
-    baseline.file = &key_file;
+    let initial_search = beginning::search_initial_values(&key_file, &limits);
+    let mut baseline = baseline_of_violation(&key_file, found, &limits);
     baseline.initial_search = initial_search.as_ref();
-
     if !is_decided(&baseline) {
-        Certainty::Doubted
-    } else if initial_search.is_some_and(|search| !search.beginnings.is_empty()) {
+        return Certainty::Doubted;
+    }
+
+    let assumes_initial_value = initial_search.is_some_and(|search| !search.beginnings.is_empty());
+    if assumes_initial_value {
         Certainty::FromAnotherBeginning
     } else {
         Certainty::Certain
     }
+}
+
+/// The limits for trying other interpretations with the steps, memory and threads of `budget`.
+fn limits_within(budget: &Budget) -> Limits {
+    Limits {
+        step_limit: Some(budget.steps),
+        memory_limit: Some(budget.bytes),
+        threads: Some(budget.threads),
+        ..Limits::for_doubts()
+    }
+}
+
+/// Bundles a file and its counterexample, to compare other interpretations with them.
+fn baseline_of_violation<'a>(
+    file: &'a HistoryFile,
+    found: &'a Counterexample,
+    limits: &'a Limits,
+) -> BaselineVerdict<'a> {
+    BaselineVerdict {
+        file,
+        limits,
+        standing: Standing::Broken,
+        detailed: None,
+        found: Some(found),
+        initial_search: None,
+    }
+}
+
+/// Whether the initial values are known, and the operations have no other interpretation.
+fn is_unambiguous(baseline: &BaselineVerdict<'_>) -> bool {
+    baseline.file.beginning == Beginning::Known
+        && trial::alternatives_for_operations(baseline).is_empty()
 }
 
 /// Copies the file with only the operations on `key`, for a search of that key's initial value.

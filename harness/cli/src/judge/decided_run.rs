@@ -18,7 +18,7 @@ use testimony_engine::{
     story,
 };
 use testimony_report::text::Layout;
-use testimony_report::{Decision, decide};
+use testimony_report::{Decision, RunFacts, decide};
 use testimony_report::{Figures, LogFile, Report, RunOutcome, json, power, recap};
 use testimony_sim::Simulator;
 
@@ -139,57 +139,38 @@ impl DecidedRun {
         Ok(DecidedRun::decide(folder, artifacts, judged, survey))
     }
 
-    /// Decides the outcome of a run from the verdict on its history and from what else it recorded,
-    /// and gathers the files that its report needs.
+    /// Decides whether a finished test run has passed, and collects everything that its report
+    /// shows.
     fn decide(
         folder: RunFolder,
         artifacts: RunArtifacts,
         mut judged: JudgedHistory,
-        survey: Survey,
+        statistics: Survey,
     ) -> Self {
-        let end = &artifacts.run_end;
-        let JudgedHistory { file, detailed, .. } = &mut judged;
+        // The checker saw only the clients' operations, but faults and crashes matter too.
+        add_run_context(&mut judged, &artifacts);
+        let decision = decide_outcome(&judged, &artifacts);
 
-        // Add what only the run knows to the verdict: the result of the check that ran alongside
-        // it, the power losses, and the lost updates.
-        if let Some(stopped) = end.stopped_early.as_ref()
-            && file.promise().is_none()
-        {
-            detailed.compare_with_online(&stopped.to_string());
-        }
-        if let Verdict::Illegal(found) = &mut detailed.judgement.verdict {
-            let events = &file.recording.events;
-            power::explain(found, &file.history, events, &artifacts.outages);
-        }
-        losses::count(&mut judged, &end.summary, &artifacts.injections);
-
-        let mut evidence = run_facts::evidence(&artifacts.plan, end, &judged);
-        evidence.injections = &artifacts.injections;
-        evidence.outages = &artifacts.outages;
-        evidence.failed_restarts = &artifacts.failed_restarts;
-        let decision = decide(&evidence);
-
+        // Load the optional files that add detail to the report.
         let mut run = DecidedRun {
             #[cfg(feature = "cli")]
             traffic: read_json(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
-            coverage: OwnCoverage::of(
-                &artifacts.plan,
-                &artifacts.injections,
-                read_json(&folder, Assertions::FILE),
-            ),
-            served: survey.served,
-            figures: survey.figures,
-            decision,
+            coverage: read_coverage(&folder, &artifacts),
             has_page: folder.file(PAGE).is_file(),
-            recap: Vec::new(),
             logs: node_logs::files(folder.path(), &artifacts.plan),
             linked_files: linked_files(&folder),
             stretch: read_json(&folder, Stretch::FILE),
             strike_log: folder.strikes(),
+            served: statistics.served,
+            figures: statistics.figures,
+            recap: Vec::new(),
+            decision,
             judged,
             folder,
             artifacts,
         };
+
+        // Summarise the run last, because that needs the other fields.
         run.build_recap();
         run
     }
@@ -278,40 +259,47 @@ impl DecidedRun {
 
     /// The run's report, with the folder's path on this machine in its name and commands.
     pub(crate) fn report_here(&self) -> Report<'_> {
-        let artifacts = &self.artifacts;
+        let mut report = self.judged.report();
+        report.run = Some(self.facts_for_report());
+        report.figures = Some(&self.figures);
 
+        // Omit the timings, so that a deterministic run always writes the same bytes.
+        if has_fixed_bytes(&self.artifacts.plan) {
+            report.timings = None;
+        }
+
+        let quoted_folder = quoted(self.folder());
+        report.name = self.folder().display().to_string();
+        report.command = self.replay(&quoted_folder, report.outcome());
+        report.replay = self.exact_replay(&quoted_folder);
+        report
+    }
+
+    /// Collects what the report says about the run apart from its history, such as faults and logs.
+    fn facts_for_report(&self) -> RunFacts<'_> {
+        let artifacts = &self.artifacts;
         let mut run = run_facts::of(&artifacts.plan, &artifacts.run_end, &self.decision);
         run.injections = &artifacts.injections;
         run.status = &artifacts.status;
         run.story = &artifacts.story;
+        run.exits = &artifacts.exits;
+        run.holds = &artifacts.holds;
+        run.outages = &artifacts.outages;
+        run.rule_effects = artifacts.rule_effects.as_deref();
+
         run.recap = &self.recap;
         run.logs = &self.logs;
+        run.files = &self.linked_files;
         run.stretch = self.stretch.as_ref();
+        run.strikes = self.strike_log.as_ref();
+        run.untried_faults = self.coverage.untried.iter().cloned().collect();
+        run.assertions = Some(&self.coverage.assertions);
+
         #[cfg(feature = "cli")]
         if let Some(traffic) = &self.traffic {
             run.costs = Some(traffic.per_operation(artifacts.run_end.summary.invoked()));
         }
-        run.untried_faults = self.coverage.untried.iter().cloned().collect();
-        run.assertions = Some(&self.coverage.assertions);
-        run.files = &self.linked_files;
-        run.exits = &artifacts.exits;
-        run.holds = &artifacts.holds;
-        run.strikes = self.strike_log.as_ref();
-        run.outages = &artifacts.outages;
-        run.rule_effects = artifacts.rule_effects.as_deref();
-
-        let mut report = self.judged.report();
-        report.run = Some(run);
-        report.figures = Some(&self.figures);
-
-        // Omit the timings, so that a deterministic run always writes the same bytes.
-        if has_fixed_bytes(&artifacts.plan) {
-            report.timings = None;
-        }
-        report.name = self.folder().display().to_string();
-        report.command = self.replay(&quoted(self.folder()), report.outcome());
-        report.replay = self.exact_replay(&quoted(self.folder()));
-        report
+        run
     }
 
     /// The report, as a terminal shows it.
@@ -463,6 +451,38 @@ impl DecidedRun {
         console::warn_on_error(folder.write("verdict.json", verdict.as_bytes()));
         self.has_page = console::warn_on_error(folder.write(PAGE, report.to_html().as_bytes()));
     }
+}
+
+/// Adds to the verdict what the history alone does not show: the result of the check that ran
+/// alongside the test, the power losses, and the lost updates.
+fn add_run_context(judged: &mut JudgedHistory, artifacts: &RunArtifacts) {
+    let end = &artifacts.run_end;
+    let JudgedHistory { file, detailed, .. } = &mut *judged;
+    if let Some(stopped) = end.stopped_early.as_ref()
+        && file.promise().is_none()
+    {
+        detailed.compare_with_online(&stopped.to_string());
+    }
+    if let Verdict::Illegal(found) = &mut detailed.judgement.verdict {
+        let events = &file.recording.events;
+        power::explain(found, &file.history, events, &artifacts.outages);
+    }
+    losses::count(judged, &end.summary, &artifacts.injections);
+}
+
+/// Decides the outcome of a run from the verdict on its history and from what else it recorded.
+fn decide_outcome(judged: &JudgedHistory, artifacts: &RunArtifacts) -> Decision {
+    let mut evidence = run_facts::evidence(&artifacts.plan, &artifacts.run_end, judged);
+    evidence.injections = &artifacts.injections;
+    evidence.outages = &artifacts.outages;
+    evidence.failed_restarts = &artifacts.failed_restarts;
+    decide(&evidence)
+}
+
+/// Finds which of the user's own faults and assertions the run has exercised.
+fn read_coverage(folder: &RunFolder, artifacts: &RunArtifacts) -> OwnCoverage {
+    let assertions = read_json(folder, Assertions::FILE);
+    OwnCoverage::of(&artifacts.plan, &artifacts.injections, assertions)
 }
 
 /// The options for reading a run's history. They come from the plan, in case the header was lost.

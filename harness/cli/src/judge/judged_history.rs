@@ -256,40 +256,49 @@ fn with_progress(
     waiting::during(&what, limits.time(), || judge(file, &limits))
 }
 
-/// The command that judges the file again, whatever its header says.
-fn command(file: &HistoryFile, limits: &[String]) -> String {
-    // A name that begins with a dash would be taken for an option.
-    let is_dashed = file.name.starts_with('-') && file.name != "-";
-    let name = format!("{}{}", if is_dashed { "./" } else { "" }, file.name);
-    let mut words = vec![
-        "testimony check".to_owned(),
-        testimony_engine::quoted(&name),
-    ];
+/// Builds the shell command that repeats this check, such as `testimony check h.jsonl --model kv`.
+fn command(file: &HistoryFile, limit_options: &[String]) -> String {
+    let mut words = vec!["testimony check".to_owned(), file_argument(&file.name)];
+    words.extend(explicit_options(file));
+    words.extend(file.typed.words.iter().cloned());
+    words.extend_from_slice(limit_options);
 
+    let reads_stdin = file.name == "-";
+    if reads_stdin {
+        words.push("< HISTORY".to_owned());
+    }
+    words.join(" ")
+}
+
+/// Quotes a file name for the shell, with `./` before a name that would be taken for an option.
+fn file_argument(name: &str) -> String {
+    if name.starts_with('-') && name != "-" {
+        testimony_engine::quoted(&format!("./{name}"))
+    } else {
+        testimony_engine::quoted(name)
+    }
+}
+
+/// The options that have the file judged in the same way again, whatever its header says.
+fn explicit_options(file: &HistoryFile) -> Vec<String> {
+    let mut options = Vec::new();
     if !file.is_too_large {
-        words.push(format!("--model {}", file.model()));
+        options.push(format!("--model {}", file.model()));
     }
     if file.beginning == Beginning::Any {
-        words.push("--initial unknown".to_owned());
+        options.push("--initial unknown".to_owned());
     } else if let Some(initial) = &file.initial {
-        words.push(format!(
-            "--initial {}",
-            testimony_engine::quoted(&initial.to_string())
-        ));
+        let value = testimony_engine::quoted(&initial.to_string());
+        options.push(format!("--initial {value}"));
     }
     if let Property::Isolation(Some(level)) = file.property() {
-        words.push(format!("--level {level}"));
+        options.push(format!("--level {level}"));
     }
 
     // Add the implied promise, or `--model` would have a broadcast history judged as a linearizable
     // set.
     if file.promise() == Some(Promise::Eventual(None)) && !file.typed.has_promise {
-        words.push("--promise eventual".to_owned());
+        options.push("--promise eventual".to_owned());
     }
-
-    words.extend(file.typed.words.iter().chain(limits).cloned());
-    if file.name == "-" {
-        words.push("< HISTORY".to_owned());
-    }
-    words.join(" ")
+    options
 }

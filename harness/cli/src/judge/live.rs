@@ -222,41 +222,21 @@ pub(crate) fn not_followed(what: &str, format: Format) -> Failure {
 impl Judge {
     /// Starts the check of a history that is still being written (`--follow`). Fails if the header
     /// or the options ask for something that only a finished history can be checked for.
-    fn new(header: &Header, reading: &Reading, name: &str) -> Result<Self, Failure> {
-        let Some(model) = reading.model()?.or(header.model) else {
+    fn new(header: &Header, options: &Reading, name: &str) -> Result<Self, Failure> {
+        let Some(model) = options.model()?.or(header.model) else {
             return Err(no_model(name));
         };
-        let initial: Option<Value> = initial(header, reading)?;
-
-        let cannot_follow = |what: &str| {
-            Failure::usage(anyhow!(
-                "{name}: {what} cannot be followed; check the finished history without --follow"
-            ))
-        };
-        let promise = reading
-            .weaker_promise(header, model)
-            .map_err(|problem| Failure::usage(anyhow!("{name}: {problem}")))?;
-        if let Some(promise) = promise {
-            return Err(cannot_follow(&format!("the promise `{promise}`")));
-        }
-        if header.clock_error() > 0 || reading.clock_error.is_some_and(|error| !error.is_zero()) {
-            return Err(cannot_follow("a history with a clock error"));
-        }
-        if reading.excerpt {
-            return Err(cannot_follow("an excerpt"));
-        }
+        let initial_value = initial(header, options)?;
+        ensure_can_follow(header, options, model, name)?;
 
         // Ignore the header's promise: a weaker one was refused above, unless `--promise
         // linearizable` overrides it.
         let property = Property::of(model, &Header::default());
         let check = match property {
             Property::Isolation(_) => {
-                follow_transactions(header.clone(), reading, initial.as_ref())
+                follow_transactions(header.clone(), options, initial_value.as_ref())
             }
-            _ => reading.refuse_level(header, model).and_then(|()| {
-                let stream = Stream::new(model, initial.as_ref(), StreamLimits::default())?;
-                Ok(OnlineCheck::Objects(stream, Tickets::default()))
-            }),
+            _ => follow_objects(header, options, model, initial_value.as_ref()),
         };
 
         Ok(Judge {
@@ -267,6 +247,45 @@ impl Judge {
             paired: Vec::new(),
         })
     }
+}
+
+/// Fails if the header or the options ask for a check that needs the finished history.
+fn ensure_can_follow(
+    header: &Header,
+    options: &Reading,
+    model: Model,
+    name: &str,
+) -> Result<(), Failure> {
+    let weaker_promise = options
+        .weaker_promise(header, model)
+        .map_err(|problem| Failure::usage(anyhow!("{name}: {problem}")))?;
+    let has_clock_error =
+        header.clock_error() > 0 || options.clock_error.is_some_and(|error| !error.is_zero());
+
+    let unsupported = if let Some(promise) = weaker_promise {
+        format!("the promise `{promise}`")
+    } else if has_clock_error {
+        "a history with a clock error".to_owned()
+    } else if options.excerpt {
+        "an excerpt".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(Failure::usage(anyhow!(
+        "{name}: {unsupported} cannot be followed; check the finished history without --follow"
+    )))
+}
+
+/// Starts an online check of linearizability. Fails if an isolation level is asked for.
+fn follow_objects(
+    header: &Header,
+    options: &Reading,
+    model: Model,
+    initial: Option<&Value>,
+) -> Result<OnlineCheck, String> {
+    options.refuse_level(header, model)?;
+    let stream = Stream::new(model, initial, StreamLimits::default())?;
+    Ok(OnlineCheck::Objects(stream, Tickets::default()))
 }
 
 /// Starts the online check of transactions. It gives up at once if the history has no real-time

@@ -31,40 +31,49 @@ fn run_of(history: &Path) -> Option<RunArtifacts> {
 /// Counts the updates that are lost at the end of the run, and stores the result in `judged` for
 /// the report. The recording must hold the events of the faults.
 pub(super) fn count(judged: &mut JudgedHistory, summary: &RunSummary, faults: &[InjectionRecord]) {
-    // The report already says that losses were excused, and a count of none would contradict that.
-    if judged.excused.is_some() {
+    if already_reports_losses(judged) {
         return;
     }
-    // A one-pass check has already counted the losses by the rules of its promise.
-    let JudgedHistory { file, detailed, .. } = judged;
-    if file.promise().is_some_and(one_pass::covers) {
-        return;
+    let file = &judged.file;
+    let setting = setting_of_run(file, summary);
+
+    // Only a call after the last fault can show that an update is lost, and not just delayed.
+    if setting.has_final_reads || has_call_after(file, setting.last_fault_event) {
+        judged.detailed.detail.losses = losses(&file.history, setting);
     }
 
+    // If the violation follows a kill, note whether writes were missing after that restart, before
+    // a fault of another kind could have hidden them.
+    if let Some(violated_at) = time_of_violation(judged)
+        && let Some(after_kill) = time_from_kill_to_other_fault(faults, violated_at)
+        && file.promise().is_none()
+    {
+        let missing = lost_in_restart(&file.history, setting, &after_kill);
+        judged.detailed.detail.misses_writes_after_restart = missing.is_some();
+    }
+}
+
+/// Whether the report says that losses were excused, which a count of none would contradict, or a
+/// one-pass check has counted them by the rules of its promise.
+fn already_reports_losses(judged: &JudgedHistory) -> bool {
+    judged.excused.is_some() || judged.file.promise().is_some_and(one_pass::covers)
+}
+
+/// Collects the facts about a run on which the count of its losses depends.
+fn setting_of_run<'a>(file: &'a HistoryFile, summary: &RunSummary) -> Setting<'a> {
     let mut setting = Setting::default();
     setting.initial = file.initial.as_ref();
     setting.promise = file.promise();
     setting.has_final_reads = summary.final_reads.completed > 0;
     setting.last_fault_event = last_fault_event(file);
-    // Only a call after the last fault can show that an update is lost, and not just delayed.
-    if setting.has_final_reads || has_call_after(file, setting.last_fault_event) {
-        detailed.detail.losses = losses(&file.history, setting);
-    }
+    setting
+}
 
-    // If the violation follows a kill, note whether writes were missing after that restart, before
-    // a fault of another kind could have hidden them.
-    let counterexample = detailed.judgement.verdict.counterexample();
-    let operations = counterexample
-        .iter()
-        .flat_map(|found| found.operations.operations());
-    let last_answer_at = operations.filter_map(|operation| operation.end?.time).max();
-    if let Some(after_kill) =
-        last_answer_at.and_then(|time| time_from_kill_to_other_fault(faults, time))
-        && file.promise().is_none()
-    {
-        let missing = lost_in_restart(&file.history, setting, &after_kill);
-        detailed.detail.misses_writes_after_restart = missing.is_some();
-    }
+/// The time of the last answer in the counterexample, if there is one.
+fn time_of_violation(judged: &JudgedHistory) -> Option<u64> {
+    let counterexample = judged.detailed.judgement.verdict.counterexample()?;
+    let operations = counterexample.operations.operations().iter();
+    operations.filter_map(|operation| operation.end?.time).max()
 }
 
 fn last_fault_event(file: &HistoryFile) -> Option<u64> {

@@ -52,52 +52,47 @@ struct Rival {
 }
 
 impl Comparison {
-    /// Checks the other keys of an illegal history, and replaces the counterexample `best` and its
-    /// shrinking `log` if one of them has a simpler one. `test_certainty` says whether a
-    /// counterexample is certain, which means that it holds however the file is interpreted.
+    /// Picks the counterexample that is easiest to read when several keys violate consistency.
+    ///
+    /// `best` starts as the first one found. If another key has a better one, that replaces `best`
+    /// and its `shrink_log`. Returns a summary of the keys that were checked.
     pub(crate) fn choose_simplest(
         best: &mut Counterexample,
         has_preface: bool,
-        log: &mut Option<ShrinkLog>,
+        shrink_log: &mut Option<ShrinkLog>,
         file: &HistoryFile,
         test_certainty: Scrutiny,
-        budget: &Budget,
+        full_budget: &Budget,
     ) -> Self {
-        let budget = Budget {
-            steps: budget.steps.min(STEPS_MAX),
-            threads: 1,
-            ..budget.clone()
-        };
-        let mut comparison = Comparison::default();
-        let rivals = comparison.check_other_keys(best, file, &budget, log.is_some());
-        if rivals.is_empty() {
-            return comparison;
+        // Spend little on the other keys, because the verdict is already known.
+        let budget = reduced_budget(full_budget);
+        let mut summary = Comparison::default();
+        let keeps_logs = shrink_log.is_some();
+        let candidates = summary.check_other_keys(best, file, &budget, keeps_logs);
+        if candidates.is_empty() {
+            return summary;
         }
 
-        // A certain counterexample beats an uncertain one, and then the simpler one wins.
-        let certainty = test_certainty(file, best, &budget);
-        comparison.record_illegal_key(best, certainty);
-        let mut is_certain = certainty == Certainty::Certain;
-        let mut best_difficulty = difficulty(best, has_preface);
-        for rival in rivals {
-            let rival_difficulty = difficulty(&rival.found, rival.has_preface);
-            let certainty = test_certainty(file, &rival.found, &budget);
-            comparison.record_illegal_key(&rival.found, certainty);
-            if certainty == Certainty::Certain
-                && (!is_certain || rival_difficulty < best_difficulty)
-            {
-                *best = rival.found;
-                *log = rival.log;
-                best_difficulty = rival_difficulty;
-                is_certain = true;
+        // Rate the first counterexample. It is certain if it holds however the file is interpreted.
+        let first_certainty = test_certainty(file, best, &budget);
+        summary.record_illegal_key(best, first_certainty);
+        let mut best_rank = CounterexampleRank::of(best, has_preface, first_certainty);
+
+        // Rate the others in the same way, and keep the best.
+        for candidate in candidates {
+            let certainty = test_certainty(file, &candidate.found, &budget);
+            summary.record_illegal_key(&candidate.found, certainty);
+            let rank = CounterexampleRank::of(&candidate.found, candidate.has_preface, certainty);
+            if rank.is_better_than(&best_rank) {
+                *best = candidate.found;
+                *shrink_log = candidate.log;
+                best_rank = rank;
             }
         }
 
-        comparison.illegal.sort();
-        Comparison {
-            is_certain,
-            ..comparison
-        }
+        summary.illegal.sort();
+        summary.is_certain = best_rank.is_certain;
+        summary
     }
 
     /// Lists the key of `found` as illegal, unless that is doubted.
@@ -107,41 +102,44 @@ impl Comparison {
         }
     }
 
-    /// Checks each key but that of `first`, and returns the counterexamples found. The work is
-    /// limited, and the keys that get no verdict are counted in `self.unchecked`.
+    /// After a violation was found on one key, checks the remaining keys for linearizability and
+    /// returns their counterexamples. Keys that get no verdict are counted in `self.unchecked`.
     fn check_other_keys(
         &mut self,
-        first: &Counterexample,
+        known_violation: &Counterexample,
         file: &HistoryFile,
         budget: &Budget,
-        logs_shrinking: bool,
+        keeps_logs: bool,
     ) -> Vec<Rival> {
-        let mut rivals = Vec::new();
+        let mut violations = Vec::new();
         let mut operations_left = OPERATIONS_MAX;
         for (key, operations) in file.history.by_key() {
-            if first.key.as_ref() == Some(&key) {
-                continue;
-            }
-            if rivals.len() == KEYS_MAX || operations.len() > operations_left || budget.stopped() {
-                self.unchecked += 1;
+            if known_violation.key.as_ref() == Some(&key) {
                 continue;
             }
 
+            // Limit the work, because further violations only add detail to the report.
+            let has_found_enough = violations.len() == KEYS_MAX;
+            let is_too_long = operations.len() > operations_left;
+            if has_found_enough || is_too_long || budget.stopped() {
+                self.unchecked += 1;
+                continue;
+            }
             operations_left -= operations.len();
+
             let key_history = CompactHistory::of(file.model(), &file.history.select(&operations));
-            let decision = decide_compact(file.initial.as_ref(), &key_history, budget);
-            let detailed = DetailedJudgement::conclude(decision, logs_shrinking, 0.0);
-            match detailed.judgement.verdict {
-                Verdict::Illegal(rival) => rivals.push(Rival {
-                    found: *rival,
-                    has_preface: detailed.has_preface,
-                    log: detailed.shrinking,
-                }),
-                Verdict::Undecided(_) => self.unchecked += 1,
+            let result = check_key(&key_history, file.initial.as_ref(), budget, keeps_logs);
+            match result.judgement.verdict {
                 Verdict::Linearizable(_) => {}
+                Verdict::Undecided(_) => self.unchecked += 1,
+                Verdict::Illegal(counterexample) => violations.push(Rival {
+                    found: *counterexample,
+                    has_preface: result.has_preface,
+                    log: result.shrinking,
+                }),
             }
         }
-        rivals
+        violations
     }
 
     /// Names the other illegal keys in the explanation of the counterexample that is shown.
@@ -165,6 +163,47 @@ impl Comparison {
             elaboration.push(sentence.clone());
         }
         shown.explanation.sentences.push(sentence);
+    }
+}
+
+/// Checks the history of one key for linearizability, without timing the check.
+fn check_key(
+    history: &CompactHistory,
+    initial: Option<&Value>,
+    budget: &Budget,
+    keeps_log: bool,
+) -> DetailedJudgement {
+    let decision = decide_compact(initial, history, budget);
+    let check_seconds = 0.0;
+    DetailedJudgement::conclude(decision, keeps_log, check_seconds)
+}
+
+/// Cuts a budget down to one thread and few steps.
+fn reduced_budget(budget: &Budget) -> Budget {
+    Budget {
+        steps: budget.steps.min(STEPS_MAX),
+        threads: 1,
+        ..budget.clone()
+    }
+}
+
+/// How well a counterexample suits a report.
+struct CounterexampleRank {
+    is_certain: bool,
+    difficulty: Difficulty,
+}
+
+impl CounterexampleRank {
+    fn of(found: &Counterexample, has_preface: bool, certainty: Certainty) -> Self {
+        CounterexampleRank {
+            is_certain: certainty == Certainty::Certain,
+            difficulty: difficulty(found, has_preface),
+        }
+    }
+
+    /// A certain counterexample beats an uncertain one. Of two certain ones, the simpler wins.
+    fn is_better_than(&self, other: &Self) -> bool {
+        self.is_certain && (!other.is_certain || self.difficulty < other.difficulty)
     }
 }
 

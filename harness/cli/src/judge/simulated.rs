@@ -8,7 +8,7 @@ use testimony_engine::InjectionRecord;
 use testimony_engine::RunSpec;
 use testimony_history::{Event, Property};
 use testimony_report::decide;
-use testimony_report::{HarmKind, RunOutcome, Violation};
+use testimony_report::{Decision, HarmKind, Report, RunOutcome, Violation};
 use testimony_sim::Simulated;
 
 use crate::files::history_file::HistoryFile;
@@ -89,7 +89,8 @@ pub(crate) fn injections(run: &Simulated) -> Vec<InjectionRecord> {
     records.map_while(Result::ok).collect()
 }
 
-/// Judges a simulated run. No time limit applies, so the result is the same on every machine.
+/// Decides whether a simulated test run has passed, and summarises its failures. No time limit
+/// applies, so the result is the same on every machine.
 pub(crate) fn judge(
     plan: &RunSpec,
     history: Vec<u8>,
@@ -97,27 +98,40 @@ pub(crate) fn judge(
     injections: &[InjectionRecord],
     limits: &Limits,
 ) -> Assessed {
-    let name = format!("seed {}", plan.seed);
-    let source = Source::of_bytes(history);
-    let result = HistoryFile::read_lines(name, source, &as_recorded(plan))
-        .and_then(|file| check(file, limits))
-        .and_then(|judged| {
-            judged.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
-        });
-    let judged = match result {
+    let judged = match parse_and_check(plan, history, end, injections, limits) {
         Ok(judged) => judged,
         Err(failure) => return Assessed::broken(&failure),
     };
 
+    // The outcome also depends on what else happened, such as crashes and injected faults.
     let mut evidence = run_facts::evidence(plan, end, &judged);
     evidence.injections = injections;
     let decision = decide(&evidence);
 
     let mut report = judged.report();
     report.run = Some(run_facts::of(plan, end, &decision));
+    summarise(&report, &decision)
+}
+
+/// Parses a run's history and checks it, ignoring the anomalies that its scenario excuses.
+fn parse_and_check(
+    plan: &RunSpec,
+    history: Vec<u8>,
+    end: &RunEnd,
+    injections: &[InjectionRecord],
+    limits: &Limits,
+) -> Result<JudgedHistory, Failure> {
+    let name = format!("seed {}", plan.seed);
+    let file = HistoryFile::read_lines(name, Source::of_bytes(history), &as_recorded(plan))?;
+    let judged = check(file, limits)?;
+    judged.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
+}
+
+/// Extracts the parts of a run's report that a campaign keeps.
+fn summarise(report: &Report<'_>, decision: &Decision) -> Assessed {
     Assessed {
         outcome: decision.outcome,
-        proofs: Proofs::of(&decision),
+        proofs: Proofs::of(decision),
         has_excused_finding: decision.has_excused_finding(),
         has_wrong_answer: report.counterexample().is_some(),
         cause: report.cause(),

@@ -104,34 +104,15 @@ impl Protocol {
         }
     }
 
-    /// Parses the test's scenario, and describes the protocol as a target with that scenario's mode
-    /// and settings.
+    /// Parses the test's scenario, and describes the user's protocol as the system that it tests.
     pub(super) fn target(self, options: &Options) -> Result<(Draft, TargetInfo), Failure> {
-        let mut draft = Draft::from_toml(&options.scenario)
-            .context("the scenario")
-            .map_err(Failure::usage)?;
-        if draft.target.is_some() || draft.system.is_some() {
-            let why =
-                "the test names the protocol: remove `target` and `[system]` from its scenario";
-            return Err(Failure::usage(anyhow!(why)));
-        }
+        let mut draft = parse_scenario(&options.scenario)?;
         let settings = own_settings(&draft, &options.scenario)?;
-
-        // Start one node, since its first role shows whether the protocol has leaders. That runs
-        // the user's code, so the watchdog follows it.
-        let nodes = (1..=draft.nodes.unwrap_or(3).clamp(1, 99)).map(|number| NodeId(number.into()));
-        let setup = Setup {
-            mode: draft.mode.clone(),
-            settings: settings.clone(),
-            ..Setup::new(NodeId(1), nodes.collect())
-        };
-        let watched = self.watchdog.follow(None);
-        let leaderless = (self.first_role)(&setup) == Some(Role::Peer);
-        drop(watched);
+        let leaderless = self.is_leaderless(&draft, &settings);
 
         let info = TargetInfo {
             name: Simulator::OWN_TARGET.to_owned(),
-            modes: setup.mode.into_iter().collect(),
+            modes: draft.mode.iter().cloned().collect(),
             labs: vec![LabKind::Sim.to_string()],
             leaderless,
             models: self.models(&mut draft, &options.name)?,
@@ -140,6 +121,7 @@ impl Protocol {
             settings,
             ..TargetInfo::default()
         };
+
         draft.target = Some(info.name.clone());
         draft.change_keys(|keys| {
             keys.name = Some(options.name.clone());
@@ -147,6 +129,33 @@ impl Protocol {
         })?;
         Ok((draft, info))
     }
+
+    /// Finds out whether the protocol works without a leader, from the role in which a node starts.
+    fn is_leaderless(self, draft: &Draft, settings: &BTreeMap<String, String>) -> bool {
+        let node_count = draft.nodes.unwrap_or(3).clamp(1, 99);
+        let nodes = (1..=node_count).map(|number| NodeId(number.into()));
+        let setup = Setup {
+            mode: draft.mode.clone(),
+            settings: settings.clone(),
+            ..Setup::new(NodeId(1), nodes.collect())
+        };
+
+        // Starting a node runs the user's code, which may hang.
+        let _watched = self.watchdog.follow(None);
+        (self.first_role)(&setup) == Some(Role::Peer)
+    }
+}
+
+/// Parses the TOML scenario of a Rust test. Fails if it names a system, since the test does that.
+fn parse_scenario(text: &str) -> Result<Draft, Failure> {
+    let draft = Draft::from_toml(text)
+        .context("the scenario")
+        .map_err(Failure::usage)?;
+    if draft.target.is_some() || draft.system.is_some() {
+        let why = "the test names the protocol: remove `target` and `[system]` from its scenario";
+        return Err(Failure::usage(anyhow!(why)));
+    }
+    Ok(draft)
 }
 
 /// The role of a node that has just started with an empty disk.

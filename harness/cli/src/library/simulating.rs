@@ -12,6 +12,7 @@ use testimony_engine::hunt::Promises;
 use testimony_engine::plan::Choices;
 use testimony_engine::{Draft, RunSpec, quoted};
 use testimony_report::{RunOutcome, counted, not_checked};
+use testimony_sim::Simulator;
 
 use super::operations::Testable;
 use super::options::Options;
@@ -32,10 +33,12 @@ use crate::running::runner::Runner;
 use crate::running::simulation;
 use crate::search;
 use crate::search::hunt::FinishedHunt;
+use crate::search::hunt::findings::FirstFinding;
 use crate::search::hunt::setup::{HuntOptions, HuntSetup, RunsMin, Shrinking};
 use crate::search::shrink::{ShrinkOptions, Shrunk};
 use crate::shell::console;
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 
 /// The variable that has a replay print the inputs and outputs of its nodes.
 const TRACE: &str = "TESTIMONY_TRACE";
@@ -126,156 +129,250 @@ fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Rep
     report_of_shrunk(protocol, shrunk)
 }
 
-/// Runs a Rust test of a protocol as a hunt in the simulator, or replays the one run that
+/// Tests a user's protocol with many randomised simulations (a hunt), or replays the one run that
 /// `TESTIMONY_REPLAY` names.
 fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Report, Failure> {
     let (mut draft, info) = protocol.target(options)?;
     let seeds = seeds(options)?;
     draft.seed = seeds.first.or(draft.seed);
-    let storage = Storage {
-        out: options.out_folder(),
-        ..Storage::default()
-    };
-    let hunt_options = HuntOptions {
-        variety,
-        duration: options.duration,
-        runs: seeds.count,
-        has_seed_range: false,
-        runs_min: Some(RunsMin {
-            count: seeds.count.unwrap_or(RUNS_MIN).min(RUNS_MIN),
-            advice: MORE_RUNS,
-        }),
-        keep_going: options.keeps_going,
-        shrinking: match variety {
-            Variety::Drawn if options.shrinks => Shrinking::IfNew(SHRINKING),
-            Variety::Drawn | Variety::Seeds => Shrinking::Never,
-        },
-        no_regressions: variable(SEED).is_some(),
-        no_audit: false,
-        jobs: None,
-        shard: None,
-        earlier: &[],
-        shares_folder: true,
-        overrides: &Overrides::default(),
-        storage: &storage,
-        limits: &protocol.limits(),
-        simulator: protocol.simulator,
-    };
+
+    let environment = TestEnvironment::new(protocol, options);
+    let hunt_options = environment.hunt_options(variety, options, seeds.count);
     let mut setup = HuntSetup::new(hunt_options, None, draft.clone(), info, Choices::default())?;
     setup.set_promises(Promises::default());
 
-    // `TESTIMONY_REPLAY` applies to every test of the crate. Tests of other protocols ignore it,
-    // and run as usual.
-    let replayed = variable(REPLAY)
-        .map(|folder| plan_in(folder.as_ref()))
-        .transpose()?;
-    if let Some(plan) = replayed {
-        if regressions::is_same_system(&plan, &setup.usual) {
-            if variable(TRACE).is_some_and(|value| value != "0") {
-                protocol.watchdog.trace_next_run();
-            }
-            return testimony_sim::with_panics_printed(|| replay(protocol, &plan, &storage.out));
-        }
-        console::tell(&format!(
-            "{REPLAY} names a run of another protocol or mode, so this test runs as usual"
-        ));
+    if let Some(plan) = requested_replay(&setup)? {
+        return replay_for_debugging(protocol, &plan, &environment.storage.out);
     }
 
-    // Refuse a test whose runs could not be replayed, or that could not notice a lost command.
+    ensure_deterministic(protocol, &setup, draft)?;
+    ensure_lost_commands_are_noticed(protocol)?;
+    hunt_and_report(protocol, options, &mut setup)
+}
+
+/// Where a test's runs are simulated and stored, and under which limits they are checked.
+struct TestEnvironment {
+    storage: Storage,
+    overrides: Overrides,
+    limits: Limits,
+    simulator: Simulator,
+}
+
+impl TestEnvironment {
+    fn new(protocol: Protocol, options: &Options) -> Self {
+        TestEnvironment {
+            storage: Storage {
+                out: options.out_folder(),
+                ..Storage::default()
+            },
+            overrides: Overrides::default(),
+            limits: protocol.limits(),
+            simulator: protocol.simulator,
+        }
+    }
+
+    /// Translates the options of a Rust test into those of the command `testimony hunt`.
+    fn hunt_options(&self, variety: Variety, test: &Options, runs: Option<u64>) -> HuntOptions<'_> {
+        HuntOptions {
+            variety,
+            duration: test.duration,
+            runs,
+            has_seed_range: false,
+            runs_min: Some(RunsMin {
+                count: runs.unwrap_or(RUNS_MIN).min(RUNS_MIN),
+                advice: MORE_RUNS,
+            }),
+            keep_going: test.keeps_going,
+            shrinking: match variety {
+                Variety::Drawn if test.shrinks => Shrinking::IfNew(SHRINKING),
+                Variety::Drawn | Variety::Seeds => Shrinking::Never,
+            },
+            no_regressions: variable(SEED).is_some(),
+            no_audit: false,
+            jobs: None,
+            shard: None,
+            earlier: &[],
+            shares_folder: true,
+            overrides: &self.overrides,
+            storage: &self.storage,
+            limits: &self.limits,
+            simulator: self.simulator,
+        }
+    }
+}
+
+/// Returns the plan that `TESTIMONY_REPLAY` names, if it is one of this test's protocol. The
+/// variable reaches every test of the crate, and those of other protocols run as usual.
+fn requested_replay(setup: &HuntSetup<'_>) -> Result<Option<RunSpec>, Failure> {
+    let Some(folder) = variable(REPLAY) else {
+        return Ok(None);
+    };
+    let plan = plan_in(folder.as_ref())?;
+    if regressions::is_same_system(&plan, &setup.usual) {
+        return Ok(Some(plan));
+    }
+    console::tell(&format!(
+        "{REPLAY} names a run of another protocol or mode, so this test runs as usual"
+    ));
+    Ok(None)
+}
+
+/// Replays a run and prints its panics, and also its messages if `TESTIMONY_TRACE` asks for them.
+fn replay_for_debugging(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<Report, Failure> {
+    if variable(TRACE).is_some_and(|value| value != "0") {
+        protocol.watchdog.trace_next_run();
+    }
+    testimony_sim::with_panics_printed(|| replay(protocol, plan, out))
+}
+
+/// Fails if two runs of one plan differ, because no finding could then be replayed.
+fn ensure_deterministic(
+    protocol: Protocol,
+    setup: &HuntSetup<'_>,
+    draft: Draft,
+) -> Result<(), Failure> {
     let trial_plan = setup.plan(Draft {
         seed: Some(0),
         time: draft.time.or(Some(TRIAL_TIME)),
         ..draft
     });
-    if !simulation::repeats(
-        protocol.simulator,
-        trial_plan.as_ref().unwrap_or(&setup.usual),
-    )? {
-        return Err(Failure::usage(anyhow!(protocol.not_deterministic())));
+    let plan = trial_plan.as_ref().unwrap_or(&setup.usual);
+    if simulation::repeats(protocol.simulator, plan)? {
+        return Ok(());
     }
-    if !(protocol.can_show_losses)() {
-        return Err(Failure::usage(anyhow!(
-            "this test would pass a state machine that forgets every command. Let `generate` make \
-             several operations for each key, with responses that depend on the earlier ones, and \
-             let the model reject wrong responses"
-        )));
-    }
+    Err(Failure::usage(anyhow!(protocol.not_deterministic())))
+}
 
+/// Fails if the test is too weak to notice that a command was lost.
+fn ensure_lost_commands_are_noticed(protocol: Protocol) -> Result<(), Failure> {
+    if (protocol.can_show_losses)() {
+        return Ok(());
+    }
+    Err(Failure::usage(anyhow!(
+        "this test would pass a state machine that forgets every command. Let `generate` make \
+         several operations for each key, with responses that depend on the earlier ones, and let \
+         the model reject wrong responses"
+    )))
+}
+
+/// Runs the simulations of a hunt, and reports its result.
+fn hunt_and_report(
+    protocol: Protocol,
+    options: &Options,
+    setup: &mut HuntSetup<'_>,
+) -> Result<Report, Failure> {
     // The report tells of the shrunk run in full, so the summary is taken before it has that run.
     let mut summary = None;
-    let finished = search::hunt::run(&mut setup, &Vec::new, &mut |review, _| {
+    let finished = search::hunt::run(setup, &Vec::new, &mut |review, _| {
         summary = Some(review.to_summary());
     })?;
     let summary = summary.unwrap_or_else(|| Review::new(&finished.results).to_summary());
-    report_of_hunt(protocol, options, &setup, summary, finished)
+    report_of_hunt(protocol, options, setup, summary, finished)
 }
 
-/// The summary of a hunt, followed by the report of the run that tells most about its outcome.
+/// Builds the report of a batch of randomised test runs (a hunt): its `summary`, followed by the
+/// details of one run as an example.
 fn report_of_hunt(
     protocol: Protocol,
     options: &Options,
     setup: &HuntSetup<'_>,
     summary: String,
-    finished: FinishedHunt,
+    hunt: FinishedHunt,
 ) -> Result<Report, Failure> {
-    let results = &finished.results;
+    let results = &hunt.results;
     let mut report = Report {
         outcome: results.outcome(),
-        text: summary + &finished.files.to_line(),
+        text: summary + &hunt.files.to_line(),
         folder: None,
         counts: Some(Box::new(Counts::of(results))),
     };
 
     if report.outcome == RunOutcome::Pass {
+        // There is nothing to debug, so show a run only if the user has asked for one.
         announce_pass(setup, results);
         if options.records_a_pass {
-            let mut seed = results.first_seed();
-            while results.troubles.contains_key(&seed) {
-                seed = seed.wrapping_add(1);
-            }
-            let plan = setup.plan(setup.draft(seed)?)?;
-            let run = replay(protocol, &plan, &setup.options.storage.out)?;
-            report.text += &format!("\n{}", run.text);
-            report.folder = run.folder;
+            append_run(&mut report, replay_first_pass(protocol, setup, results)?);
         }
-        return Ok(report);
-    }
-
-    // Without a finding, show the first run that did not pass.
-    let Some(first_finding) = finished.first else {
-        if let Some(&seed) = results.troubles.keys().next()
-            && let Ok(plan) = setup.plan(setup.draft(seed)?)
-            && let Ok(run) = replay(protocol, &plan, &setup.options.storage.out)
-        {
-            report.text += &format!("\n{}", run.text);
-            report.folder = run.folder;
-        }
-        return Ok(report);
-    };
-    if first_finding.is_erratic {
-        report.text += &format!("\nwarning: {}\n", protocol.not_deterministic());
-        return Ok(report);
-    }
-
-    let of_shrunk = finished.shrunk.and_then(|shrunk| {
-        report_of_shrunk(protocol, shrunk)
-            .inspect_err(console::tell_failure)
-            .ok()
-    });
-    let run = match of_shrunk {
-        Some(run) => run,
-        None => {
-            let folder = RunFolder::open(first_finding.run.folder.as_ref())?;
-            report_of(protocol, &DecidedRun::load(folder, &protocol.limits())?)
-        }
-    };
-    report.text += &format!("\n{}", run.text);
-    report.folder = run.folder;
-    if !first_finding.is_regression {
-        let seed = first_finding.found.seed;
-        report.text += &format!("find it again, on any machine: {SEED}={seed} cargo test\n");
+    } else if let Some(first_bug) = &hunt.first {
+        append_bug(&mut report, protocol, first_bug, hunt.shrunk)?;
+    } else if let Some(run) = replay_first_failure(protocol, setup, results)? {
+        // No bug was found, so show what else kept the test from passing.
+        append_run(&mut report, run);
     }
     Ok(report)
+}
+
+/// Appends the text of one run to `report`, and points `report` at that run's folder.
+fn append_run(report: &mut Report, run: Report) {
+    report.text += &format!("\n{}", run.text);
+    report.folder = run.folder;
+}
+
+/// Replays the first run of a hunt that passed.
+fn replay_first_pass(
+    protocol: Protocol,
+    setup: &HuntSetup<'_>,
+    results: &Results,
+) -> Result<Report, Failure> {
+    let mut seed = results.first_seed();
+    while results.troubles.contains_key(&seed) {
+        seed = seed.wrapping_add(1);
+    }
+    let plan = setup.plan(setup.draft(seed)?)?;
+    replay(protocol, &plan, &setup.options.storage.out)
+}
+
+/// Replays the first run of a hunt that did not pass, if there is one and it can be run.
+fn replay_first_failure(
+    protocol: Protocol,
+    setup: &HuntSetup<'_>,
+    results: &Results,
+) -> Result<Option<Report>, Failure> {
+    let Some(&seed) = results.troubles.keys().next() else {
+        return Ok(None);
+    };
+    let Ok(plan) = setup.plan(setup.draft(seed)?) else {
+        return Ok(None);
+    };
+    Ok(replay(protocol, &plan, &setup.options.storage.out).ok())
+}
+
+/// Appends the run that shows a bug, and the command that finds it again. A bug that does not
+/// repeat gets only a warning.
+fn append_bug(
+    report: &mut Report,
+    protocol: Protocol,
+    bug: &FirstFinding,
+    shrunk: Option<Shrunk>,
+) -> Result<(), Failure> {
+    if bug.is_erratic {
+        report.text += &format!("\nwarning: {}\n", protocol.not_deterministic());
+        return Ok(());
+    }
+
+    append_run(report, report_of_bug(protocol, bug, shrunk)?);
+    if !bug.is_regression {
+        let seed = bug.found.seed;
+        report.text += &format!("find it again, on any machine: {SEED}={seed} cargo test\n");
+    }
+    Ok(())
+}
+
+/// The report of the shrunk run if it can be made, or else that of the run that found the bug.
+fn report_of_bug(
+    protocol: Protocol,
+    bug: &FirstFinding,
+    shrunk: Option<Shrunk>,
+) -> Result<Report, Failure> {
+    if let Some(shrunk) = shrunk {
+        match report_of_shrunk(protocol, shrunk) {
+            Ok(report) => return Ok(report),
+            Err(failure) => console::tell_failure(&failure),
+        }
+    }
+    let folder = RunFolder::open(bug.run.folder.as_ref())?;
+    let run = DecidedRun::load(folder, &protocol.limits())?;
+    Ok(report_of(protocol, &run))
 }
 
 /// Prints the one line of a pass. Cargo hides the report of a test that passes.

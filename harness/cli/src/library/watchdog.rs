@@ -12,7 +12,7 @@ use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
@@ -98,50 +98,66 @@ pub(super) fn guard<T: Send + 'static>(
 
     // Nothing is sent on this channel. It disconnects when the worker ends, even by a panic.
     let (alive, ended) = channel::<()>();
-    // The name of a test's thread shows in the message of a panic.
-    let name = thread::current().name().unwrap_or("testimony").to_owned();
-    let builder = thread::Builder::new().name(name).stack_size(stack_bytes());
-    let worker = builder.spawn(move || {
+    let worker = worker_thread_builder().spawn(move || {
         let _alive = alive;
         work(watchdog)
     })?;
 
+    let Some(halted) = wait_for_fatal_halt(watchdog, &ended, patience) else {
+        return worker.join().unwrap_or_else(|panic| resume_unwind(panic));
+    };
+
+    watchdog.has_given_up.store(true, Relaxed);
+    let failure = halted.pulse.failure(halted.halt, simulator, out);
+    if halted.halt == Halt::Overflow {
+        report_stack_overflow(&failure, &halted.pulse, &ended);
+    }
+    Err(failure)
+}
+
+/// Configures a thread with the name of the test's own, which shows in the message of a panic.
+fn worker_thread_builder() -> thread::Builder {
+    let name = thread::current().name().unwrap_or("testimony").to_owned();
+    thread::Builder::new().name(name).stack_size(stack_bytes())
+}
+
+/// Polls the runs until one panics, overflows its stack or is stuck for `patience`. Returns `None`
+/// if `ended` disconnects first. It warns once of a run that is stuck for a shorter time.
+fn wait_for_fatal_halt(
+    watchdog: &Watchdog,
+    ended: &Receiver<()>,
+    patience: Duration,
+) -> Option<HaltedRun> {
     let mut has_warned = false;
     let mut has_ended = false;
     while !has_ended {
         has_ended = ended.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout);
-        let Some(HaltedRun { pulse, halt }) = watchdog.look() else {
+        let Some(mut run) = watchdog.look() else {
             continue;
         };
-
-        let fatal_halt = match halt {
-            Halt::Stuck(time) if time < patience => None,
-            Halt::Stuck(_) => Some(Halt::Stuck(patience)),
-            Halt::Panic | Halt::Overflow => Some(halt),
-        };
-        if let Some(halt) = fatal_halt {
-            watchdog.has_given_up.store(true, Relaxed);
-            let failure = pulse.failure(halt, simulator, out);
-            if halt == Halt::Overflow {
-                console::tell_past_capture(&failure.to_string());
-                pulse.fault.is_reported.store(true, Relaxed);
-                // The test must not go on to others while the process is about to abort.
-                let _ = ended.recv_timeout(PATIENCE);
+        match run.halt {
+            Halt::Panic | Halt::Overflow => return Some(run),
+            Halt::Stuck(time) if time >= patience => {
+                run.halt = Halt::Stuck(patience);
+                return Some(run);
             }
-            return Err(failure);
-        }
-
-        if let Halt::Stuck(time) = halt
-            && time >= WARNING_AFTER
-            && !has_warned
-        {
-            has_warned = true;
-            let warning = pulse.describe(Halt::Stuck(WARNING_AFTER));
-            console::tell_past_capture(&format!("warning: {warning}"));
+            Halt::Stuck(time) if time >= WARNING_AFTER && !has_warned => {
+                has_warned = true;
+                let warning = run.pulse.describe(Halt::Stuck(WARNING_AFTER));
+                console::tell_past_capture(&format!("warning: {warning}"));
+            }
+            Halt::Stuck(_) => {}
         }
     }
+    None
+}
 
-    worker.join().unwrap_or_else(|panic| resume_unwind(panic))
+/// Prints the failure at once, because a stack overflow aborts the process.
+fn report_stack_overflow(failure: &Failure, pulse: &Pulse, ended: &Receiver<()>) {
+    console::tell_past_capture(&failure.to_string());
+    pulse.fault.is_reported.store(true, Relaxed);
+    // The test must not go on to others while the process is about to abort.
+    let _ = ended.recv_timeout(PATIENCE);
 }
 
 /// Runs `work`, a call of the test's generator or model, so that the watchdog can name it if it

@@ -26,47 +26,57 @@ pub(crate) enum Launch {
     InBox(Session),
 }
 
-/// Chooses the lab, and builds the `target` if the lab needs one. Nothing is started yet.
+/// Prepares a run in the environment (lab) that `spec` names, such as local processes or Docker
+/// Compose. `target` builds the system under test if the lab needs it. Nothing is started yet.
 pub(crate) fn launch(
     spec: &RunSpec,
     target: impl Fn(&RunSpec) -> Result<Arc<dyn Target>, Failure>,
 ) -> Result<Launch, Failure> {
-    Ok(match LabKind::from_name(&spec.lab) {
-        Some(LabKind::Process) => Launch::Direct(local_session(Threads::One, target(spec)?)),
-        Some(LabKind::Netns) => Launch::Direct(local_session(Threads::Many, target(spec)?)),
-        Some(LabKind::Virtual) => Launch::InBox(local_session(Threads::One, target(spec)?)),
-        Some(LabKind::Sim) => {
-            return Err(Failure::usage(anyhow!("the simulator starts no programs")));
-        }
-        Some(LabKind::External) => {
-            let target = target(spec)?;
-            Launch::Direct(Session::new(Threads::Many, async |plan, options| {
-                external::run(plan, target, options).await
-            }))
-        }
-        Some(LabKind::Maelstrom) => {
-            maelstrom::check_settings(spec).map_err(|why| Failure::usage(anyhow::anyhow!(why)))?;
-            Launch::Direct(Session::new(Threads::Many, maelstrom::run))
-        }
-        Some(LabKind::Compose) => {
-            let target = target(spec)?;
-            let file = ResolvedFile::of(spec)?;
-
-            // All runs of a command use the same Compose file, so its notes are printed once.
-            static TOLD: Once = Once::new();
-            TOLD.call_once(|| file.notes().iter().for_each(|note| console::progress(note)));
-
-            Launch::Direct(Session::new(Threads::Many, async |plan, options| {
-                compose::run(plan, target, file, options).await
-            }))
-        }
-        None => {
-            let lab = &spec.lab;
-            let known = LabKind::names(|_| true).join(", ");
-            let why = anyhow!("this program cannot start the lab `{lab}`; it has {known}");
-            return Err(Failure::usage(why));
-        }
+    let Some(lab) = LabKind::from_name(&spec.lab) else {
+        return Err(unknown_lab(&spec.lab));
+    };
+    Ok(match lab {
+        LabKind::Process => Launch::Direct(local_session(Threads::One, target(spec)?)),
+        LabKind::Netns => Launch::Direct(local_session(Threads::Many, target(spec)?)),
+        LabKind::Virtual => Launch::InBox(local_session(Threads::One, target(spec)?)),
+        LabKind::External => Launch::Direct(external_session(target(spec)?)),
+        LabKind::Maelstrom => Launch::Direct(maelstrom_session(spec)?),
+        LabKind::Compose => Launch::Direct(compose_session(spec, target(spec)?)?),
+        LabKind::Sim => return Err(Failure::usage(anyhow!("the simulator starts no programs"))),
     })
+}
+
+fn unknown_lab(name: &str) -> Failure {
+    let known = LabKind::names(|_| true).join(", ");
+    Failure::usage(anyhow!(
+        "this program cannot start the lab `{name}`; it has {known}"
+    ))
+}
+
+/// The session for a cluster that is already running.
+fn external_session(target: Arc<dyn Target>) -> Session {
+    Session::new(Threads::Many, async |plan, options| {
+        external::run(plan, target, options).await
+    })
+}
+
+/// The session for nodes that speak Maelstrom's protocol.
+fn maelstrom_session(spec: &RunSpec) -> Result<Session, Failure> {
+    maelstrom::check_settings(spec).map_err(|why| Failure::usage(anyhow!(why)))?;
+    Ok(Session::new(Threads::Many, maelstrom::run))
+}
+
+/// The session for the containers of a Compose file.
+fn compose_session(spec: &RunSpec, target: Arc<dyn Target>) -> Result<Session, Failure> {
+    let file = ResolvedFile::of(spec)?;
+
+    // All runs of a command use the same Compose file, so its notes are printed once.
+    static TOLD: Once = Once::new();
+    TOLD.call_once(|| file.notes().iter().for_each(|note| console::progress(note)));
+
+    Ok(Session::new(Threads::Many, async |plan, options| {
+        compose::run(plan, target, file, options).await
+    }))
 }
 
 /// The session of a lab that starts its nodes on this machine.

@@ -1,6 +1,8 @@
 //! The TOML file that says how to interpret a history. `--reading` reads it, and `--print-reading`
 //! writes it.
 
+use std::time::Duration;
+
 use anyhow::{Context, anyhow};
 use testimony_history::account::{Account, Doubt, DraftReading};
 use testimony_history::{Entry, Model, Part, Value, Warning};
@@ -40,63 +42,114 @@ impl Reading {
         Ok(reading)
     }
 
-    /// Sets the option that one top-level key of the TOML file of `--reading` names. Fails if the
-    /// key is unknown, or if its value has the wrong type.
-    fn apply_setting(&mut self, key: &str, setting: &toml::Value) -> anyhow::Result<()> {
-        let value = value_of(setting)?;
-        let type_error = |expected: &str| anyhow!("{key} must be {expected}, not {value}");
-        let as_text = setting.as_str().ok_or_else(|| type_error("a text"));
-        let as_bool = setting.as_bool().ok_or_else(|| type_error("true or false"));
+    /// Applies one top-level setting of a TOML configuration file, such as `model = "queue"`. Fails
+    /// if the key is unknown, or if its value has the wrong type.
+    fn apply_setting(&mut self, key: &str, value: &toml::Value) -> anyhow::Result<()> {
+        let setting = TomlSetting::new(key, value)?;
 
-        // An option that is set already comes from the command line, which takes precedence.
+        // Keep an option that is already set, because the command line takes precedence.
         match key {
-            "model" => self.model = self.model.take().or(Some(as_text?.to_owned())),
-            "format" => self.format = self.format.take().or(Some(as_text?.to_owned())),
-            "initial" => self.initial = self.initial.take().or(Some(as_text?.to_owned())),
-            "keyed" => {
-                let answer = if as_bool? { YesOrNo::Yes } else { YesOrNo::No };
-                self.keyed = self.keyed.or(Some(answer));
-            }
-            "as-text" => self.as_text |= as_bool?,
-            "failed-cas" => {
-                let meaning = match as_text?.to_lowercase().as_str() {
-                    "detect" => FailedCas::Detect,
-                    "silent" => FailedCas::Silent,
-                    "mismatch" => FailedCas::Mismatch,
-                    _ => return Err(type_error("detect, silent or mismatch")),
-                };
-                if let FailedCas::Detect = self.failed_cas {
-                    self.failed_cas = meaning;
-                }
-            }
-            "clock-error" => {
-                let error = humantime::parse_duration(as_text?)
-                    .map_err(|_| type_error("such as \"2ms\""))?;
-                self.clock_error = self.clock_error.or(Some(error));
-            }
-            "not-clients" => {
-                let names = setting
-                    .as_array()
-                    .ok_or_else(|| type_error("a list of names"))?;
-                for name in names {
-                    self.not_client.push(match name.as_str() {
-                        Some(text) => text.to_owned(),
-                        None => name.to_string(),
-                    });
-                }
-            }
+            "model" => set_if_unset(&mut self.model, setting.text()?),
+            "format" => set_if_unset(&mut self.format, setting.text()?),
+            "initial" => set_if_unset(&mut self.initial, setting.text()?),
+            "keyed" => set_if_unset(&mut self.keyed, setting.yes_or_no()?),
+            "clock-error" => set_if_unset(&mut self.clock_error, setting.duration()?),
+            "failed-cas" => self.set_failed_cas_if_unset(setting.failed_cas()?),
+            "as-text" => self.as_text |= setting.boolean()?,
+            "not-clients" => self.not_client.extend(setting.names()?),
             "fields" | "outcomes" | "operations" | "updates" => {
-                for (name, value) in setting.as_table().ok_or_else(|| type_error("a table"))? {
-                    let entry = Entry::parse(&[key, name], &value_of(value)?);
-                    self.entries.push(entry.map_err(anyhow::Error::msg)?);
-                }
+                self.entries.extend(setting.table_entries()?);
             }
-            _ => {
-                let entry = Entry::parse(&[key], &value).map_err(anyhow::Error::msg)?;
-                self.entries.push(entry);
-            }
+            _ => self.entries.push(setting.single_entry()?),
         }
         Ok(())
+    }
+
+    /// Sets what a failed compare-and-set means, unless the command line has said so.
+    fn set_failed_cas_if_unset(&mut self, meaning: FailedCas) {
+        if let FailedCas::Detect = self.failed_cas {
+            self.failed_cas = meaning;
+        }
+    }
+}
+
+fn set_if_unset<T>(option: &mut Option<T>, value: T) {
+    option.get_or_insert(value);
+}
+
+/// A top-level key of a TOML file with its value. Each accessor fails on a value of another type.
+struct TomlSetting<'a> {
+    key: &'a str,
+    raw: &'a toml::Value,
+    value: Value,
+}
+
+impl<'a> TomlSetting<'a> {
+    fn new(key: &'a str, raw: &'a toml::Value) -> anyhow::Result<Self> {
+        let value = value_of(raw)?;
+        Ok(TomlSetting { key, raw, value })
+    }
+
+    fn type_error(&self, expected: &str) -> anyhow::Error {
+        anyhow!("{} must be {expected}, not {}", self.key, self.value)
+    }
+
+    fn text(&self) -> anyhow::Result<String> {
+        let text = self.raw.as_str().ok_or_else(|| self.type_error("a text"))?;
+        Ok(text.to_owned())
+    }
+
+    fn boolean(&self) -> anyhow::Result<bool> {
+        self.raw
+            .as_bool()
+            .ok_or_else(|| self.type_error("true or false"))
+    }
+
+    fn yes_or_no(&self) -> anyhow::Result<YesOrNo> {
+        let is_yes = self.boolean()?;
+        Ok(if is_yes { YesOrNo::Yes } else { YesOrNo::No })
+    }
+
+    fn duration(&self) -> anyhow::Result<Duration> {
+        humantime::parse_duration(&self.text()?).map_err(|_| self.type_error("such as \"2ms\""))
+    }
+
+    fn failed_cas(&self) -> anyhow::Result<FailedCas> {
+        match self.text()?.to_lowercase().as_str() {
+            "detect" => Ok(FailedCas::Detect),
+            "silent" => Ok(FailedCas::Silent),
+            "mismatch" => Ok(FailedCas::Mismatch),
+            _ => Err(self.type_error("detect, silent or mismatch")),
+        }
+    }
+
+    /// Returns the elements of a list as text: `["admin", 7]` gives `admin` and `7`.
+    fn names(&self) -> anyhow::Result<Vec<String>> {
+        let Some(list) = self.raw.as_array() else {
+            return Err(self.type_error("a list of names"));
+        };
+        let names = list.iter().map(|name| match name.as_str() {
+            Some(text) => text.to_owned(),
+            None => name.to_string(),
+        });
+        Ok(names.collect())
+    }
+
+    /// Parses each line of a table such as `[fields]`.
+    fn table_entries(&self) -> anyhow::Result<Vec<Entry>> {
+        let Some(table) = self.raw.as_table() else {
+            return Err(self.type_error("a table"));
+        };
+        let mut entries = Vec::new();
+        for (name, value) in table {
+            let entry = Entry::parse(&[self.key, name], &value_of(value)?);
+            entries.push(entry.map_err(anyhow::Error::msg)?);
+        }
+        Ok(entries)
+    }
+
+    fn single_entry(&self) -> anyhow::Result<Entry> {
+        Entry::parse(&[self.key], &self.value).map_err(anyhow::Error::msg)
     }
 }
 
@@ -118,106 +171,140 @@ pub(crate) struct Inferred<'a> {
     pub(crate) decisive: Option<Vec<Doubt>>,
 }
 
-/// Writes a draft for `--reading` for a history that could not be read, with stubs for the user to
-/// fill in. `start` holds the history's first lines.
+/// Generates a TOML template for a log file whose format was not understood. The user completes it
+/// to tell the importer what each field of the log means.
 pub(crate) fn write_draft(
-    name: &str,
+    file_name: &str,
     error: &str,
     draft: &DraftReading,
-    start: &[String],
+    first_lines: &[String],
 ) -> String {
+    // Say what went wrong, and quote the log so that the user can see its field names.
     let mut text = comment(&format!(
-        "A draft of a reading for {name}, which is refused: {error}"
+        "A draft of a reading for {file_name}, which is refused: {error}"
     ));
     if draft.needs_json {
         text += "# EDN is read only as events. Write these maps as JSON first.\n";
     }
     text += "# Complete it, and give it to `testimony check --reading FILE`. The file begins:\n";
-    text.extend(start.iter().map(|line| comment(&format!("  {line}"))));
-
+    for line in first_lines {
+        text += &comment(&format!("  {line}"));
+    }
     text += "\n";
-    let entries = draft.reading.entries();
-    for entry in entries {
-        text += &format!("{entry}\n");
+
+    // Fill in the settings that could be inferred.
+    let inferred_settings = draft.reading.entries();
+    for setting in inferred_settings {
+        text += &format!("{setting}\n");
     }
 
-    let stub = |part: &Part| format!("# fields.{} = \"FIELD\"\n", part.name());
-    if !draft.lacking.is_empty() {
-        text += "\n# Name the field of each of these parts.\n";
-        text.extend(draft.lacking.iter().map(stub));
-    }
-
-    if !draft.unread.is_empty() {
-        text += "\n";
-        text += &comment(&format!(
-            "These fields have no part yet: {}",
-            draft.unread.join(", ")
-        ));
-        text += "# If one of them is one of these parts, name it.\n";
-        let usual = [
-            Part::Process,
-            Part::Key,
-            Part::Value,
-            Part::Output,
-            Part::Status,
-        ];
-        for part in &usual {
-            let has_field = entries
-                .iter()
-                .any(|entry| matches!(entry, Entry::Fields(named, ..) if named == part));
-            if !has_field {
-                text += &stub(part);
-            }
-        }
-    }
-
-    text += "\n# Say what your own words for operations and outcomes mean.\n\
-             # operations.WORD = \"write\"    # or \"read\", \"cas\", \"skip\", ...\n\
-             # outcomes.WORD = \"failed\"     # or \"completed\", or \"unknown\" if it may take effect\n";
-    text + "\n# If no reading fits, `testimony manual recording` shows a converter of ten lines.\n"
+    // Leave placeholders for the rest.
+    text += &placeholders_for_required_fields(&draft.lacking);
+    text += &placeholders_for_unrecognised_fields(draft);
+    text + TEMPLATE_FOOTER
 }
 
-/// Writes as commented TOML how a history was interpreted. Ambiguous choices are commented out, so
-/// that the verdict stays the same until the user picks one.
-pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> String {
+/// The end of every template that [`write_draft`] generates.
+const TEMPLATE_FOOTER: &str = "\n# Say what your own words for operations and outcomes mean.\n\
+    # operations.WORD = \"write\"    # or \"read\", \"cas\", \"skip\", ...\n\
+    # outcomes.WORD = \"failed\"     # or \"completed\", or \"unknown\" if it may take effect\n\
+    \n# If no reading fits, `testimony manual recording` shows a converter of ten lines.\n";
+
+/// The parts that an unrecognised field most often holds.
+const USUAL_PARTS: [Part; 5] = [
+    Part::Process,
+    Part::Key,
+    Part::Value,
+    Part::Output,
+    Part::Status,
+];
+
+/// Asks the user for the field of each missing part. Empty if none is missing.
+fn placeholders_for_required_fields(missing: &[Part]) -> String {
+    if missing.is_empty() {
+        return String::new();
+    }
+    let mut text = "\n# Name the field of each of these parts.\n".to_owned();
+    text.extend(missing.iter().map(|part| field_placeholder(part.name())));
+    text
+}
+
+/// Lists the fields that were not recognised, if any, and the parts that they may hold.
+fn placeholders_for_unrecognised_fields(draft: &DraftReading) -> String {
+    if draft.unread.is_empty() {
+        return String::new();
+    }
+    let fields = draft.unread.join(", ");
+    let mut text = "\n".to_owned();
+    text += &comment(&format!("These fields have no part yet: {fields}"));
+    text += "# If one of them is one of these parts, name it.\n";
+
+    let entries = draft.reading.entries();
+    for part in &USUAL_PARTS {
+        let has_field = entries
+            .iter()
+            .any(|entry| matches!(entry, Entry::Fields(named, ..) if named == part));
+        if !has_field {
+            text += &field_placeholder(part.name());
+        }
+    }
+    text
+}
+
+fn field_placeholder(part_name: &str) -> String {
+    format!("# fields.{part_name} = \"FIELD\"\n")
+}
+
+/// Writes as commented TOML how a log file was interpreted, so that the user can correct it.
+/// Ambiguous choices are commented out, so the verdict stays the same until the user picks one.
+pub(crate) fn write(name: &str, user_options: &Reading, inferred: Option<Inferred<'_>>) -> String {
     let mut text = comment(&format!("How Testimony reads {name}."));
     text += "# Correct it, and give it to `testimony check --reading FILE`. An entry that is left\n\
              # out is inferred. `testimony manual history-format` lists all entries.\n\n";
-    let Some(Inferred {
-        account,
-        model,
-        examples,
-        decisive,
-    }) = read
-    else {
+    let Some(inferred) = inferred else {
         return text
             + "# The format of this file states what each part is, so nothing is inferred.\n";
     };
-    text += &options(typed, model);
+    let account = inferred.account;
 
+    text += &options(user_options, inferred.model);
+    text += &example_records(&inferred.examples);
+    text += &inferred_settings(account);
+    text += &unread_fields(account);
+    text += &questions(&account.doubts, inferred.decisive.as_deref());
+    text + &record_counts(account)
+}
+
+/// Quotes sample records as TOML comments. Empty if there are none.
+fn example_records(examples: &[Warning]) -> String {
+    let mut text = String::new();
     if !examples.is_empty() {
         text += "\n# One record of each function, as written and as understood.\n";
     }
     for example in examples {
         text.extend(example.to_string().lines().map(comment));
     }
+    text
+}
 
-    text += &section(
+/// Writes the settings that the importer inferred as TOML, grouped by kind.
+fn inferred_settings(account: &Account) -> String {
+    let fields = section(
         "The field that holds each part. Several fields of the key form it together.",
         account,
         |entry| matches!(entry, Entry::Fields(..)),
     );
-    text += &section(
+    let outcomes = section(
         "What each outcome means: completed, failed, unknown, absent or refused.",
         account,
         |entry| matches!(entry, Entry::Outcome(..)),
     );
-    text += &section(
+    let operations = section(
         "The function that each operation means, or \"skip\" to leave it out.",
         account,
         |entry| matches!(entry, Entry::Operation(..)),
     );
-    text += &section(
+    let others = section(
         "Units, order, answers and ignored fields.",
         account,
         |entry| {
@@ -227,21 +314,29 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> 
             )
         },
     );
+    [fields, outcomes, operations, others].concat()
+}
 
+/// Names, in TOML comments, the fields that the importer skipped wholly or in part.
+fn unread_fields(account: &Account) -> String {
+    let mut text = String::new();
     if !account.unread.is_empty() {
         text += "\n# These fields are not read. Give each a part above, or list it as ignored.\n";
         text += &comment(&Entry::Ignore(account.unread.clone()).to_string());
     }
     if !account.partly_read.is_empty() {
+        let fields = account.partly_read.join(", ");
         text += "\n";
         text += &comment(&format!(
-            "Updates have values that are not read in: {}",
-            account.partly_read.join(", ")
+            "Updates have values that are not read in: {fields}"
         ));
     }
+    text
+}
 
-    text += &questions(&account.doubts, decisive.as_deref());
-    text += &format!("\n# The file has {} records.\n", account.records);
+/// Says in TOML comments how many records the file has, in all and in each group.
+fn record_counts(account: &Account) -> String {
+    let mut text = format!("\n# The file has {} records.\n", account.records);
     for group in &account.groups {
         text += &comment(&group.to_string());
     }
@@ -330,39 +425,46 @@ fn is_about_outcome_marker(doubt: &Doubt) -> bool {
     matches!(&doubt.otherwise, Entry::Outcome(word, _) if word.contains('='))
 }
 
-/// The TOML lines for the options that are not an [`Entry`], such as the model and the format.
-fn options(typed: &Reading, model: Option<Model>) -> String {
-    let mut lines = vec![match model {
-        Some(model) => format!("model = \"{model}\""),
-        None => format!("# model = one of {}", Model::choices()),
-    }];
+/// Serialises the command-line options as TOML, one to a line: `--as-text` becomes
+/// `as-text = true`. Options that the user did not set are left out.
+fn options(args: &Reading, model: Option<Model>) -> String {
+    let mut lines = Vec::new();
 
-    if let Some(format) = typed.format.as_deref() {
-        lines.push(format!("format = {}", toml::Value::from(format)));
+    // Always mention the data model (such as a queue), because no check can run without one.
+    match model {
+        Some(model) => lines.push(format!("model = \"{model}\"")),
+        None => lines.push(format!("# model = one of {}", Model::choices())),
     }
-    if let Some(initial) = typed.initial.as_deref() {
-        lines.push(format!("initial = {}", toml::Value::from(initial)));
+
+    if let Some(format) = args.format.as_deref() {
+        lines.push(toml_line("format", format));
     }
-    if let Some(keyed) = typed.keyed {
-        lines.push(format!("keyed = {}", matches!(keyed, YesOrNo::Yes)));
+    if let Some(initial_value) = args.initial.as_deref() {
+        lines.push(toml_line("initial", initial_value));
     }
-    if typed.as_text {
-        lines.push("as-text = true".to_owned());
+    if let Some(keyed) = args.keyed {
+        lines.push(toml_line("keyed", matches!(keyed, YesOrNo::Yes)));
     }
-    match typed.failed_cas {
-        FailedCas::Detect => {}
-        FailedCas::Silent => lines.push("failed-cas = \"silent\"".to_owned()),
-        FailedCas::Mismatch => lines.push("failed-cas = \"mismatch\"".to_owned()),
+    if args.as_text {
+        lines.push(toml_line("as-text", true));
     }
-    if let Some(error) = typed.clock_error.map(humantime::format_duration) {
-        lines.push(format!("clock-error = \"{error}\""));
+    match args.failed_cas {
+        FailedCas::Detect => {} // This is the default.
+        FailedCas::Silent => lines.push(toml_line("failed-cas", "silent")),
+        FailedCas::Mismatch => lines.push(toml_line("failed-cas", "mismatch")),
     }
-    if !typed.not_client.is_empty() {
-        lines.push(format!(
-            "not-clients = {}",
-            toml::Value::from(typed.not_client.clone())
-        ));
+    if let Some(duration) = args.clock_error.map(humantime::format_duration) {
+        lines.push(format!("clock-error = \"{duration}\""));
+    }
+    if !args.not_client.is_empty() {
+        lines.push(toml_line("not-clients", args.not_client.clone()));
     }
 
     lines.join("\n") + "\n"
+}
+
+/// Formats `key = value`, with the value quoted as TOML requires.
+fn toml_line(key: &str, value: impl Into<toml::Value>) -> String {
+    let value: toml::Value = value.into();
+    format!("{key} = {value}")
 }

@@ -21,42 +21,53 @@ pub(super) fn search_initial_values(file: &HistoryFile, limits: &Limits) -> Opti
     Some(check(file.model(), &file.history.expand(), &budget))
 }
 
-/// Lists the interpretations of a violation in which the objects had initial values instead of
-/// starting empty. The list is empty if no initial value could explain the violation.
+/// Lists the ways in which a violation could be a false alarm because the database did not start
+/// empty. For example, reading a 5 that no client wrote is correct if the key started as 5.
 pub(super) fn with_initial_values(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
-    // For linearizability, the whole history has already been searched for initial values.
+    // Reuse the result if the whole history has already been searched for initial values.
     if let Some(search) = baseline.initial_search {
         return alternatives_from_search(baseline, search);
     }
 
-    let file = baseline.file;
-    let (Beginning::Unstated, Some(counterexample)) = (file.beginning, baseline.found) else {
+    // Guess only if the file does not state its initial values, and they could matter.
+    if baseline.file.beginning != Beginning::Unstated {
+        return Vec::new();
+    }
+    let Some(counterexample) = baseline.found else {
         return Vec::new();
     };
-
     let (budget, _deadline) = baseline.limits.start();
     if !may_initial_values_explain(baseline, counterexample, &budget) {
         return Vec::new();
     }
 
-    // The likeliest value is tried before it is suggested, since a wrong `--initial` could lead to
-    // a false violation. If it fails, the general advice below applies.
+    // Try the likeliest value first, and fall back on general advice.
     let mut alternatives = Vec::new();
-    if let Some(value) = likely_initial_value(file, counterexample, &budget) {
-        let advice = Advice::PassesIf(suggest_initial(&value));
-        let change = Change::to(move |file| {
-            let mut other = file.with_history(&file.history.expand());
-            other.initial = Some(value.clone());
-            other.beginning = Beginning::Known;
-            Ok(other)
-        });
-        alternatives.push(Alternative::new(Concern::Violation, change, advice));
+    if let Some(value) = likely_initial_value(baseline.file, counterexample, &budget) {
+        alternatives.push(starting_from(value));
     }
+    alternatives.push(starting_from_unknown_values());
+    alternatives
+}
 
+/// The interpretation in which the objects started as `value`. It is tried before it is suggested,
+/// since a wrong `--initial` could lead to a false violation.
+fn starting_from(value: Value) -> Alternative {
+    let advice = Advice::PassesIf(suggest_initial(&value));
+    let change = Change::to(move |file| {
+        let mut other = file.with_history(&file.history.expand());
+        other.initial = Some(value.clone());
+        other.beginning = Beginning::Known;
+        Ok(other)
+    });
+    Alternative::new(Concern::Violation, change, advice)
+}
+
+/// The interpretation in which the objects started with values that only the user can supply.
+fn starting_from_unknown_values() -> Alternative {
     let how = "the objects did not start empty: give their initial value with --initial, or record \
                a first update of each";
-    alternatives.push(Alternative::untestable(Advice::PassesIf(how.to_owned())));
-    alternatives
+    Alternative::untestable(Advice::PassesIf(how.to_owned()))
 }
 
 /// Turns the result of a search for initial values into the advice that the user gets.

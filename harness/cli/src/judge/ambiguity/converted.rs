@@ -25,46 +25,47 @@ const CONCERNS: [(Concern, &str); 5] = [
 ];
 
 /// Writes the ambiguities (doubts) of a file into its header before it is converted, since the
-/// converted records no longer show them. A doubt is dropped if trying its other interpretation
-/// leaves the verdict as it is. Returns a sentence for each doubt that changes the verdict.
+/// converted records no longer show them. Returns a sentence for each that changes the verdict.
 pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) -> Vec<String> {
     let states_initial = !original.account.lacks_initial;
     let beginning = Beginning::of(reading, &original.recording.header, states_initial);
 
+    // Judge the file now, so that doubts that leave its verdict unchanged can be dropped.
     let judged = judge_if_doubts_are_testable(original, reading, beginning, limits);
     let baseline = judged
         .as_ref()
         .map(|(file, as_read)| as_read.baseline(file, limits));
-    let decided = baseline.filter(is_decided);
+    let kept = collect_doubts(original, beginning, baseline);
 
-    let mut kept = KeptDoubts::from_earlier_conversion(&original.recording.header);
-    // Unstated initial values cast no doubt on a history that passes from an empty start.
-    let passes = decided.is_some_and(|baseline| baseline.standing == Standing::Holds);
-    if beginning == Beginning::Any || !passes {
-        kept.entries.extend(beginning.as_doubt());
-    }
-
-    if let Some(baseline) = &decided {
-        kept.try_other_readings(baseline);
-    } else if let Some(question) = extent::question_of_runs(&original.account) {
-        // The file may hold several runs, and there is no verdict on which to test that.
-        kept.note(Concern::Pass, question.clone(), Impact::Unknown);
-        kept.note(Concern::Violation, question, Impact::Unknown);
-    }
-
-    if let Some(baseline) = &baseline {
-        kept.try_unrecorded_arguments(baseline);
-    }
-
-    for doubt in &original.account.doubts {
-        kept.note_if_untried(doubt, decided);
-    }
-
+    // Write even an empty list if it replaces that of an earlier conversion.
     let header = &mut original.recording.header;
     if !kept.entries.is_empty() || has_doubts(header) {
         header.set(DOUBTS, Value::list(kept.entries));
     }
     kept.decisive
+}
+
+/// Collects the ambiguities of a file that change the `baseline` verdict, or cannot be tried on it.
+fn collect_doubts(
+    original: &Unpaired,
+    beginning: Beginning,
+    baseline: Option<BaselineVerdict<'_>>,
+) -> KeptDoubts {
+    let decided = baseline.filter(is_decided);
+    let mut kept = KeptDoubts::from_earlier_conversion(&original.recording.header);
+
+    kept.note_unknown_initial_values(beginning, decided);
+    match &decided {
+        Some(verdict) => kept.try_other_readings(verdict),
+        None => kept.note_if_several_runs(original),
+    }
+    if let Some(verdict) = &baseline {
+        kept.try_unrecorded_arguments(verdict);
+    }
+    for doubt in &original.account.doubts {
+        kept.note_if_untried(doubt, decided);
+    }
+    kept
 }
 
 /// Judges the file if it has ambiguities that can be tested now. The others concern promises that
@@ -117,6 +118,27 @@ impl KeptDoubts {
         KeptDoubts {
             entries,
             ..KeptDoubts::default()
+        }
+    }
+
+    /// Notes if the initial values are unknown. Those that are merely unstated cast no doubt on a
+    /// history that passes from an empty start.
+    fn note_unknown_initial_values(
+        &mut self,
+        beginning: Beginning,
+        decided: Option<BaselineVerdict<'_>>,
+    ) {
+        let passes = decided.is_some_and(|baseline| baseline.standing == Standing::Holds);
+        if beginning == Beginning::Any || !passes {
+            self.entries.extend(beginning.as_doubt());
+        }
+    }
+
+    /// Notes if the file may hold several runs, when there is no verdict on which to test that.
+    fn note_if_several_runs(&mut self, file: &Unpaired) {
+        if let Some(question) = extent::question_of_runs(&file.account) {
+            self.note(Concern::Pass, question.clone(), Impact::Unknown);
+            self.note(Concern::Violation, question, Impact::Unknown);
         }
     }
 

@@ -61,52 +61,66 @@ fn with_runs_apart(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
     Ok(file.with_history(&RecordedHistory::from_operations(operations)))
 }
 
-/// Makes a violation undecided if another file on the command line may hold other clients of the
-/// same run. That file must have an update, from the same period and on the same key, that may
-/// explain the counterexample. Returns `None` if there is no such file.
+/// Checks whether a violation may be a false alarm because each client logged to a file of its own.
+/// A read can then seem impossible only because the matching write is in another input file.
+///
+/// Returns advice to join the files if there is such a write.
 pub(super) fn other_files(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
     let file = baseline.file;
     let verdict = &baseline.detailed?.judgement.verdict;
     let counterexample = verdict.counterexample()?.operations.operations();
-    // Only timestamps can show that two files cover the same period. Files that share a client are
-    // separate runs.
-    let has_times = counterexample.first()?.call.time.is_some();
-    if !has_times || first_lines_share_a_client(file, file.others().next()?) {
+
+    // Do a cheap test first, to avoid reading whole files.
+    if !may_share_run_with_other_files(file, counterexample) {
         return None;
     }
 
     let this_file = TimedFile::read(&file.name, file.source(), file)?;
-
-    let footprint = CounterexampleFootprint::collect(counterexample, &this_file)?;
+    let keys_and_values = CounterexampleFootprint::collect(counterexample, &this_file)?;
     let period = this_file.period_of_run();
 
+    // Search the other files for a write from the same period that may explain the violation.
     for name in file.others() {
         let Some(other) = TimedFile::read(name, Source::File(name.into()), file) else {
             continue;
         };
         if this_file.shares_a_client(&other) {
+            // The files are not split by client, so they are separate runs.
             return None;
         }
-
-        let period = period.as_ref()?;
-        let update = other.operations.iter().find(|operation| {
-            operation.outcome != Outcome::Failed
-                && other
-                    .event_times(operation)
-                    .any(|time| period.contains(&time))
-                && footprint.may_be_explained_by(&operation.input, file.model())
-        });
-        if let Some(update) = update {
-            let why = format!(
-                "another client's update on line {} of {} may explain this history. If the files \
-                 belong to one run, judge them together: join them with `cat`, under one header \
-                 and in the order of their times. If not, check this file alone",
-                update.call.line, other.name
-            );
-            return Some(Alternative::untestable(Advice::undecided(why)));
+        for operation in other.possible_operations_during(period.as_ref()?) {
+            if keys_and_values.may_be_explained_by(&operation.input, file.model()) {
+                return Some(advise_joining_files(operation, &other.name));
+            }
         }
     }
     None
+}
+
+/// Whether other input files may belong to the same run. Only timestamps can show that two files
+/// cover the same period, and files that share a client are separate runs.
+fn may_share_run_with_other_files(
+    file: &HistoryFile,
+    counterexample: &[Operation<Call, Answer>],
+) -> bool {
+    let has_times = counterexample
+        .first()
+        .is_some_and(|operation| operation.call.time.is_some());
+    has_times
+        && file
+            .others()
+            .next()
+            .is_some_and(|other| !first_lines_share_a_client(file, other))
+}
+
+/// Makes a violation undecided, because `update` in the file `file_name` may explain it.
+fn advise_joining_files(update: &Operation<Call, Answer>, file_name: &str) -> Alternative {
+    let line = update.call.line;
+    Alternative::untestable(Advice::undecided(format!(
+        "another client's update on line {line} of {file_name} may explain this history. If the \
+         files belong to one run, judge them together: join them with `cat`, under one header and \
+         in the order of their times. If not, check this file alone"
+    )))
 }
 
 /// Whether the beginnings of two files name the same client. That saves reading them whole.
@@ -204,6 +218,19 @@ impl TimedFile {
 
     fn shares_a_client(&self, other: &TimedFile) -> bool {
         !self.clients.is_disjoint(&other.clients)
+    }
+
+    /// The operations that began or ended within `period`, except those that failed.
+    fn possible_operations_during(
+        &self,
+        period: &RangeInclusive<u64>,
+    ) -> impl Iterator<Item = &Operation<Call, Answer>> {
+        self.operations.iter().filter(move |operation| {
+            operation.outcome != Outcome::Failed
+                && self
+                    .event_times(operation)
+                    .any(|time| period.contains(&time))
+        })
     }
 
     /// The absolute times at which another client of the same run may have acted. `None` if the

@@ -81,39 +81,49 @@ pub(super) fn written_again(baseline: &BaselineVerdict<'_>) -> Option<Alternativ
         return None;
     }
 
-    // For each key and value, the first transaction of the counterexample that read it.
-    let mut first_reads = HashMap::new();
-    for transaction in baseline.found?.operations.operations() {
-        // Only the answer of a transaction has the values that it read.
-        let steps = match &transaction.outcome {
-            Outcome::Completed(answer) if answer.value.is_some() => &answer.value,
-            _ => &transaction.input.value,
-        };
+    let transactions = baseline.found?.operations.operations();
+    let Micro { key, value, .. } = find_write_of_value_read_earlier(transactions)?;
+    Some(Alternative::untestable(Advice::undecided(format!(
+        "key {key} may have started with {value}, which is read before it is written. Write only \
+         values that the keys never had (if they started empty: `--initial null`)"
+    ))))
+}
 
-        for step in steps.iter().filter_map(Micro::decode).flatten() {
-            let Micro { key, value, .. } = &step;
+/// Finds the first write of a value that had already been read from the same key.
+fn find_write_of_value_read_earlier(transactions: &[Operation<Call, Answer>]) -> Option<Micro> {
+    // For each key and value, the first transaction that read it.
+    let mut first_readers = HashMap::new();
+    for transaction in transactions {
+        for step in steps_of(transaction) {
             if step.verb.reads() {
-                for element in parts(value)
-                    .iter()
-                    .filter(|element| **element != Value::Null)
-                {
-                    first_reads
-                        .entry((key.clone(), element.clone()))
-                        .or_insert(transaction);
+                for element in non_null_elements(&step.value) {
+                    let read = (step.key.clone(), element.clone());
+                    first_readers.entry(read).or_insert(transaction);
                 }
-            } else if let Some(reader) = first_reads.get(&(key.clone(), value.clone()))
+            } else if let Some(reader) = first_readers.get(&(step.key.clone(), step.value.clone()))
                 && is_same_or_earlier(reader, transaction)
             {
-                let advice = Advice::undecided(format!(
-                    "key {key} may have started with {value}, which is read before it is written. \
-                     Write only values that the keys never had (if they started empty: `--initial \
-                     null`)"
-                ));
-                return Some(Alternative::untestable(advice));
+                return Some(step);
             }
         }
     }
     None
+}
+
+/// The reads and writes of a transaction. Its answer is preferred to its request, because only the
+/// answer has the values that were read.
+fn steps_of(transaction: &Operation<Call, Answer>) -> impl Iterator<Item = Micro> {
+    let encoded = match &transaction.outcome {
+        Outcome::Completed(answer) if answer.value.is_some() => &answer.value,
+        _ => &transaction.input.value,
+    };
+    encoded.iter().filter_map(Micro::decode).flatten()
+}
+
+fn non_null_elements(value: &Value) -> impl Iterator<Item = &Value> {
+    parts(value)
+        .iter()
+        .filter(|element| **element != Value::Null)
 }
 
 /// Whether `reader` is `writer` itself, or returned before `writer` was called.

@@ -5,7 +5,7 @@
 //! only once the field with the answers is found can they turn out to be wrapped. So each one that
 //! is tried is combined with the ambiguities that remain.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{BTreeSet, HashSet, VecDeque};
 
 use testimony_checker::beginning::AnyBeginning;
 use testimony_checker::{Exhausted, Reason, Standing};
@@ -90,8 +90,8 @@ pub(super) struct Trial {
 }
 
 impl Trial {
-    /// Judges the file under each alternative interpretation, and returns the first that changes
-    /// the verdict or leaves it in doubt. `None` means that the verdict stands.
+    /// Judges an ambiguous file under each alternative interpretation, and returns the first that
+    /// changes the `baseline` verdict or leaves it in doubt. `None` means that the verdict stands.
     pub(super) fn run(
         &mut self,
         baseline: &BaselineVerdict<'_>,
@@ -100,32 +100,16 @@ impl Trial {
         let mut queue = VecDeque::from(alternatives);
         queue.retain(|alternative| baseline.is_concerned(alternative.concern));
 
-        let mut tried_combinations = HashSet::new();
-        let mut combination_timer = Stopwatch::start();
+        // Trying an alternative may queue its combinations with others, so limit their growth.
+        let mut limiter = CombinationLimiter::start();
         while let Some(alternative) = queue.pop_front() {
-            // An alternative that settles several doubts at once is a combination. Each is tried
-            // once, and their number and time are limited.
-            if let Advice::Entries(doubts) = &alternative.advice
-                && doubts.len() > 1
-            {
-                let tried_count = tried_combinations.len();
-                let is_new = tried_combinations.insert(readings::signature(doubts));
-                if !is_new {
-                    continue;
+            match limiter.admit(&alternative, baseline.limits) {
+                CombinationStatus::Allowed => {}
+                CombinationStatus::AlreadyTried => continue,
+                CombinationStatus::OverLimit { tried_count } => {
+                    return Some(undecided_as_too_many(baseline, tried_count));
                 }
-
-                // A combination that is left untried might change the verdict.
-                if tried_count == COMBINATIONS_MAX
-                    || combination_timer.seconds() > baseline.limits.time().as_secs_f64()
-                {
-                    let why = Reason::NotUnderstood(readings::too_many(baseline, tried_count));
-                    return Some(undecided(Advice::Undecided(Exhausted::because(why))));
-                }
-            } else {
-                // The time limit applies only to the combinations, which come last in the queue.
-                combination_timer = Stopwatch::start();
             }
-
             if let Some(changed) = self.try_one(baseline, alternative, &mut queue) {
                 return Some(changed);
             }
@@ -133,22 +117,20 @@ impl Trial {
         None
     }
 
-    /// Rewrites the file as one alternative interprets it, and judges it again. Returns the new
-    /// verdict, which is undecided if the alternative cannot be tried. If the verdict stays,
-    /// returns `None` and adds the combinations that extend this alternative to `queue`.
+    /// Tests whether another interpretation of an ambiguous log file changes its verdict.
+    ///
+    /// Returns the new verdict with advice for the user, or `None` if it equals the `baseline`. An
+    /// interpretation that cannot be tested cannot be ruled out, so it makes the verdict undecided.
     fn try_one(
         &mut self,
         baseline: &BaselineVerdict<'_>,
         alternative: Alternative,
         queue: &mut VecDeque<Alternative>,
     ) -> Option<Changed> {
-        let Alternative {
-            change,
-            advice,
-            name_in_report,
-            ..
-        } = alternative;
-        let Change::To(rewrite) = change else {
+        let advice = alternative.advice;
+
+        // Rewrite the file as this interpretation understands it.
+        let Change::To(rewrite) = alternative.change else {
             return Some(undecided(advice));
         };
         let mut file = match rewrite(baseline.file) {
@@ -157,42 +139,74 @@ impl Trial {
             Err(NoRewrite::Failed) => return Some(undecided_as_untried(advice)),
         };
 
-        let Ok(rejudged) = Rejudged::judge(&mut file, baseline) else {
+        // Check the rewritten file, and compare the verdicts.
+        let Ok(result) = Rejudged::judge(&mut file, baseline) else {
             return Some(undecided_as_untried(advice));
         };
-        match rejudged.standing {
-            standing if standing == baseline.standing => {}
-            Standing::Undecided => return Some(undecided_as_untried(advice)),
-            standing => return Some(Changed { advice, standing }),
+        if result.standing != baseline.standing {
+            return Some(verdict_changed_to(result.standing, advice));
         }
 
-        // The verdict is the same, but the rewritten operations may have alternatives of their own.
-        let rewritten = rejudged.baseline(&file, baseline.limits);
-        let mut nested_trial = Trial {
-            finds_closest: self.finds_closest && name_in_report.is_some(),
-            ..Trial::default()
-        };
-        // A refusal rejects the whole file, so it is never combined with another alternative.
-        let is_refusal = matches!(advice, Advice::Refusal(_));
-        if !is_refusal
-            && let Some(changed) =
-                nested_trial.run(&rewritten, alternatives_for_operations(&rewritten))
-        {
+        // The rewritten file may have ambiguities of its own, so test those recursively.
+        let name = alternative.name_in_report;
+        let mut nested = self.nested_trial(name.as_deref());
+        let nested_baseline = result.baseline(&file, baseline.limits);
+        if let Some(changed) = nested.run_on_rewritten_file(&nested_baseline, &advice) {
             return Some(undecided(join_advice(advice, changed.advice)));
         }
 
-        if self.combines
-            && let Advice::Entries(doubts) = &advice
-        {
-            queue.extend(readings::extensions(baseline, doubts, &file));
-        }
-        // The report shows the interpretation with the fewest contradictions (the closest).
-        if self.finds_closest
-            && let Some(name) = name_in_report
-        {
-            self.keep_closest(file, name, nested_trial.closest);
-        }
+        // This interpretation changes nothing alone, but it still may together with others.
+        self.enqueue_combinations(baseline, &advice, &file, queue);
+        self.keep_best_for_report(file, name, nested);
         None
+    }
+
+    /// Sets up the trial for a rewritten file. It looks for the closest interpretation only if the
+    /// rewrite has a `name` that a report could show.
+    fn nested_trial(&self, name: Option<&str>) -> Trial {
+        Trial {
+            finds_closest: self.finds_closest && name.is_some(),
+            ..Trial::default()
+        }
+    }
+
+    /// Tries the other interpretations of the operations in a file that the alternative with this
+    /// `advice` has rewritten.
+    fn run_on_rewritten_file(
+        &mut self,
+        rewritten: &BaselineVerdict<'_>,
+        advice: &Advice,
+    ) -> Option<Changed> {
+        // A refusal rejects the whole file, so it is never combined with another alternative.
+        if matches!(advice, Advice::Refusal(_)) {
+            return None;
+        }
+        self.run(rewritten, alternatives_for_operations(rewritten))
+    }
+
+    /// Queues the combinations of the doubts in `advice` with those that remain in `file`.
+    fn enqueue_combinations(
+        &self,
+        baseline: &BaselineVerdict<'_>,
+        advice: &Advice,
+        file: &HistoryFile,
+        queue: &mut VecDeque<Alternative>,
+    ) {
+        if self.combines
+            && let Advice::Entries(doubts) = advice
+        {
+            queue.extend(readings::extensions(baseline, doubts, file));
+        }
+    }
+
+    /// Considers a named interpretation for the report, which shows the one with the fewest
+    /// contradictions.
+    fn keep_best_for_report(&mut self, file: HistoryFile, name: Option<String>, nested: Trial) {
+        if self.finds_closest
+            && let Some(name) = name
+        {
+            self.keep_closest(file, name, nested.closest);
+        }
     }
 
     /// Keeps the interpretation with the fewest contradictions: the best so far, the one called
@@ -214,6 +228,66 @@ impl Trial {
     }
 }
 
+/// The result for an alternative whose verdict differs from the baseline.
+fn verdict_changed_to(standing: Standing, advice: Advice) -> Changed {
+    if standing == Standing::Undecided {
+        undecided_as_untried(advice)
+    } else {
+        Changed { advice, standing }
+    }
+}
+
+/// Limits the number and the time of combinations: alternatives that settle several doubts at once.
+struct CombinationLimiter {
+    tried: HashSet<BTreeSet<String>>,
+    stopwatch: Stopwatch,
+}
+
+/// Whether a [`CombinationLimiter`] lets an alternative be tried.
+enum CombinationStatus {
+    Allowed,
+    AlreadyTried,
+    OverLimit { tried_count: usize },
+}
+
+impl CombinationLimiter {
+    fn start() -> Self {
+        CombinationLimiter {
+            tried: HashSet::new(),
+            stopwatch: Stopwatch::start(),
+        }
+    }
+
+    /// Decides whether `alternative` may be tried, and counts it if it is a new combination.
+    fn admit(&mut self, alternative: &Alternative, limits: &Limits) -> CombinationStatus {
+        let doubts = match &alternative.advice {
+            Advice::Entries(doubts) if doubts.len() > 1 => doubts,
+            _ => {
+                // The time limit applies only to the combinations, which come last in the queue.
+                self.stopwatch = Stopwatch::start();
+                return CombinationStatus::Allowed;
+            }
+        };
+
+        let tried_count = self.tried.len();
+        let is_new = self.tried.insert(readings::signature(doubts));
+        if !is_new {
+            return CombinationStatus::AlreadyTried;
+        }
+        if tried_count == COMBINATIONS_MAX || self.stopwatch.seconds() > limits.time().as_secs_f64()
+        {
+            return CombinationStatus::OverLimit { tried_count };
+        }
+        CombinationStatus::Allowed
+    }
+}
+
+/// Withholds the verdict, because a combination that is left untried might change it.
+fn undecided_as_too_many(baseline: &BaselineVerdict<'_>, tried_count: usize) -> Changed {
+    let why = Reason::NotUnderstood(readings::too_many(baseline, tried_count));
+    undecided(Advice::Undecided(Exhausted::because(why)))
+}
+
 /// The verdict on a file that an alternative has rewritten.
 struct Rejudged {
     standing: Standing,
@@ -230,35 +304,47 @@ impl Rejudged {
             verdict_only: true,
             ..baseline.limits.clone()
         };
-        let mut detailed = None;
-        let mut standing = if file.is_too_large {
-            Standing::Undecided
-        } else if file.property() == Property::Linearizable {
-            beginning::linearizability(file, file.initial.as_ref(), &limits)
-        } else {
-            let judged = properties::judge(file, &limits, |_, _, _| Certainty::Certain)?;
-            let standing = judged.judgement.verdict.standing();
-            detailed = Some(judged);
-            standing
+        let mut result = Rejudged::judge_from_stated_initial_value(file, &limits)?;
+        if result.standing != Standing::Broken {
+            return Ok(result);
+        }
+
+        // Other initial values may explain the violation.
+        if file.beginning == Beginning::Any {
+            // The user allows any, so the search for them gives the verdict.
+            result.initial_search = beginning::search_initial_values(file, &limits);
+            if let Some(search) = &result.initial_search {
+                result.standing = search.judgement.verdict.standing();
+            }
+        } else if baseline.standing == Standing::Broken {
+            // The verdict is unchanged, so further alternatives are tried, which need the search.
+            result.initial_search = beginning::search_initial_values(file, &limits);
+        }
+        Ok(result)
+    }
+
+    /// Decides the file without searching for other initial values.
+    fn judge_from_stated_initial_value(
+        file: &mut HistoryFile,
+        limits: &Limits,
+    ) -> Result<Self, Failure> {
+        let mut result = Rejudged {
+            standing: Standing::Undecided,
+            detailed: None,
+            initial_search: None,
         };
-
-        // Search for initial values that explain a violation. If the user allows any, that search
-        // gives the verdict. Otherwise it only serves to try further alternatives on a violation
-        // that has stayed.
-        let allows_any_initial = file.beginning == Beginning::Any;
-        let mut initial_search = None;
-        if standing == Standing::Broken && (allows_any_initial || standing == baseline.standing) {
-            initial_search = beginning::search_initial_values(file, &limits);
-        }
-        if allows_any_initial && let Some(search) = &initial_search {
-            standing = search.judgement.verdict.standing();
+        if file.is_too_large {
+            return Ok(result);
         }
 
-        Ok(Rejudged {
-            standing,
-            detailed,
-            initial_search,
-        })
+        if file.property() == Property::Linearizable {
+            result.standing = beginning::linearizability(file, file.initial.as_ref(), limits);
+        } else {
+            let detailed = properties::judge(file, limits, |_, _, _| Certainty::Certain)?;
+            result.standing = detailed.judgement.verdict.standing();
+            result.detailed = Some(detailed);
+        }
+        Ok(result)
     }
 
     /// Bundles the rewritten file and this verdict, to compare further interpretations with them.

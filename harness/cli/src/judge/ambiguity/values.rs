@@ -1,6 +1,7 @@
 //! The alternatives in which operations have other values than they were read with.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use testimony_checker::{Exhausted, Reason};
 use testimony_history::account::Concern;
@@ -109,54 +110,76 @@ fn with_new_balances(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
     Ok(other)
 }
 
-/// Lists the interpretations in which an update without a recorded argument wrote another value:
-/// one for each value that occurs on the counterexample's key. Such an update may have written
-/// anything, but the reader gave it a value that no other update wrote.
+/// Lists the ways in which a violation could be a false alarm because the log lacks the value of a
+/// write. The importer made up a unique value for it, but it may have written any other.
 pub(super) fn unrecorded_arguments(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
-    let file = baseline.file;
-
-    let (Some(calls), Some(found)) = (calls_without_argument(baseline), baseline.found) else {
+    let Some(incomplete_calls) = calls_without_argument(baseline) else {
         return Vec::new();
     };
-    if file.promise().is_some() {
+    let Some(counterexample) = baseline.found else {
+        return Vec::new();
+    };
+
+    // Values are tried on one key alone, which is enough only for linearizability.
+    if baseline.file.promise().is_some() {
         let how = "the calls without a recorded argument had other values";
         return vec![Alternative::untestable(Advice::PassesIf(how.to_owned()))];
     }
 
-    let key_operations = file
-        .history
-        .select(&file.history.on_key(found.key.as_ref()))
-        .into_operations();
-    let mut unrecorded = (0..key_operations.len())
-        .filter(|&index| calls.contains(&key_operations[index].call.index));
-    let Some(update_index) = unrecorded.next() else {
+    let history = &baseline.file.history;
+    let key_history = history.select(&history.on_key(counterexample.key.as_ref()));
+    guess_missing_argument(key_history.into_operations(), incomplete_calls)
+}
+
+/// Lists one interpretation for each value in `operations`, in which the call without an argument
+/// wrote that value. `incomplete_calls` holds the event indices of such calls.
+fn guess_missing_argument(
+    operations: Vec<Operation<Call, Answer>>,
+    incomplete_calls: &[u64],
+) -> Vec<Alternative> {
+    let mut incomplete = (0..operations.len())
+        .filter(|&index| incomplete_calls.contains(&operations[index].call.index));
+    let Some(update_index) = incomplete.next() else {
         return Vec::new();
     };
-    let advice = Advice::Undecided(Exhausted::because(Reason::Reading(format!(
-        "the {} at event {} has no recorded value and may have taken effect with any; record the \
-         argument in the invocation",
-        key_operations[update_index].input.f, key_operations[update_index].call.index
-    ))));
+    let advice = advise_recording_argument(&operations[update_index]);
 
     // Each value costs a check, so they are tried only for a single call, and only if they are few.
-    let values = values_of(&key_operations);
-    let has_several_calls = unrecorded.next().is_some();
+    let values = values_of(&operations);
+    let has_several_calls = incomplete.next().is_some();
     if has_several_calls || values.len() > ARGUMENTS_MAX {
         return vec![Alternative::untestable(advice)];
     }
 
-    let key_operations = std::rc::Rc::new(key_operations);
+    let shared: Rc<[_]> = operations.into();
     let mut alternatives = Vec::new();
     for value in values {
-        let key_operations = key_operations.clone();
-        let change = Change::to(move |file| {
-            let mut operations = key_operations.to_vec();
-            operations[update_index].input.value = Some(value.clone());
-            Ok(file.with_history(&RecordedHistory::from_operations(operations)))
-        });
+        let change = replace_argument(Rc::clone(&shared), update_index, value);
         alternatives.push(Alternative::new(Concern::Violation, change, advice.clone()));
     }
     alternatives
+}
+
+/// Tells the user that there is no verdict because `update` lacks its argument.
+fn advise_recording_argument(update: &Operation<Call, Answer>) -> Advice {
+    Advice::Undecided(Exhausted::because(Reason::Reading(format!(
+        "the {} at event {} has no recorded value and may have taken effect with any; record the \
+         argument in the invocation",
+        update.input.f, update.call.index
+    ))))
+}
+
+/// Replaces a file's history by `operations`, with `value` as the argument of the one at `index`.
+fn replace_argument(
+    operations: Rc<[Operation<Call, Answer>]>,
+    index: usize,
+    value: Value,
+) -> Change {
+    Change::to(move |file| {
+        let mut changed = operations.to_vec();
+        changed[index].input.value = Some(value.clone());
+        Ok(file.with_history(&RecordedHistory::from_operations(changed)))
+    })
 }
 
 /// Returns the event indices of the calls whose arguments were not recorded, if those may explain

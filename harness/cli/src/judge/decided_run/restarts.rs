@@ -39,35 +39,52 @@ impl<'a> Restarts<'a> {
         }
 
         let called_at = self.pending_calls.remove(&event.process);
-        let (Kind::Ok, Some(node)) = (event.kind, event.node.as_deref()) else {
-            return;
-        };
+        if event.kind == Kind::Ok
+            && let Some(node) = event.node.as_deref()
+        {
+            self.forget_ended_faults(now);
+            if let Some(called_at) = called_at {
+                self.mark_restarted(node, called_at, now);
+            }
+        }
+    }
 
-        // A fault without a recorded end has no end to move.
-        let is_over = |fault: &InjectionRecord| fault.ended_at.is_none_or(|end| end <= now);
-        while self.faults.front().is_some_and(|fault| is_over(fault)) {
+    /// Drops the oldest faults, up to the first whose recorded end is still to come.
+    fn forget_ended_faults(&mut self, now: Nanos) {
+        while self
+            .faults
+            .front()
+            .is_some_and(|fault| !ends_after(fault, now))
+        {
             self.faults.pop_front();
         }
+    }
 
-        // A call from before the kill may have been answered before the kill, so it proves no
-        // restart.
-        let Some(called_at) = called_at else { return };
+    /// Ends each fault that killed `node` before a call that the node has answered.
+    fn mark_restarted(&mut self, node: &str, called_at: Nanos, answered_at: Nanos) {
         for fault in &mut self.faults {
+            // A call from before the kill may have been answered before it, and proves no restart.
             if fault
                 .started_at
                 .is_some_and(|killed_at| called_at <= killed_at)
             {
                 break;
             }
-            if is_over(fault) {
-                continue;
-            }
-            let killed = fault.action.lives();
-            if killed.iter().any(|name| name.as_str() == node) {
-                fault.ended_at = Some(Nanos(now.0.saturating_sub(1)));
+            if ends_after(fault, answered_at) && kills(fault, node) {
+                fault.ended_at = Some(Nanos(answered_at.0.saturating_sub(1)));
             }
         }
     }
+}
+
+/// Whether the fault has a recorded end after `time`. Without one, it has no end to move.
+fn ends_after(fault: &InjectionRecord, time: Nanos) -> bool {
+    fault.ended_at.is_some_and(|end| end > time)
+}
+
+fn kills(fault: &InjectionRecord, node: &str) -> bool {
+    let killed = fault.action.lives();
+    killed.iter().any(|name| name.as_str() == node)
 }
 
 #[cfg(test)]

@@ -35,11 +35,8 @@ enum EarlierUpdates {
 }
 
 impl JudgedHistory {
-    /// Judges a history again, if it has not passed and its scenario allows stale reads or lost
-    /// writes under some faults.
-    ///
-    /// Reads that may be stale are dropped. The history is then cut at the times in which writes
-    /// may be lost, and it passes if each remaining stretch does.
+    /// Checks a history that has not passed again, ignoring the anomalies that the user allows
+    /// during some faults. For example, a test may allow stale reads during a network partition.
     pub(in crate::judge) fn without_excused(
         self,
         plan: &RunSpec,
@@ -47,65 +44,98 @@ impl JudgedHistory {
         ending: Option<&EndRecord>,
         limits: &Limits,
     ) -> Result<Self, Failure> {
+        // Find the periods in which each kind of anomaly is allowed.
         let fault_times: Vec<FaultTime> = faults
             .iter()
             .map(|fault| fault.time(plan, ending))
             .collect();
-        let loss_times = excused_nanos(Excusable::LostWrites, plan, &fault_times);
-        let stale_times = excused_nanos(Excusable::StaleReads, plan, &fault_times);
-        let has_excuse = !loss_times.is_empty() || !stale_times.is_empty();
-        let asks_linearizability = self.file.property() == Property::Linearizable;
-        if !has_excuse || !asks_linearizability || self.detailed.judgement.verdict.holds() {
+        let lost_write_periods = excused_nanos(Excusable::LostWrites, plan, &fault_times);
+        let stale_read_periods = excused_nanos(Excusable::StaleReads, plan, &fault_times);
+        let allows_nothing = lost_write_periods.is_empty() && stale_read_periods.is_empty();
+        if allows_nothing || !self.has_excusable_verdict() {
             return Ok(self);
         }
 
-        // No fault excuses a value that no update has supplied.
+        // Look first for a value that was read but never written, because no fault excuses that.
         let mut operations = self.file.history.expand().into_operations();
-        if let Some(judged) = self.find_invented_value(&operations, limits)? {
-            return Ok(judged);
+        if let Some(violation) = self.find_invented_value(&operations, limits)? {
+            return Ok(violation);
         }
 
-        let mut excused = ExcusedAnswers::default();
-        excused.results = results_after_first_fault(&operations, faults);
-        operations.retain(|operation| !is_excused_read(operation, &stale_times));
+        // Count the results before dropping any, so that the report can say how many were checked.
+        let mut counts = ExcusedAnswers::default();
+        counts.results = results_after_first_fault(&operations, faults);
 
-        // Writes may be lost in the excused times, so judge each stretch between them alone.
+        // Drop the reads that may be stale, and check only the periods in which writes must last.
+        operations.retain(|operation| !is_excused_read(operation, &stale_read_periods));
+        let strict_periods = stretches_between(lost_write_periods);
+        self.judge_periods(&operations, &strict_periods, faults, counts, limits)
+    }
+
+    /// Whether this is a check of linearizability that has not passed.
+    fn has_excusable_verdict(&self) -> bool {
+        self.file.property() == Property::Linearizable && !self.detailed.judgement.verdict.holds()
+    }
+
+    /// Checks the operations of each time period separately. Returns the first violation, or else
+    /// the first undecided result, or else a pass.
+    fn judge_periods(
+        self,
+        operations: &[RecordedCall],
+        periods: &[Range<u64>],
+        faults: &[InjectionRecord],
+        mut counts: ExcusedAnswers,
+        limits: &Limits,
+    ) -> Result<Self, Failure> {
         let mut completed_total = 0;
         let mut first_undecided = None;
-        for stretch in stretches_between(loss_times) {
-            let history = history_of_stretch(&operations, &stretch, EarlierUpdates::Unknown);
-            let completed = history
-                .operations()
-                .iter()
-                .filter(|call| call.returned.is_some())
-                .count();
+        for period in periods {
+            let history = history_of_stretch(operations, period, EarlierUpdates::Unknown);
+            let completed = count_completed(history.operations());
             if completed == 0 {
                 continue;
             }
-            completed_total += completed;
-            excused.judged += results_after_first_fault(history.operations(), faults);
 
-            let judged = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
-            match judged.detailed.judgement.verdict.standing() {
-                Standing::VIOLATED => return Ok(judged),
-                Standing::Undecided => first_undecided = first_undecided.or(Some(judged)),
+            // Keep count, so that the report of a pass can say how much was checked.
+            completed_total += completed;
+            counts.judged += results_after_first_fault(history.operations(), faults);
+
+            let result = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
+            match result.detailed.judgement.verdict.standing() {
+                Standing::VIOLATED => return Ok(result),
+                Standing::Undecided => first_undecided = first_undecided.or(Some(result)),
                 Standing::Holds => {}
             }
 
-            // That check lets an update from before the stretch take effect at any time, which can
-            // hide a stale read. So check again without those updates, from any initial state.
-            if stretch.start > 0
-                && let Some(file) =
-                    key_illegal_from_any_state(&self.file, &operations, &stretch, limits)
-            {
-                return JudgedHistory::judge_illegal_key(file, limits);
+            // That check lets writes from before the period take effect late, which can hide a
+            // stale read. So look for one separately.
+            if let Some(violation) = self.find_hidden_stale_read(operations, period, limits)? {
+                return Ok(violation);
             }
         }
-        if let Some(first_undecided) = first_undecided {
-            return Ok(first_undecided);
-        }
 
-        Ok(self.into_excused_pass(excused, completed_total))
+        match first_undecided {
+            Some(undecided) => Ok(undecided),
+            None => Ok(self.into_excused_pass(counts, completed_total)),
+        }
+    }
+
+    /// Checks a period without the updates before it, and from any initial state. Returns the
+    /// judgement of a key that is illegal even so.
+    fn find_hidden_stale_read(
+        &self,
+        operations: &[RecordedCall],
+        period: &Range<u64>,
+        limits: &Limits,
+    ) -> Result<Option<Self>, Failure> {
+        if period.start == 0 {
+            // There are no earlier updates.
+            return Ok(None);
+        }
+        match key_illegal_from_any_state(&self.file, operations, period, limits) {
+            Some(key_file) => JudgedHistory::judge_illegal_key(key_file, limits).map(Some),
+            None => Ok(None),
+        }
     }
 
     /// Judges the answers whose values no update seems to have supplied, and returns the first
@@ -152,6 +182,13 @@ impl JudgedHistory {
             ..self
         }
     }
+}
+
+fn count_completed(operations: &[RecordedCall]) -> usize {
+    operations
+        .iter()
+        .filter(|operation| operation.returned.is_some())
+        .count()
 }
 
 /// How many operations were invoked after the first fault, and returned a result. The earlier ones

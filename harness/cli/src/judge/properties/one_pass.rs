@@ -1,7 +1,7 @@
 //! Judges a history by a promise that needs no search, such as eventual consistency.
 
 use testimony_checker::promises::check_recording;
-use testimony_checker::promises::one_pass::{Circumstances, judge, last_reads};
+use testimony_checker::promises::one_pass::{Census, Circumstances, judge, last_reads};
 use testimony_checker::{Budget, Judgement};
 use testimony_history::{Event, Kind, Operation, Promise, Recording, Value};
 use testimony_report::healed_at;
@@ -18,40 +18,19 @@ const MARKED_MAX: usize = 10_000;
 pub(super) struct OnePass(pub(super) Promise);
 
 impl Check for OnePass {
-    /// Judges the history by a promise that needs no search, such as eventual consistency. It also
-    /// notes in the header where the final reads begin, since a counterexample alone cannot show
-    /// that.
+    /// Judges the history by a promise that needs no search, such as eventual consistency.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
         let OnePass(promise) = *self;
-        let watch = Stopwatch::start();
+        let stopwatch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
-        let judge_with = |file: &HistoryFile, marked_final_reads: &[u64]| {
-            let mut circumstances = Circumstances::of(&file.recording.header);
-            circumstances.initial = file.initial.as_ref();
-            circumstances.healed_at = healed_at(&file.recording);
-            circumstances.marked = marked_final_reads;
-            circumstances.budget = Some(&budget);
-            judge(&file.history, promise, circumstances)
-        };
-        let (mut judgement, mut census) = judge_with(file, &[]);
+        let (judgement, census) = judge_and_find_final_reads(file, promise, &budget);
 
-        // Unless a quiet time has identified the final reads, look for reads that the file marks as
-        // final, and judge again with those.
-        let needs_marks = match promise {
-            Promise::Eventual(quiet_time) => quiet_time.is_none() || census.final_from.is_none(),
-            _ => false,
-        };
-        if needs_marks && !budget.stopped() {
-            let marked_final_reads = find_marked_reads(file, census.final_from.unwrap_or(u64::MAX));
-            if !marked_final_reads.is_empty() {
-                (judgement, census) = judge_with(file, &marked_final_reads);
-            }
-        }
+        // Note where the final reads begin, since a counterexample alone cannot show that.
         if let Some(index) = census.final_from {
             file.recording.header.set_final_from(index);
         }
 
-        let mut detailed = DetailedJudgement::new(judgement, watch.seconds());
+        let mut detailed = DetailedJudgement::new(judgement, stopwatch.seconds());
         detailed.detail.census = Some(census);
         if !limits.verdict_only {
             promise::reread_counterexample_events(&detailed.judgement, file);
@@ -62,6 +41,43 @@ impl Check for OnePass {
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {
         check_recording(written, budget).map(Some)
     }
+}
+
+/// Judges the history. If no quiet time identifies the final reads that eventual consistency needs,
+/// it judges again with the reads that the file marks as final.
+fn judge_and_find_final_reads(
+    file: &mut HistoryFile,
+    promise: Promise,
+    budget: &Budget,
+) -> (Judgement, Census) {
+    let (judgement, census) = judge_with_marked_reads(file, promise, &[], budget);
+
+    let needs_marks = match promise {
+        Promise::Eventual(quiet_time) => quiet_time.is_none() || census.final_from.is_none(),
+        _ => false,
+    };
+    if needs_marks && !budget.stopped() {
+        let marked_reads = find_marked_reads(file, census.final_from.unwrap_or(u64::MAX));
+        if !marked_reads.is_empty() {
+            return judge_with_marked_reads(file, promise, &marked_reads, budget);
+        }
+    }
+    (judgement, census)
+}
+
+/// Judges the history once, and takes the reads with the given event indices as final.
+fn judge_with_marked_reads(
+    file: &HistoryFile,
+    promise: Promise,
+    marked_reads: &[u64],
+    budget: &Budget,
+) -> (Judgement, Census) {
+    let mut circumstances = Circumstances::of(&file.recording.header);
+    circumstances.initial = file.initial.as_ref();
+    circumstances.healed_at = healed_at(&file.recording);
+    circumstances.marked = marked_reads;
+    circumstances.budget = Some(budget);
+    judge(&file.history, promise, circumstances)
 }
 
 /// The `index` of each read before `end` whose invocation is marked as final, as by Jepsen's

@@ -22,65 +22,95 @@ const INQUIRY_BYTES_PER_OPERATION: u64 = 700;
 pub(super) struct WeakerPromise(pub(super) Promise);
 
 impl Check for WeakerPromise {
-    /// Judges the history by a consistency promise that is weaker than linearizability. For the
-    /// report, it also finds which other promises hold, and which elements of a queue were never
-    /// delivered.
+    /// Judges the history by a consistency promise that is weaker than linearizability.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
         let WeakerPromise(promise) = *self;
-        let watch = Stopwatch::start();
+        let stopwatch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
-        let mut circumstances = Circumstances::of(&file.recording.header);
-        circumstances.initial = file.initial.as_ref();
 
-        // A large history may be decided without the full search, which is the `Inquiry` below.
+        // Try a shortcut on a large history first, because the full search needs much memory.
         if file.history.len() >= LARGE
-            && let Some(found) = shortcut(&file.history, promise, circumstances, &budget)
+            && let Some(detailed) = judge_by_shortcut(file, promise, &budget, stopwatch)
         {
-            let mut detailed = DetailedJudgement::new(found.judgement, watch.seconds());
-            detailed.detail.other_promises = found.other_promises;
-            detailed.detail.undelivered = found.undelivered;
+            return detailed;
+        }
+        if let Some(reason) = reason_to_skip_search(file, &budget) {
+            return DetailedJudgement::new(undecided(file, reason), stopwatch.seconds());
+        }
+
+        let mut detailed = judge_by_search(file, promise, limits, &budget, stopwatch);
+        if !limits.verdict_only {
+            add_undelivered_elements(&mut detailed, file, promise);
             reread_counterexample_events(&detailed.judgement, file);
-            return detailed;
         }
-
-        // An inquiry needs this memory before its search begins.
-        let is_too_large = file.history.len() as u64 * INQUIRY_BYTES_PER_OPERATION > budget.bytes;
-        if is_too_large || budget.stopped() {
-            let reason = if is_too_large {
-                Reason::Bytes
-            } else {
-                Reason::Stopped
-            };
-
-            return DetailedJudgement::new(undecided(file, reason), watch.seconds());
-        }
-
-        let model = file.model();
-        let initial = file.initial.as_ref();
-        let clock_error = file.recording.header.clock_error();
-        let mut inquiry = Inquiry::of_columns(initial, &file.history, &budget, clock_error);
-        let mut detailed = DetailedJudgement::new(inquiry.judge(promise), watch.seconds());
-        if limits.verdict_only {
-            return detailed;
-        }
-
-        // The verdict is known. The rest only adds details for the report.
-        detailed.detail.other_promises = limits.search_after_verdict(|budget| {
-            inquiry.stop_with(budget);
-            inquiry.others(promise)
-        });
-        drop(inquiry);
-
-        if Promise::AtLeastOnce.fitting(model).is_ok() {
-            let history = file.history.expand();
-            detailed.detail.undelivered = undelivered(model, initial, &history, promise);
-        }
-        reread_counterexample_events(&detailed.judgement, file);
         detailed
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {
         check_recording(written, budget).map(Some)
+    }
+}
+
+/// Judges the history without a search. Returns `None` if no shortcut decides it.
+fn judge_by_shortcut(
+    file: &mut HistoryFile,
+    promise: Promise,
+    budget: &Budget,
+    stopwatch: Stopwatch,
+) -> Option<DetailedJudgement> {
+    let mut circumstances = Circumstances::of(&file.recording.header);
+    circumstances.initial = file.initial.as_ref();
+    let found = shortcut(&file.history, promise, circumstances, budget)?;
+
+    let mut detailed = DetailedJudgement::new(found.judgement, stopwatch.seconds());
+    detailed.detail.other_promises = found.other_promises;
+    detailed.detail.undelivered = found.undelivered;
+    reread_counterexample_events(&detailed.judgement, file);
+    Some(detailed)
+}
+
+/// Returns the limit that keeps the full search from even starting, if there is one.
+fn reason_to_skip_search(file: &HistoryFile, budget: &Budget) -> Option<Reason> {
+    let needed_bytes = file.history.len() as u64 * INQUIRY_BYTES_PER_OPERATION;
+    if needed_bytes > budget.bytes {
+        Some(Reason::Bytes)
+    } else if budget.stopped() {
+        Some(Reason::Stopped)
+    } else {
+        None
+    }
+}
+
+/// Judges the history by the full search. For a report, it also finds which other promises hold.
+fn judge_by_search(
+    file: &HistoryFile,
+    promise: Promise,
+    limits: &Limits,
+    budget: &Budget,
+    stopwatch: Stopwatch,
+) -> DetailedJudgement {
+    let clock_error = file.recording.header.clock_error();
+    let mut search = Inquiry::of_columns(file.initial.as_ref(), &file.history, budget, clock_error);
+    let mut detailed = DetailedJudgement::new(search.judge(promise), stopwatch.seconds());
+    if !limits.verdict_only {
+        detailed.detail.other_promises = limits.search_after_verdict(|extra_budget| {
+            search.stop_with(extra_budget);
+            search.others(promise)
+        });
+    }
+    detailed
+}
+
+/// Notes for the report which elements were never delivered, if the history is that of a queue.
+fn add_undelivered_elements(
+    detailed: &mut DetailedJudgement,
+    file: &HistoryFile,
+    promise: Promise,
+) {
+    let model = file.model();
+    if Promise::AtLeastOnce.fitting(model).is_ok() {
+        let history = file.history.expand();
+        detailed.detail.undelivered = undelivered(model, file.initial.as_ref(), &history, promise);
     }
 }
 

@@ -8,7 +8,7 @@ use testimony_engine::scenario::Setup;
 use testimony_engine::{Plan, RunSpec, RunSummary};
 use testimony_lab::{Ended, LabError, LabOptions, Launcher};
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::mpsc::unbounded_channel;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::files::run_folder::{self, RunEnd};
 use crate::running::labs::progress::Display;
@@ -48,89 +48,118 @@ impl Session {
     }
 }
 
-/// Runs the plan in `folder`. Whatever goes wrong, what was recorded until then is there.
+/// Runs a test in real time and records it in `folder`. If it fails midway, the folder keeps what
+/// was recorded until then.
 pub(crate) fn run(
     plan: &RunSpec,
     session: Session,
     folder: &Path,
-    to_the_end: bool,
+    continues_after_violation: bool,
 ) -> Result<RunEnd, Failure> {
-    let launcher = Launcher {
-        program: program::path()?,
-        args: Vec::new(),
-    };
-    let (interrupt, interrupts) = unbounded_channel();
-    let mut display = Display::new(plan);
-    let setup = plan.description().and_then(|system| system.setup.as_ref());
-    let usual_deadline = match plan.external {
-        Some(_) => EXTERNAL_DEADLINE,
-        None => Setup::USUAL_LIMIT,
-    };
-    let options = LabOptions {
-        folder: folder.to_path_buf(),
-        launcher,
-        progress: Box::new(move |progress| display.show(progress)),
-        interrupts,
-        start_deadline: setup
-            .and_then(|setup| setup.timeout)
-            .unwrap_or(usual_deadline),
-        // The nodes' data are removed later, depending on the verdict.
-        keep_data: true,
-    };
+    let (interrupt_sender, interrupt_receiver) = unbounded_channel();
+    let options = lab_options(plan, folder, interrupt_receiver)?;
+    let runtime = build_runtime(session.threads)?;
 
-    let mut builder = match session.threads {
-        Threads::One => Builder::new_current_thread(),
-        Threads::Many => Builder::new_multi_thread(),
-    };
-    let runtime = builder
-        .enable_all()
-        .build()
-        .context("the runtime cannot be started")
-        .map_err(Failure::Broken)?;
-
-    let interrupter = Interrupter::new(interrupt);
-    let watcher = if !to_the_end && StopOnViolation::can_watch(plan) {
+    // Two things can stop the test early: a background checker that sees a violation, and Ctrl-C.
+    let interrupter = Interrupter::new(interrupt_sender);
+    let checker = if !continues_after_violation && StopOnViolation::can_watch(plan) {
         Some(StopOnViolation::start(plan, folder, interrupter.clone()))
     } else {
         None
     };
     runtime.spawn(forward_interrupts(interrupter, interrupt_message(plan)));
-    let ended = (session.start)(&runtime, plan, options);
-    let stopped_early = watcher.and_then(StopOnViolation::end);
 
-    // The history of a failed client program may accuse a correct system, so later commands have to
-    // refuse it too.
-    if let Err(error @ LabError::Client(_)) = &ended {
-        let noted = std::fs::write(folder.join(run_folder::DISTRUST), format!("{error}\n"));
-        console::warn_on_error(noted.map_err(Failure::from));
-    }
-
-    let (summary, untested_reasons) = match ended {
-        // A full disk or a lack of descriptors does not discard a violation that was already
-        // recorded.
-        Err(error @ (LabError::Write { .. } | LabError::Shortage(_)))
-            if stopped_early.is_some() =>
-        {
-            (RunSummary::default(), vec![error.to_string()])
-        }
-        Err(error) => return Err(broke_off(error, folder)),
-        Ok(ended) => (ended.summary, Vec::new()),
+    // Block until the test is over.
+    let result = (session.start)(&runtime, plan, options);
+    let mut run_end = RunEnd {
+        stopped_early: checker.and_then(StopOnViolation::end),
+        ..RunEnd::default()
     };
 
-    // Relative paths in the user's commands are meant from this working directory.
-    let has_commands =
-        (plan.system.is_some() || plan.program.is_some()) && !plan.lab_kind().row().repeatable;
-    Ok(RunEnd {
-        summary,
-        untested_reasons,
-        stopped_early,
-        called_in: if has_commands {
-            run_folder::here()
-        } else {
-            None
-        },
-        ..RunEnd::default()
+    match result {
+        Ok(ended) => run_end.summary = ended.summary,
+        Err(error) => record_error_or_fail(error, &mut run_end, folder)?,
+    }
+    run_end.called_in = working_directory_for_replay(plan);
+    Ok(run_end)
+}
+
+/// Configures a lab to record in `folder`, to show its progress, and to obey `interrupts`.
+fn lab_options(
+    plan: &RunSpec,
+    folder: &Path,
+    interrupts: UnboundedReceiver<()>,
+) -> Result<LabOptions, Failure> {
+    let launcher = Launcher {
+        program: program::path()?,
+        args: Vec::new(),
+    };
+    let mut display = Display::new(plan);
+    Ok(LabOptions {
+        folder: folder.to_path_buf(),
+        launcher,
+        progress: Box::new(move |progress| display.show(progress)),
+        interrupts,
+        start_deadline: start_deadline(plan),
+        // The nodes' data are removed later, depending on the verdict.
+        keep_data: true,
     })
+}
+
+/// How long the nodes may take until they answer.
+fn start_deadline(plan: &RunSpec) -> Duration {
+    let usual = match plan.external {
+        Some(_) => EXTERNAL_DEADLINE,
+        None => Setup::USUAL_LIMIT,
+    };
+    let setup = plan.description().and_then(|system| system.setup.as_ref());
+    setup.and_then(|setup| setup.timeout).unwrap_or(usual)
+}
+
+fn build_runtime(threads: Threads) -> Result<Runtime, Failure> {
+    let mut builder = match threads {
+        Threads::One => Builder::new_current_thread(),
+        Threads::Many => Builder::new_multi_thread(),
+    };
+    builder
+        .enable_all()
+        .build()
+        .context("the runtime cannot be started")
+        .map_err(Failure::Broken)
+}
+
+/// Notes a lab's error in `run_end` if the run can still be judged, and fails otherwise.
+fn record_error_or_fail(
+    error: LabError,
+    run_end: &mut RunEnd,
+    folder: &Path,
+) -> Result<(), Failure> {
+    match error {
+        // A full disk or a lack of descriptors does not discard a violation that was already
+        // recorded.
+        LabError::Write { .. } | LabError::Shortage(_) if run_end.stopped_early.is_some() => {
+            run_end.untested_reasons.push(error.to_string());
+            Ok(())
+        }
+        // The history of a failed client program may accuse a correct system, so later commands
+        // have to refuse it too.
+        LabError::Client(_) => {
+            let noted = std::fs::write(folder.join(run_folder::DISTRUST), format!("{error}\n"));
+            console::warn_on_error(noted.map_err(Failure::from));
+            Err(broke_off(error, folder))
+        }
+        _ => Err(broke_off(error, folder)),
+    }
+}
+
+/// The current directory, if the plan has commands of the user whose relative paths start there.
+fn working_directory_for_replay(plan: &RunSpec) -> Option<String> {
+    let has_commands = plan.system.is_some() || plan.program.is_some();
+    if has_commands && !plan.lab_kind().row().repeatable {
+        run_folder::here()
+    } else {
+        None
+    }
 }
 
 fn broke_off(error: LabError, folder: &Path) -> Failure {

@@ -32,8 +32,7 @@ pub(super) struct Process {
 
 impl Process {
     /// Starts a shell command with `streams` as its standard input and output, in `folder` or else
-    /// in the current one. A second shell, the guard, kills the command's process group if this
-    /// program dies.
+    /// in the current one. The command is killed if this program dies.
     pub(super) fn start(
         command: &str,
         folder: Option<&Path>,
@@ -42,31 +41,35 @@ impl Process {
         let (stderr_reader, stderr_writer) = io::pipe()?;
         let relayed = relay_stderr(stderr_reader)?;
 
-        let mut shell = sh(command);
+        let mut builder = sh(command);
         if let Some(folder) = folder {
-            shell.current_dir(folder);
+            builder.current_dir(folder);
         }
-        let shell = shell
+        let shell = builder
             .stdin(streams.try_clone()?)
             .stdout(streams)
             .stderr(stderr_writer)
             .spawn()?;
 
-        // If the guard cannot be started, dropping `process` kills the shell.
+        // Build `process` first, so that dropping it kills the shell if the guard fails to start.
         let mut process = Process {
             shell,
             guard: None,
             relayed,
         };
-        let guard = sh(GUARD)
-            .arg(process.shell.id().to_string())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?;
-        process.guard = Some(guard);
+        process.guard = Some(spawn_guard(&process.shell)?);
         Ok(process)
     }
+}
+
+/// Starts a second shell, which kills the process group of `child` if this program dies.
+fn spawn_guard(child: &Child) -> io::Result<Child> {
+    sh(GUARD)
+        .arg(child.id().to_string())
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
 }
 
 impl Drop for Process {
