@@ -62,8 +62,8 @@ pub(crate) struct FinishedHunt {
 /// killed.
 pub(crate) type ShowFinding<'a> = dyn FnMut(&Review<'_>, &FirstFinding) + 'a;
 
-/// Makes a hunt, keeps its findings, and shrinks the first. The files of its results are up to date
-/// after each step.
+/// Searches for bugs with many randomized test runs, and shrinks the first failure to a small
+/// example. The result files are up to date after each step.
 pub(crate) fn run<'a>(
     setup: &mut HuntSetup<'a>,
     real_time: &FindLabs<'a>,
@@ -73,25 +73,26 @@ pub(crate) fn run<'a>(
     let options = setup.options;
     let mut hunter = Hunter::new(setup)?;
     hunter.make_runs(setup, real_time)?;
+
+    // Finding no bug means little if there were too few runs, or the system never answered.
     hunter.require_enough_runs(options.runs_min);
+    let why_nothing_ran = hunter.why_system_never_answered();
 
-    let why_nothing_ran = hunter
-        .examples
-        .why_nothing_ran(hunter.sweep.results())
-        .cloned();
-    let first = hunter.keep_findings(&options)?;
+    let first_finding = hunter.keep_findings(&options)?;
     let mut shrunk = None;
-    if let Some(first) = &first {
-        hunter.look_for_harm(setup, first);
-        show_finding(&Review::new(hunter.sweep.results()), first);
-        shrunk = hunter.shrink(&options, first);
+    if let Some(finding) = &first_finding {
+        // Tell the user about the bug and its effect on clients first, as shrinking can be slow.
+        hunter.look_for_harm(setup, finding);
+        show_finding(&Review::new(hunter.sweep.results()), finding);
+        shrunk = hunter.shrink(&options, finding);
     }
-    hunter.conclude(setup.longer_hunt.clone());
 
+    // Save the final results, with the command that would continue the search.
+    hunter.conclude(setup.longer_hunt.clone());
     Ok(FinishedHunt {
         files: hunter.sweep.files.clone(),
         results: hunter.sweep.into_results(),
-        first,
+        first: first_finding,
         shrunk,
         why_nothing_ran,
     })
@@ -117,25 +118,16 @@ impl Hunter {
     fn new(setup: &HuntSetup<'_>) -> Result<Self, Failure> {
         let files = setup.result_files();
         evidence::check_known(setup)?;
+
         let options = setup.options;
-        let usual_duration = options.runs.is_none().then_some(USUAL_DURATION);
-        let stop = StopRule {
-            duration: options.duration.or(usual_duration),
-            outcome: (!options.keep_going).then_some(RunOutcome::Violation),
-        };
+        let stop = stop_rule(&options);
         let subject = Subject::here(options.variety, &setup.usual, setup.scenario.as_deref());
         let earlier = EarlierHunts::read(options.earlier, &subject);
-        let last = earlier.as_ref().and_then(EarlierHunts::last);
-        let seeds = Seeds {
-            first: setup.first_seed_after(last, stop.duration),
-            count: options.runs,
-            interleavings: None,
-            shard: options.shard,
-        };
+        let seeds = seeds_to_run(setup, earlier.as_ref(), stop.duration);
         let mut sweep = Sweep::new(subject, seeds, jobs(setup)?, stop, files);
-
-        // This also writes the files, so that a killed hunt leaves none of an earlier pass.
         sweep.listen_for_interrupts();
+
+        // Write the files at once, so that a killed hunt leaves none of an earlier pass.
         sweep.amend(|results| {
             results.own().hunt = Some(facts(setup));
             if let Some(earlier) = earlier {
@@ -149,9 +141,7 @@ impl Hunter {
         })
     }
 
-    /// Makes all runs of a hunt: the regressions, the preliminary measurements, and then the seeds.
-    /// It records their statistics even after an error, which it returns unless a run had a
-    /// violation.
+    /// Makes all test runs of a hunt: the stored regressions first, and then the random ones.
     fn make_runs<'a>(
         &mut self,
         setup: &mut HuntSetup<'a>,
@@ -161,15 +151,9 @@ impl Hunter {
         self.try_regressions(setup)?;
 
         let cost = CostMeter::start();
-        let mut result = match setup.options.variety {
-            Variety::Drawn => self.make_first_runs(setup, &runs),
-            Variety::Seeds => Ok(()),
-        };
-        self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
-        if result.is_ok() {
-            result = self.run_seeds(setup, &runs, SeedShare::AllThatAreLeft);
-        }
+        let result = self.calibrate_and_run_seeds(setup, &runs);
 
+        // Record the statistics even after an error.
         if let Some(run) = runs.failed_control.take() {
             self.count(setup, run);
         }
@@ -180,10 +164,31 @@ impl Hunter {
             facts.dropped = runs.dropped().iter().map(ToString::to_string).collect();
         });
 
+        // An error must not hide a violation that a run has found.
         if let Err(failure) = result {
             console::unless_violation(failure, self.sweep.results().outcome())?;
         }
         Ok(())
+    }
+
+    /// Measures the system if the hunt varies its runs, and then runs all remaining seeds.
+    fn calibrate_and_run_seeds(
+        &mut self,
+        setup: &mut HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+    ) -> Result<(), Failure> {
+        let calibration = match setup.options.variety {
+            Variety::Drawn => self.make_first_runs(setup, runs),
+            Variety::Seeds => Ok(()),
+        };
+        self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
+        calibration?;
+        self.run_seeds(setup, runs, SeedShare::AllThatAreLeft)
+    }
+
+    /// Why the system has not answered a single call, if it has not.
+    fn why_system_never_answered(&self) -> Option<RunTrouble> {
+        self.examples.why_nothing_ran(self.sweep.results()).cloned()
     }
 
     fn run_seeds(
@@ -281,6 +286,30 @@ impl Hunter {
     }
 }
 
+/// When a hunt stops. Without a limit on its time or its runs, it takes the usual time.
+fn stop_rule(options: &HuntOptions<'_>) -> StopRule {
+    let usual_duration = options.runs.is_none().then_some(USUAL_DURATION);
+    StopRule {
+        duration: options.duration.or(usual_duration),
+        outcome: (!options.keep_going).then_some(RunOutcome::Violation),
+    }
+}
+
+/// The seeds of a hunt that follows the `earlier` ones.
+fn seeds_to_run(
+    setup: &HuntSetup<'_>,
+    earlier: Option<&EarlierHunts>,
+    time_limit: Option<Duration>,
+) -> Seeds {
+    let last_hunt = earlier.and_then(EarlierHunts::last);
+    Seeds {
+        first: setup.first_seed_after(last_hunt, time_limit),
+        count: setup.options.runs,
+        interleavings: None,
+        shard: setup.options.shard,
+    }
+}
+
 fn jobs(setup: &HuntSetup<'_>) -> Result<Jobs, Failure> {
     if setup.options.jobs.is_none() && setup.can_share_real_time() {
         let most = (2 * limits::cores()).min(REAL_TIME_JOBS_MAX);
@@ -327,42 +356,57 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
     facts
 }
 
-/// Prints a line about a finished run. A new finding is always shown, and other runs only as
-/// progress or detail.
+/// Prints a line about a finished run, which `results` must already include. The more the run
+/// matters, the more prominent the line is.
 fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
     if run.is_unfinished {
         return;
     }
+
+    let line = format!("{}: {}", run_label(setup, run), run.in_brief());
+    if is_new_finding(results, run) {
+        // Print each new finding at once, since a long hunt may be killed before its summary.
+        console::tell(&line);
+    } else if is_worth_progress_line(results, run) {
+        console::progress(&line);
+    } else {
+        console::detail(&line);
+    }
+}
+
+/// Names a run. For a seed, it adds what sets the run apart: its lab or its faults.
+fn run_label(setup: &HuntSetup<'_>, run: &RunResult) -> String {
     let is_seed = run.id.first_run.is_none();
     let is_in_real_time = run
         .plan
         .as_ref()
         .is_some_and(|plan| plan.lab_kind() != setup.lab);
-    let mut name = run.id.to_string();
     if is_seed && is_in_real_time {
-        name += ", in real time";
+        format!("{}, in real time", run.id)
     } else if is_seed && setup.options.variety == Variety::Drawn {
-        name += &format!(" ({})", run.faults_in_words());
+        format!("{} ({})", run.id, run.faults_in_words())
+    } else {
+        run.id.to_string()
     }
-    let line = format!("{name}: {}", run.in_brief());
+}
 
-    // The results already include this run.
+/// Whether `run` is the only one in `results` with its violation.
+fn is_new_finding(results: &Results, run: &RunResult) -> bool {
     let runs_with_signature =
         results.count_where(|cause| Some(&cause.signature) == run.signature.as_ref());
-    let passes = results.count(RunOutcome::Pass);
-    let has_passed_before = match run.outcome {
-        RunOutcome::Pass => passes > 1,
-        _ => passes > 0,
-    };
+    run.counts_as() == RunOutcome::Violation && runs_with_signature == 1
+}
 
-    if run.counts_as() == RunOutcome::Violation && runs_with_signature == 1 {
-        // Print each new finding at once, since a long hunt may be killed before its summary.
-        console::tell(&line);
-    } else if !is_seed && run.outcome == RunOutcome::Pass {
-        console::detail(&line);
-    } else if run.rendered.is_some() || (is_seed && !has_passed_before) {
-        console::progress(&line);
-    } else {
-        console::detail(&line);
+/// Whether a run is shown as progress. A seed is if it has a report or no earlier run has passed,
+/// and a preliminary run if it has a report and did not pass.
+fn is_worth_progress_line(results: &Results, run: &RunResult) -> bool {
+    let has_report = run.rendered.is_some();
+    let has_passed = run.outcome == RunOutcome::Pass;
+    if run.id.first_run.is_some() {
+        return has_report && !has_passed;
     }
+
+    let passes = results.count(RunOutcome::Pass);
+    let has_earlier_pass = if has_passed { passes > 1 } else { passes > 0 };
+    has_report || !has_earlier_pass
 }

@@ -3,6 +3,7 @@
 pub(super) mod load;
 pub(super) mod lower_rate;
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use testimony_core::Call;
@@ -42,70 +43,84 @@ impl Conductor {
             .close(&self.plan, self.summary.interrupted, self.now)
     }
 
-    /// Advances the healing phase. It first waits until all faults are healed, and then until every
-    /// node serves or its time is up.
+    /// Advances the phase at the end of a test run in which the cluster has to recover from the
+    /// injected faults. It is called repeatedly, and returns whenever it has to wait.
     pub(super) fn advance_healing(&mut self) {
+        // Recovery cannot begin until all faults are undone.
         let Some(healed_at) = self.healed_at else {
             return self.await_heals();
         };
-        if let Some(after) = self.recovered_after {
-            return self.end_healing_if_judged(after);
+        if let Some(recovery_time) = self.recovered_after {
+            return self.end_healing_if_judged(recovery_time);
         }
 
-        // A plan that lists its calls makes all of them first, and may then end without probing.
-        let is_late = self.is_late();
-        if let Some(calls) = &mut self.calls {
-            if !calls.are_over() && !is_late {
-                return;
-            }
-            // A shrunk run that already has a finding does not probe its nodes: the calls would
-            // only lengthen its report.
-            if calls.is_shrunk && self.monitor.is_decided() {
-                return self.end_healing(Recovery::NotAsked);
-            }
-            // No listed update has taken effect, so probes have to show that the nodes serve.
-            if calls.lack_service() {
-                if is_late || !self.processes.any_open() {
-                    calls.turn_to_probes();
-                    self.deadline = self.now + self.plan.recovery;
-                }
-                return;
-            }
-            if !calls.probes {
-                return self.end_healing(Recovery::NotAsked);
-            }
+        // If the plan has a fixed list of client calls, finish those before probing the nodes.
+        if self.finish_listed_calls().is_break() {
+            return;
         }
 
+        let is_past_deadline = self.is_late();
         if self.real_time.is_some() {
-            self.lower_rate.note_waiting(is_late);
+            self.lower_rate.note_waiting(is_past_deadline);
         }
 
-        let mut unserved_nodes = self.unserved_nodes();
-        if unserved_nodes.is_empty() {
-            self.monitor.recovered(self.now);
-            let after = self.now.since(healed_at);
-            self.recovered_after = Some(after);
-            return self.end_healing_if_judged(after);
+        // The cluster has recovered once every node has served a client again.
+        let silent_nodes = self.unserved_nodes();
+        if silent_nodes.is_empty() {
+            self.record_recovery_after(self.now.since(healed_at));
+        } else if is_past_deadline {
+            self.extend_recovery_or_give_up(silent_nodes);
         }
-        if !is_late {
-            return;
+    }
+
+    /// Waits for the client calls that the plan lists, if any. Returns `Continue` once the nodes
+    /// should be checked for recovery.
+    fn finish_listed_calls(&mut self) -> ControlFlow<()> {
+        let is_past_deadline = self.is_late();
+        let Some(calls) = &mut self.calls else {
+            return ControlFlow::Continue(());
+        };
+        if !calls.are_over() && !is_past_deadline {
+            return ControlFlow::Break(());
         }
 
-        // The time is up, but a node that was not asked in time could not have answered.
-        unserved_nodes.retain(|name| self.was_asked_in_time(name));
-        if unserved_nodes.is_empty() && self.may_ask_longer() {
+        if calls.is_shrunk && self.monitor.is_decided() {
+            // This shrunk run already has its finding, and probes would only lengthen its report.
+            self.end_healing(Recovery::NotAsked);
+        } else if calls.lack_service() {
+            // No listed update has taken effect, so probes have to show that the nodes serve.
+            if is_past_deadline || !self.processes.any_open() {
+                calls.turn_to_probes();
+                self.deadline = self.now + self.plan.recovery;
+            }
+        } else if calls.probes {
+            return ControlFlow::Continue(());
+        } else {
+            self.end_healing(Recovery::NotAsked);
+        }
+        ControlFlow::Break(())
+    }
+
+    /// Records that every node serves again, and ends the phase if nothing else is awaited.
+    fn record_recovery_after(&mut self, recovery_time: Duration) {
+        self.monitor.recovered(self.now);
+        self.recovered_after = Some(recovery_time);
+        self.end_healing_if_judged(recovery_time);
+    }
+
+    /// Gives the nodes that have not served by the deadline more time, or else ends the phase.
+    fn extend_recovery_or_give_up(&mut self, mut silent_nodes: Vec<NodeName>) {
+        // A node that was not asked in time could not have answered, so do not blame it.
+        silent_nodes.retain(|name| self.was_asked_in_time(name));
+
+        if silent_nodes.is_empty() && self.may_ask_longer() {
             self.deadline = self.now + ASKING_STEP;
-            return;
-        }
-        if let Some(longer) = self.extra_wait_for(&unserved_nodes) {
-            self.deadline = self.now + longer;
-            return;
-        }
-
-        if unserved_nodes.is_empty() {
+        } else if let Some(extra_wait) = self.extra_wait_for(&silent_nodes) {
+            self.deadline = self.now + extra_wait;
+        } else if silent_nodes.is_empty() {
             self.end_healing(Recovery::NotAsked);
         } else {
-            let silent = unserved_nodes.iter().map(ToString::to_string).collect();
+            let silent = silent_nodes.iter().map(ToString::to_string).collect();
             self.end_healing(Recovery::NotRecovered { silent });
         }
     }

@@ -46,6 +46,8 @@ const LASTING_CUTS: [Strike; 5] = [
     Strike::CutPair,
 ];
 const HOLD_PERCENTS: &[u32] = &[15, 30, 60];
+/// The percentages of faults at rare events that hit several nodes at once.
+const GROUP_PERCENTS: &[u32] = &[0, 0, 30];
 /// The percentage of runs with brief chains, unless the opening has another.
 const BRIEF_PERCENT: u32 = 15;
 
@@ -81,28 +83,26 @@ impl<'a> Chain<'a> {
         Chain::with_requests(run, |_| run.hunt.repertoire.declared_strikes(run.nodes))
     }
 
-    /// Draws the faults from which a run's triggers choose: cuts of the network, kills, and the
-    /// admin requests that `draw_requests` gives.
+    /// Picks the random faults that one test run may inject: network cuts, node kills, and the
+    /// admin requests (such as a leader transfer) that `draw_requests` returns.
     pub(super) fn with_requests(
         run: &'a Run<'a>,
         draw_requests: impl FnOnce(&mut Chance) -> Vec<Strike>,
     ) -> Self {
         let mut chance = run.chance("hunt chains");
-        let allows = |strike: &Strike| run.allows(*strike);
-        let mut cuts = cuts(allows, &mut chance);
-        let kills = kills(allows, &mut chance);
-        if run.recipe.moment == StrikeAt::Service {
-            cuts.retain(|cut| matches!(cut, Strike::Isolate | Strike::Pause | Strike::Mute));
-        }
+        let mut cuts = draw_suitable_cuts(run, &mut chance);
+        let kills = kills(|fault| run.allows(*fault), &mut chance);
 
-        // A held fault outlasts its duration, so a scenario that limits durations has none.
+        // Undoing a fault cures most stalls, so some runs hold faults in place to expose those.
         let mut hold_percent = 0;
-        if run.recipe.holds && run.hunt.bounds.are_open() {
+        if may_hold_faults(run) {
             hold_percent = chance.one_of(HOLD_PERCENTS);
-            cuts.extend(LASTING_CUTS.into_iter().filter(allows));
+            cuts.extend(LASTING_CUTS.into_iter().filter(|cut| run.allows(*cut)));
         }
 
         let requests = draw_requests(&mut chance);
+
+        // Start with a kill now and then, and always if there is no cut to start with.
         let starts_with_kill =
             cuts.is_empty() || (chance.percent(STARTS_WITH_KILL_PERCENT) && !kills.is_empty());
         Chain {
@@ -179,23 +179,8 @@ impl<'a> Chain<'a> {
         }
     }
 
-    /// Draws the trigger that begins an episode of faults after a time without any. On real servers
-    /// an episode has a time limit: they have many rare events while they restart, so each kill
-    /// would provoke the next and keep them down.
-    ///
-    /// Times without a unit are in thousandths of a failover.
-    pub(super) fn after_calm(&mut self, strike: Vec<Strike>) -> Trigger {
-        const SIMULATED_CALM: RangeInclusive<u64> = 100..=1_200;
-        const SIMULATED_EPISODE: RangeInclusive<u64> = 1_000..=16_000;
-        const REAL_CALM: RangeInclusive<u64> = 300..=1_500;
-        const REAL_EPISODE: RangeInclusive<u64> = 4_000..=16_000;
-        /// A calm, and an episode on real servers, last at most this part of the run.
-        const CALM_PARTS: u32 = 8;
-        const EPISODE_PARTS: u32 = 4;
-        /// The percentage of its chances at which the trigger fires. In a run that is shorter than
-        /// `BRIEF_RUN` it fires at all of them, since there may be few.
-        const PERCENT: u32 = 25;
-        const BRIEF_RUN: Duration = Duration::from_secs(15);
+    /// Draws the trigger that begins an episode of faults with one of `faults`, after a calm time.
+    pub(super) fn after_calm(&mut self, faults: Vec<Strike>) -> Trigger {
         /// Some runs hit the event's peer, so that the leader stays and has to bring its followers
         /// back by itself. A new leader would cure a follower that is stuck.
         const PEER_PERCENTS: &[u32] = &[0, 0, 50, 100];
@@ -203,108 +188,183 @@ impl<'a> Chain<'a> {
         /// fault meet them.
         const TIME_FOR_CALLS: SpanRange = SpanRange::millis(1, 20);
 
-        let run = self.run;
-        let mut span =
-            |range, most: Duration| run.span(self.chance.log_uniform_in(range)).min(most);
-        let calm;
-        let episode;
-        if run.hunt.is_simulated() {
-            calm = span(SIMULATED_CALM, run.time / CALM_PARTS);
-            let catches_up = run.recipe.catches_up;
-            episode = catches_up.then(|| span(SIMULATED_EPISODE, run.time));
-        } else {
-            calm = span(REAL_CALM, run.time / CALM_PARTS);
-            episode = Some(span(REAL_EPISODE, run.time / EPISODE_PARTS));
-        }
-
-        // An episode may also wait for the cluster to recover, but only if the conductor draws the
-        // calls that show it.
-        let awaits = if !run.hunt.load.is_drawn {
-            None
-        } else if run.recipe.catches_up {
-            Some(Awaited::CatchUp)
-        } else {
-            episode.map(|_| Awaited::Update)
-        };
-
+        let calm_time = self.draw_calm_time();
+        let time_limit = self.draw_episode_limit();
         let mut trigger = Trigger {
-            percent: if run.time < BRIEF_RUN { 100 } else { PERCENT },
+            percent: self.episode_start_percent(),
             peer: self.chance.one_of(PEER_PERCENTS),
-            episode,
-            awaits,
-            ..self.trigger(EventPattern::Calm(calm), strike)
+            episode: time_limit,
+            awaits: self.awaited_recovery(time_limit),
+            ..self.trigger(EventPattern::Calm(calm_time), faults)
         };
-        if !run.recipe.is_steady {
+        if !self.run.recipe.is_steady {
             trigger.after = TIME_FOR_CALLS;
         }
         trigger
     }
 
+    /// Draws the time without faults that precedes an episode.
+    fn draw_calm_time(&mut self) -> Duration {
+        const SIMULATED: RangeInclusive<u64> = 100..=1_200;
+        const REAL: RangeInclusive<u64> = 300..=1_500;
+        /// A calm lasts at most this part of the run.
+        const RUN_PARTS: u32 = 8;
+
+        let range = if self.run.hunt.is_simulated() {
+            SIMULATED
+        } else {
+            REAL
+        };
+        self.draw_time(range).min(self.run.time / RUN_PARTS)
+    }
+
+    /// Draws the time limit of an episode. Real servers always need one: they have many rare events
+    /// while they restart, so each kill would provoke the next and keep them down.
+    fn draw_episode_limit(&mut self) -> Option<Duration> {
+        const SIMULATED: RangeInclusive<u64> = 1_000..=16_000;
+        const REAL: RangeInclusive<u64> = 4_000..=16_000;
+        /// An episode on real servers lasts at most this part of the run.
+        const RUN_PARTS: u32 = 4;
+
+        let run = self.run;
+        if !run.hunt.is_simulated() {
+            Some(self.draw_time(REAL).min(run.time / RUN_PARTS))
+        } else if run.recipe.catches_up {
+            Some(self.draw_time(SIMULATED).min(run.time))
+        } else {
+            None
+        }
+    }
+
+    /// Draws a duration from a range in thousandths of the failover time.
+    fn draw_time(&mut self, thousandths: RangeInclusive<u64>) -> Duration {
+        self.run.span(self.chance.log_uniform_in(thousandths))
+    }
+
+    /// The percentage of its chances at which an episode begins. A brief run takes all of them,
+    /// since there may be few.
+    fn episode_start_percent(&self) -> u32 {
+        const PERCENT: u32 = 25;
+        const BRIEF_RUN: Duration = Duration::from_secs(15);
+
+        if self.run.time < BRIEF_RUN {
+            100
+        } else {
+            PERCENT
+        }
+    }
+
+    /// The sign of recovery that an episode waits for. It can wait only if the conductor draws the
+    /// calls that show one.
+    fn awaited_recovery(&self, episode_limit: Option<Duration>) -> Option<Awaited> {
+        if !self.run.hunt.load.is_drawn {
+            None
+        } else if self.run.recipe.catches_up {
+            Some(Awaited::CatchUp)
+        } else {
+            episode_limit.map(|_| Awaited::Update)
+        }
+    }
+
     /// Draws three triggers that fire at rare events of nodes: one for kills, one for network
     /// faults and pauses, and one for admin requests.
-    ///
-    /// The ranges of time are in thousandths of a failover.
     fn at_rare_events(&mut self) -> [Trigger; 3] {
         /// A brief chain of faults hits the first events of an episode, and leaves time for many
         /// episodes. A long one reaches the states that only many faults in a row build.
         const BRIEF_TIMES: RangeInclusive<u32> = 1..=3;
         const LONG_TIMES: RangeInclusive<u32> = 12..=192;
+        /// A brief chain cuts at this many times as many events.
+        const BRIEF_CUT_FACTOR: u32 = 2;
         /// `vote-not-persisted` needs a node that is back before the election is over.
         const SHORTEST_DOWNTIME: RangeInclusive<u64> = 80..=600;
         const SHORTEST_CUT: RangeInclusive<u64> = 800..=3_000;
+
+        let is_brief = self.chance.percent(self.brief_percent);
+        let possible_times = if is_brief { BRIEF_TIMES } else { LONG_TIMES };
+        let times = self.chance.log_uniform_u32_in(possible_times);
+        let downtime = self.draw_duration_range(SHORTEST_DOWNTIME);
+        let cut_time = self.draw_duration_range(SHORTEST_CUT);
+
+        let kill = self.kill_at_rare_events(times, downtime);
+        let mut cut = self.cut_at_rare_events(times, cut_time);
+        if is_brief {
+            cut.percent *= BRIEF_CUT_FACTOR;
+        }
+        [kill, cut, self.request_at_rare_events(times)]
+    }
+
+    /// Draws a range of durations whose minimum is in `minimums`, in thousandths of a failover.
+    fn draw_duration_range(&mut self, minimums: RangeInclusive<u64>) -> SpanRange {
         /// A trigger's longest fault lasts this many times as long as its shortest.
         const SPREAD: u64 = 4;
-        const KILL_PERCENTS: &[u32] = &[0, 10, 10, 10, 20, 20];
-        /// A run that can have no cut kills at this percentage of the events or more.
-        const KILL_PERCENT_MIN: u32 = 10;
-        const GROUP_PERCENTS: &[u32] = &[0, 0, 30];
-        /// A brief chain cuts at twice this percentage.
-        const CUT_PERCENT: RangeInclusive<u32> = 12..=40;
-        const LONGEST_CUT_DELAYS: &[u64] = &[0, 8, 64];
-        const CUT_PEER_PERCENTS: &[u32] = &[0, 25, 50];
+
+        let minimum = self.chance.log_uniform_in(minimums);
+        self.run.range(minimum..=SPREAD * minimum)
+    }
+
+    /// Draws the trigger that kills nodes at rare events, and restarts them after `downtime`.
+    fn kill_at_rare_events(&mut self, times: u32, downtime: SpanRange) -> Trigger {
+        const PERCENTS: &[u32] = &[0, 10, 10, 10, 20, 20];
+        const PERCENT_MIN_WITHOUT_CUTS: u32 = 10;
+
+        let mut percent = self.chance.one_of(PERCENTS);
+        if self.cuts.is_empty() {
+            percent = percent.max(PERCENT_MIN_WITHOUT_CUTS);
+        }
+
+        // Only a system that survives the death of all nodes may lose several at once.
+        let survives_all = self.run.hunt.repertoire.max_down().is_none();
+        Trigger {
+            percent,
+            duration: downtime,
+            group: percent_if(survives_all, GROUP_PERCENTS, &mut self.chance),
+            ..self.rare_event_trigger(&self.kills, times)
+        }
+    }
+
+    /// Draws the trigger that injects network faults and pauses at rare events.
+    fn cut_at_rare_events(&mut self, times: u32, duration: SpanRange) -> Trigger {
+        const PERCENT: RangeInclusive<u32> = 12..=40;
+        const LONGEST_DELAYS: &[u64] = &[0, 8, 64];
+        const PEER_PERCENTS: &[u32] = &[0, 25, 50];
         const DEFER_PERCENTS: &[u32] = &[0, 30, 60];
         const MOVE_PERCENTS: &[u32] = &[70, 100];
         const RESET_PERCENTS: &[u32] = &[0, 50, 100, 100];
-        const REQUEST_PERCENTS: &[u32] = &[5, 15];
-        const REQUEST_PEER_PERCENT: u32 = 50;
 
         let run = self.run;
-        let is_brief = self.chance.percent(self.brief_percent);
-        let times = if is_brief { BRIEF_TIMES } else { LONG_TIMES };
-        let times = Some(self.chance.log_uniform_u32_in(times));
-        let chained = |strikes: &[Strike]| Trigger {
-            times,
-            ..self.trigger(EventPattern::Rare(run.hunt.failover()), strikes.to_vec())
-        };
-        let mut restart = chained(&self.kills);
-        let mut cut = chained(&self.cuts);
-        let mut request = chained(&self.requests);
-        let chance = &mut self.chance;
-        let downtime = chance.log_uniform_in(SHORTEST_DOWNTIME);
-        let cut_time = chance.log_uniform_in(SHORTEST_CUT);
-
-        restart.percent = chance.one_of(KILL_PERCENTS);
-        if self.cuts.is_empty() {
-            restart.percent = restart.percent.max(KILL_PERCENT_MIN);
-        }
-        restart.duration = run.range(downtime..=SPREAD * downtime);
-        // Only a system that survives the death of all nodes may lose several at once.
-        let survives_all = run.hunt.repertoire.max_down().is_none();
-        restart.group = percent_if(survives_all, GROUP_PERCENTS, chance);
-
-        cut.percent = chance.log_uniform_u32_in(CUT_PERCENT) * if is_brief { 2 } else { 1 };
-        cut.after = run.range(0..=chance.one_of(LONGEST_CUT_DELAYS));
-        cut.duration = run.range(cut_time..=SPREAD * cut_time);
-        cut.peer = chance.one_of(CUT_PEER_PERCENTS);
-        cut.defer = chance.one_of(DEFER_PERCENTS);
-        cut.moves = chance.one_of(MOVE_PERCENTS);
         let may_reset = run.hunt.repertoire.may_reset(run.nodes);
-        cut.resets = percent_if(may_reset, RESET_PERCENTS, chance);
-        cut.group = percent_if(run.allows(Strike::Split), GROUP_PERCENTS, chance);
+        Trigger {
+            percent: self.chance.log_uniform_u32_in(PERCENT),
+            after: run.range(0..=self.chance.one_of(LONGEST_DELAYS)),
+            duration,
+            peer: self.chance.one_of(PEER_PERCENTS),
+            defer: self.chance.one_of(DEFER_PERCENTS),
+            moves: self.chance.one_of(MOVE_PERCENTS),
+            resets: percent_if(may_reset, RESET_PERCENTS, &mut self.chance),
+            group: percent_if(run.allows(Strike::Split), GROUP_PERCENTS, &mut self.chance),
+            ..self.rare_event_trigger(&self.cuts, times)
+        }
+    }
 
-        request.percent = chance.one_of(REQUEST_PERCENTS);
-        request.peer = REQUEST_PEER_PERCENT;
-        [restart, cut, request]
+    /// Draws the trigger that makes admin requests at rare events.
+    fn request_at_rare_events(&mut self, times: u32) -> Trigger {
+        const PERCENTS: &[u32] = &[5, 15];
+        const PEER_PERCENT: u32 = 50;
+
+        Trigger {
+            percent: self.chance.one_of(PERCENTS),
+            peer: PEER_PERCENT,
+            ..self.rare_event_trigger(&self.requests, times)
+        }
+    }
+
+    /// A trigger that injects one of `faults` at up to `times` rare events.
+    fn rare_event_trigger(&self, faults: &[Strike], times: u32) -> Trigger {
+        let rare_event = EventPattern::Rare(self.run.hunt.failover());
+        Trigger {
+            times: Some(times),
+            ..self.trigger(rare_event, faults.to_vec())
+        }
     }
 
     /// A node is cut off right after it has answered or synced, and the cut before that ends. The
@@ -340,46 +400,66 @@ impl<'a> Chain<'a> {
         triggers
     }
 
-    /// Draws two triggers that strike just before a node's disk call, one for syncs and one for
-    /// renames. They are separate because servers sync all the time and seldom rename.
+    /// Draws two triggers that inject a fault just before a node's disk call, one for syncs and one
+    /// for renames. They are separate because servers sync all the time and seldom rename.
     fn before_disk_calls(&mut self) -> [Trigger; 2] {
-        /// The percentage of runs that fail calls, as `postgres-fsync` needs. A kill would hide how
-        /// the server handles a failed call, so a run has only one of the two.
-        const FAIL_CALL_PERCENT: u32 = 50;
         const SYNC_PERCENT: RangeInclusive<u32> = 4..=30;
         const RENAME_PERCENT: u32 = 50;
-        const TIMES: u32 = 8;
-        const DOWNTIME: RangeInclusive<u64> = 100..=1_000;
 
-        let fails_calls =
-            self.run.allows(Strike::FailCall) && self.chance.percent(FAIL_CALL_PERCENT);
-        let strikes = if fails_calls {
-            vec![Strike::FailCall]
-        } else {
-            self.kills.clone()
-        };
+        let faults = self.draw_faults_for_disk_calls();
         let percents = self.at_disk_calls.unwrap_or_else(|| DiskCallPercents {
             syncs: self.chance.log_uniform_u32_in(SYNC_PERCENT),
             renames: RENAME_PERCENT,
         });
-
-        let trigger_before = |call, percent| {
-            let pattern = CallPattern {
-                call: Some(call),
-                ..CallPattern::default()
-            };
-            Trigger {
-                percent,
-                times: Some(TIMES),
-                duration: self.run.range(DOWNTIME),
-                ..self.trigger(EventPattern::Before(pattern), strikes.clone())
-            }
-        };
         [
-            trigger_before(DiskCall::Sync, percents.syncs),
-            trigger_before(DiskCall::Rename, percents.renames),
+            self.trigger_before(DiskCall::Sync, percents.syncs, &faults),
+            self.trigger_before(DiskCall::Rename, percents.renames, &faults),
         ]
     }
+
+    /// Chooses between failing disk calls and killing their node. A kill would hide how the server
+    /// handles a failed call, so a run has only one of the two.
+    fn draw_faults_for_disk_calls(&mut self) -> Vec<Strike> {
+        /// The percentage of runs that fail calls, as `postgres-fsync` needs.
+        const FAIL_CALL_PERCENT: u32 = 50;
+
+        if self.run.allows(Strike::FailCall) && self.chance.percent(FAIL_CALL_PERCENT) {
+            vec![Strike::FailCall]
+        } else {
+            self.kills.clone()
+        }
+    }
+
+    /// A trigger that injects one of `faults` before `percent` of the disk calls of one kind.
+    fn trigger_before(&self, call: DiskCall, percent: u32, faults: &[Strike]) -> Trigger {
+        const TIMES: u32 = 8;
+        const DOWNTIME: RangeInclusive<u64> = 100..=1_000;
+
+        let pattern = CallPattern {
+            call: Some(call),
+            ..CallPattern::default()
+        };
+        Trigger {
+            percent,
+            times: Some(TIMES),
+            duration: self.run.range(DOWNTIME),
+            ..self.trigger(EventPattern::Before(pattern), faults.to_vec())
+        }
+    }
+}
+
+/// Draws the network faults and pauses that suit the events at which the run injects them.
+fn draw_suitable_cuts(run: &Run<'_>, chance: &mut Chance) -> Vec<Strike> {
+    let mut drawn = cuts(|cut| run.allows(*cut), chance);
+    if run.recipe.moment == StrikeAt::Service {
+        drawn.retain(|cut| matches!(cut, Strike::Isolate | Strike::Pause | Strike::Mute));
+    }
+    drawn
+}
+
+/// Whether faults may outlast their durations. A scenario that limits durations forbids that.
+fn may_hold_faults(run: &Run<'_>) -> bool {
+    run.recipe.holds && run.hunt.bounds.are_open()
 }
 
 /// One of the percentages if the run `is_allowed` any, and else 0. The later draws of a seed depend

@@ -35,60 +35,90 @@ const AFTERMATH: u64 = 4_000;
 const HEALS_PERCENT: u32 = 50;
 
 impl Hunt {
-    /// Draws another future for a run that has broken an invariant, in which a client may see the
-    /// harm. `None` if the scenario allows no suitable faults.
+    /// Plans a test run that repeats `original` until it broke an internal invariant, and then goes
+    /// on with new random faults. The aim is to turn the breach into an error that a client sees.
     ///
-    /// `pinned` lists the run's faults, and the invariant broke `broken_after` their beginning. The
-    /// new plan keeps the faults up to then, and adds others, which differ for each `number`.
+    /// `original` must list its faults, and `broken_after` counts from their beginning. Each
+    /// `attempt` gives other faults. Returns `None` if the scenario allows no suitable ones.
     #[doc(hidden)]
     pub fn continuation(
         &self,
-        pinned: &RunSpec,
+        original: &RunSpec,
         broken_after: Duration,
-        number: u64,
+        attempt: u64,
     ) -> Option<RunSpec> {
         let run = Run {
-            nodes: pinned.nodes,
-            ..Run::new(self, pinned.seed)
+            nodes: original.nodes,
+            ..Run::new(self, original.seed)
         };
-        let chance = &mut run.chance(&format!("continuation {number}"));
-        let mut strikes = STRIKES.to_vec();
-        strikes.retain(|strike| run.allows(*strike));
-        if strikes.is_empty() || !self.bounds.are_open() {
-            return None;
+        let rng = &mut run.chance(&format!("continuation {attempt}"));
+        let allowed_faults = allowed_faults(&run)?;
+
+        // Keep the faults that led to the breach, so that it happens again.
+        let mut plan = original.clone().into_plan();
+        plan.injections.retain(|fault| fault.at <= broken_after);
+
+        // Start the new faults soon, before the system repairs itself. The old ones may end then.
+        let start = broken_after + Duration::from_micros(rng.log_uniform_in(FIRST_AFTER_MICROS));
+        if needs_one_fault_at_a_time(self) || rng.percent(HEALS_PERCENT) {
+            end_faults_by(&mut plan.injections, start);
         }
+        let new_faults = draw_new_faults(&run, original, &allowed_faults, start, rng)?;
+        plan.injections.extend(new_faults);
 
-        let mut plan = pinned.clone().into_plan();
-        let start = broken_after + Duration::from_micros(chance.log_uniform_in(FIRST_AFTER_MICROS));
-        plan.injections.retain(|earlier| earlier.at <= broken_after);
-
-        // A system that need not survive the loss of all nodes gets one fault at a time.
-        let is_one_at_a_time = self.repertoire.max_down().is_some();
-        if is_one_at_a_time || chance.percent(HEALS_PERCENT) {
-            for earlier in &mut plan.injections {
-                earlier.duration = earlier.duration.min(start - earlier.at);
-            }
-        }
-
-        let mut at = start;
-        let last_pinned_id = pinned.injections.iter().map(|fault| fault.id).max();
-        for count in 1..=chance.between_in(FAULTS) {
-            let strike = chance.one_of(&strikes);
-            let injection = PlannedInjection {
-                id: last_pinned_id.unwrap_or(0) + count,
-                at,
-                ..drawn_fault(&run, pinned, strike, chance)?
-            };
-            at += run.span(chance.log_uniform_in(GAP));
-            if is_one_at_a_time {
-                at += injection.duration;
-            }
-            plan.injections.push(injection);
-        }
-
+        // Leave the clients some time to notice the damage.
         plan.time = end_of(&plan.injections) + run.span(AFTERMATH);
         RunSpec::try_from(plan).ok()
     }
+}
+
+/// The faults that a continuation may add. `None` if there are none, or their times are limited.
+fn allowed_faults(run: &Run<'_>) -> Option<Vec<Strike>> {
+    let mut faults = STRIKES.to_vec();
+    faults.retain(|fault| run.allows(*fault));
+    if faults.is_empty() || !run.hunt.bounds.are_open() {
+        return None;
+    }
+    Some(faults)
+}
+
+/// Whether faults must not overlap, because the system need not survive the loss of all nodes.
+fn needs_one_fault_at_a_time(hunt: &Hunt) -> bool {
+    hunt.repertoire.max_down().is_some()
+}
+
+/// Shortens the faults that would outlast `deadline`. All must have begun by then.
+fn end_faults_by(faults: &mut [PlannedInjection], deadline: Duration) {
+    for fault in faults {
+        fault.duration = fault.duration.min(deadline - fault.at);
+    }
+}
+
+/// Draws a few faults from `start` on, and numbers them after those of `original`.
+fn draw_new_faults(
+    run: &Run<'_>,
+    original: &RunSpec,
+    allowed: &[Strike],
+    start: Duration,
+    chance: &mut Chance,
+) -> Option<Vec<PlannedInjection>> {
+    let last_id = original.injections.iter().map(|fault| fault.id).max();
+    let mut faults = Vec::new();
+    let mut next_start = start;
+    for count in 1..=chance.between_in(FAULTS) {
+        let kind = chance.one_of(allowed);
+        let fault = PlannedInjection {
+            id: last_id.unwrap_or(0) + count,
+            at: next_start,
+            ..drawn_fault(run, original, kind, chance)?
+        };
+        next_start += run.span(chance.log_uniform_in(GAP));
+        if needs_one_fault_at_a_time(run.hunt) {
+            next_start += fault.duration;
+        }
+        faults.push(fault);
+    }
+    Some(faults)
 }
 
 fn drawn_fault(

@@ -19,53 +19,78 @@ const GAP: Duration = Duration::from_secs(1);
 /// The status is polled ten times a second, so nothing shorter can be measured.
 const FAILOVER_MIN: Duration = Duration::from_millis(100);
 
-/// Builds the scenarios that measure the failover time, each with a longer fault than the last.
-/// They depose the leader under a light load, with the one of `faults` that `bounds` lets last
-/// longest.
+/// Builds the test scenarios that measure how long a cluster takes to replace its leader. Each
+/// disables the leader for longer than the one before, within the user's `limits` on faults.
 pub(super) fn runs(
     scenario: &Scenario,
     usual: &Plan,
-    bounds: &Bounds,
+    limits: &Bounds,
     faults: &[(FaultKind, Fault)],
 ) -> Vec<Scenario> {
-    // Among equals, `min_by_key` takes the first, where `max_by_key` would take the last.
-    let best = faults
-        .iter()
-        .min_by_key(|(kind, _)| Reverse(bounds.nearest(*kind, WAIT_MAX).min(WAIT_MAX)));
-    let Some((kind, fault)) = best else {
+    let Some((kind, fault)) = longest_allowed_fault(faults, limits) else {
         return Vec::new();
     };
 
-    let gap = GAP.max(bounds.gap());
     let mut runs = Vec::new();
-    let mut longest = Duration::ZERO;
-    for (times, wanted) in ROUNDS {
-        let duration = bounds.nearest(*kind, wanted);
+    let mut previous_duration = Duration::ZERO;
+    for (repetitions, wanted_duration) in ROUNDS {
         // A round whose fault may not last longer than the previous one would show nothing new.
-        if duration <= longest {
+        let duration = limits.nearest(*kind, wanted_duration);
+        if duration <= previous_duration {
             break;
         }
-        longest = duration;
+        previous_duration = duration;
 
-        // A second measurement is not worth a long wait.
-        let times = if duration + gap < WAIT_MAX { times } else { 1 };
-        let injections: Vec<_> = (0..times)
-            .map(|number| PlannedInjection {
-                id: 0,
-                at: GAP + (duration + gap) * number,
-                duration,
-                kind: *kind,
-                fault: fault.clone(),
-            })
-            .collect();
-
-        let mut run = scenario.clone();
-        run.draft.time = Some(end_of(&injections) + GAP);
-        run.draft.rate.get_or_insert(usual.rate.div_ceil(4));
-        run.draft.injections = Some(injections);
-        runs.push(run);
+        let schedule = repeat_fault(*kind, fault, duration, repetitions, limits);
+        runs.push(lightly_loaded_run(scenario, usual, schedule));
     }
     runs
+}
+
+/// The first of the `faults` that may last longest, up to `WAIT_MAX`.
+fn longest_allowed_fault<'a>(
+    faults: &'a [(FaultKind, Fault)],
+    limits: &Bounds,
+) -> Option<&'a (FaultKind, Fault)> {
+    // Among equals, `min_by_key` takes the first, where `max_by_key` would take the last.
+    faults
+        .iter()
+        .min_by_key(|(kind, _)| Reverse(limits.nearest(*kind, WAIT_MAX).min(WAIT_MAX)))
+}
+
+/// Schedules a fault up to `repetitions` times, with a pause before each.
+fn repeat_fault(
+    kind: FaultKind,
+    fault: &Fault,
+    duration: Duration,
+    repetitions: u32,
+    limits: &Bounds,
+) -> Vec<PlannedInjection> {
+    let period = duration + GAP.max(limits.gap());
+    // A second measurement is not worth a long wait.
+    let count = if period < WAIT_MAX { repetitions } else { 1 };
+    (0..count)
+        .map(|number| PlannedInjection {
+            id: 0,
+            at: GAP + period * number,
+            duration,
+            kind,
+            fault: fault.clone(),
+        })
+        .collect()
+}
+
+/// A copy of `scenario` with the given faults and, by default, a quarter of the usual rate.
+fn lightly_loaded_run(
+    scenario: &Scenario,
+    usual: &Plan,
+    schedule: Vec<PlannedInjection>,
+) -> Scenario {
+    let mut run = scenario.clone();
+    run.draft.time = Some(end_of(&schedule) + GAP);
+    run.draft.rate.get_or_insert(usual.rate.div_ceil(4));
+    run.draft.injections = Some(schedule);
+    run
 }
 
 /// The mean time from the start of an injection until another node led. `None` if no other node led

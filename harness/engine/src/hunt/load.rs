@@ -93,34 +93,21 @@ fn may_calm(scenario: &Scenario, usual: &RunSpec) -> bool {
 }
 
 impl Load {
-    /// Works out which parts of the load a hunt may vary, because neither the scenario nor the
-    /// target fixes them. `usual` is the scenario's plan without any variation.
+    /// Works out which parts of the client load a hunt may vary, because neither the scenario nor
+    /// the target fixes them. `usual` is the scenario's plan without any variation.
     pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
         let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
-        let scenario_workload = draft.workload.clone().unwrap_or_default();
-
-        // A scenario's workload settings and promises may hold for that workload only.
-        let may_change_workload = draft.workload.is_none()
-            && draft.script.is_none()
-            && profile.workload == WorkloadDraft::default()
-            && usual.promise().is_none()
-            && usual.isolation().is_none()
-            && usual.level().is_none();
-        let may_draw = |name: &WorkloadKind| {
-            let mut other = scenario.clone();
-            other.draft.workload.get_or_insert_default().name = Some(*name);
-            may_change_workload && *name != usual.workload.name && other.resolve(target).is_ok()
-        };
+        let user_keys = draft.workload.as_ref().and_then(|workload| workload.keys);
 
         let others = WorkloadKind::all()
-            .filter(|name| name.row().promise.is_none())
-            .filter(may_draw)
+            .filter(|kind| kind.row().promise.is_none())
+            .filter(|kind| may_switch_to(*kind, scenario, target, usual))
             .collect();
         // The watch workload can be drawn although it checks a promise: unlike the others, its
         // promise has no variants that a scenario must choose from.
-        let may_watch =
-            usual.workload.name == WorkloadKind::Watch || may_draw(&WorkloadKind::Watch);
+        let may_watch = usual.workload.name == WorkloadKind::Watch
+            || may_switch_to(WorkloadKind::Watch, scenario, target, usual);
 
         Load {
             usual: usual.workload.clone(),
@@ -129,7 +116,7 @@ impl Load {
             may_calm: may_calm(scenario, usual),
             is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
             has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
-            has_fixed_keys: scenario_workload.keys.or(profile.workload.keys).is_some(),
+            has_fixed_keys: user_keys.or(profile.workload.keys).is_some(),
             others,
             may_watch,
         }
@@ -210,48 +197,31 @@ impl Load {
             .or((!self.has_fixed_clients).then_some(clients));
     }
 
-    /// Draws the kind of a run's workload, its number of keys and its share of reads. Keys and a
-    /// mix that `workload` already has are kept.
+    /// Picks at random what a run's clients do: the kind of workload, its number of keys and its
+    /// mix of operations. Keys and a mix that `workload` already has are kept.
     fn draw_workload(&self, workload: &mut WorkloadDraft, recipe: RunRecipe, chance: &mut Chance) {
         // If no other workload makes the recipe's calls, the usual one stays.
-        let kinds = self.kinds(recipe.calls);
-        let other_kind = kinds.get(chance.index(kinds.len())).copied();
-        workload.name = other_kind.or(workload.name);
-        let kind = other_kind.unwrap_or(self.usual.name);
-        let mut mix = other_kind.map_or(self.usual.mix, WorkloadKind::default_mix);
+        let alternatives = self.kinds(recipe.calls);
+        let alternative = alternatives.get(chance.index(alternatives.len())).copied();
+        workload.name = alternative.or(workload.name);
+        let kind = alternative.unwrap_or(self.usual.name);
+        let mut mix = alternative.map_or(self.usual.mix, WorkloadKind::default_mix);
 
-        let focuses_on_appends = recipe.calls == CallMix::Appends;
-        if other_kind.is_none() && !kind.is_transactional() {
-            let keys = chance.log_uniform_u32_in(KEYS);
+        if alternative.is_none() && !kind.is_transactional() {
+            let key_count = chance.log_uniform_u32_in(KEYS);
             if !self.has_fixed_keys {
-                workload.keys.get_or_insert(keys);
+                workload.keys.get_or_insert(key_count);
             }
             // A write hides the loss of the write before it, and an append does not.
-            if mix.append > 0 && focuses_on_appends {
-                mix = Mix {
-                    read: mix.read,
-                    append: mix.append,
-                    ..Mix::default()
-                };
+            if mix.append > 0 && recipe.calls == CallMix::Appends {
+                mix = only_reads_and_appends(mix);
             }
         }
 
-        if kind.watch() == Function::Read {
-            let read_percent = if let Some(percent) = recipe.opening.row().read_percent {
-                percent
-            } else if focuses_on_appends {
-                chance.one_of(READ_PERCENTS_OF_APPENDS)
-            } else {
-                chance.one_of(READ_PERCENTS)
-            };
-            // Give reads the weight with which they make up that percentage of all calls.
-            let other_weights = mix.total() - u64::from(mix.read);
-            let weight = (other_weights * read_percent)
-                .div_ceil(100 - read_percent)
-                .max(1);
-            mix.read = u32::try_from(weight).unwrap_or(u32::MAX);
+        let observes_by_reading = kind.watch() == Function::Read;
+        if observes_by_reading {
+            set_read_percent(&mut mix, draw_read_percent(recipe, chance));
         }
-
         workload.mix.get_or_insert(mix);
     }
 
@@ -269,4 +239,54 @@ impl Load {
             .flat_map(|kind| vec![*kind; weight(kind)])
             .collect()
     }
+}
+
+/// Whether a hunt may run the workload `kind` in place of the usual one.
+fn may_switch_to(
+    kind: WorkloadKind,
+    scenario: &Scenario,
+    target: &TargetInfo,
+    usual: &RunSpec,
+) -> bool {
+    if kind == usual.workload.name || has_fixed_workload(scenario, target, usual) {
+        return false;
+    }
+    let mut switched = scenario.clone();
+    switched.draft.workload.get_or_insert_default().name = Some(kind);
+    switched.resolve(target).is_ok()
+}
+
+/// Whether there are settings or promises that may hold for the usual workload only.
+fn has_fixed_workload(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> bool {
+    scenario.draft.workload.is_some()
+        || scenario.draft.script.is_some()
+        || target.profile_of(usual.mode.as_deref()).workload != WorkloadDraft::default()
+        || usual.promise().is_some()
+        || usual.isolation().is_some()
+        || usual.level().is_some()
+}
+
+/// Removes all operations but reads and appends from `mix`.
+fn only_reads_and_appends(mix: Mix) -> Mix {
+    Mix {
+        read: mix.read,
+        append: mix.append,
+        ..Mix::default()
+    }
+}
+
+/// Draws the percentage of reads among a run's calls, unless its opening fixes that.
+fn draw_read_percent(recipe: RunRecipe, chance: &mut Chance) -> u64 {
+    match recipe.opening.row().read_percent {
+        Some(percent) => percent,
+        None if recipe.calls == CallMix::Appends => chance.one_of(READ_PERCENTS_OF_APPENDS),
+        None => chance.one_of(READ_PERCENTS),
+    }
+}
+
+/// Gives reads the weight with which they make up `percent` of all calls.
+fn set_read_percent(mix: &mut Mix, percent: u64) {
+    let other_weights = mix.total() - u64::from(mix.read);
+    let weight = (other_weights * percent).div_ceil(100 - percent).max(1);
+    mix.read = u32::try_from(weight).unwrap_or(u32::MAX);
 }

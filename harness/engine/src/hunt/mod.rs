@@ -71,70 +71,45 @@ impl Hunt {
     /// begins with short runs of every kind, and goes on to longer ones.
     pub const ROUND: u64 = recipe::ROUND;
 
-    /// A hunt for the bugs of `target`. The target declares `choices` for its settings, and the
-    /// scenario's `[hunt]` may declare more.
+    /// Prepares a search for bugs in `target`, which runs random variations of a test scenario.
+    /// `choices` lists the values to try for the target's settings.
     ///
     /// # Errors
-    /// If the scenario describes no possible run, or `[hunt]` names what it does not have.
+    /// If the scenario describes no possible run, or its `[hunt]` section is invalid.
     pub fn new(
         scenario: Draft,
         mut target: TargetInfo,
-        mut choices: Choices,
+        choices: Choices,
     ) -> Result<Hunt, PlanError> {
+        // Hide what is known about the target's bugs, so that the search has to find them unaided.
         Hunt::blind(&mut target);
         let mut scenario = Scenario::from_draft(scenario);
         scenario.add_own_test(&mut target);
+        let mut hunt_config = take_hunt_section(&mut scenario)?;
+
+        // Plan one run without variations, to learn the defaults. Any fixed seed will do.
         scenario.draft.seed = Some(0);
+        let baseline = scenario.clone().resolve(&target)?;
 
-        let mut keys = std::mem::take(&mut scenario.keys.hunt);
-        if keys.failover == Some(Duration::ZERO) {
-            let why = "`hunt.failover` is the time to replace a leader: give one above zero";
-            return Err(PlanError::Own(why.to_owned()));
-        }
+        // Work out what may vary from run to run: settings, cluster sizes and kinds of faults.
+        space_out_faults_if_excused(&mut scenario);
+        let profile = target.profile_of(baseline.mode.as_deref());
+        merge_choices(&mut hunt_config, choices, &scenario, &profile);
+        let few_nodes = Hunt::small_cluster_size(&scenario, &target, &baseline, &hunt_config.nodes);
+        let allowed_faults = Repertoire::new(&scenario, &target, &baseline);
 
-        let usual = scenario.clone().resolve(&target)?;
-
-        // Drawn faults keep their distance from an excuse, so that some time is left to judge.
-        let findings = &mut scenario.keys.findings;
-        if !findings.excuses.is_empty() && scenario.draft.injections.is_none() {
-            findings.spaced = true;
-        }
-
-        // The target's choices yield to the settings of the scenario and the profile, and the sizes
-        // in `[hunt]` yield to the scenario's `nodes`.
-        let draft = &scenario.draft;
-        let profile = target.profile_of(usual.mode.as_deref());
-        choices.retain(|name, _| {
-            !draft.settings.contains_key(name) && !profile.settings.contains_key(name)
-        });
-        choices.append(&mut keys.settings);
-        keys.settings = choices;
-        if draft.nodes.is_some() {
-            keys.nodes.clear();
-        }
-
-        let few_nodes = Hunt::small_cluster_size(&scenario, &target, &usual, &keys.nodes);
-
-        let repertoire = Repertoire::new(&scenario, &target, &usual);
-        let known_patterns = keys
-            .known
-            .iter()
-            .filter_map(KnownFinding::bare_pattern)
-            .cloned()
-            .collect();
         let hunt = Hunt {
-            known_patterns,
+            known_patterns: patterns_of_known_findings(&hunt_config),
             few_nodes,
-            load: Load::new(&scenario, &target, &usual),
-            bounds: Bounds::new(draft, &repertoire),
-            repertoire,
+            load: Load::new(&scenario, &target, &baseline),
+            bounds: Bounds::new(&scenario.draft, &allowed_faults),
+            repertoire: allowed_faults,
             scenario,
             target,
-            usual,
-            keys,
+            usual: baseline,
+            keys: hunt_config,
             promises: Promises::default(),
         };
-
         hunt.check_choices()?;
         Ok(hunt)
     }
@@ -341,4 +316,51 @@ impl Hunt {
     fn is_simulated(&self) -> bool {
         self.usual.lab_kind().is_simulated()
     }
+}
+
+/// Removes the `[hunt]` section from a scenario and returns it, if its failover time is valid.
+fn take_hunt_section(scenario: &mut Scenario) -> Result<HuntKeys, PlanError> {
+    let section = std::mem::take(&mut scenario.keys.hunt);
+    if section.failover == Some(Duration::ZERO) {
+        let why = "`hunt.failover` is the time to replace a leader: give one above zero";
+        return Err(PlanError::Own(why.to_owned()));
+    }
+    Ok(section)
+}
+
+/// Makes drawn faults keep their distance from an excuse, so that some time is left to judge.
+fn space_out_faults_if_excused(scenario: &mut Scenario) {
+    let findings = &mut scenario.keys.findings;
+    if !findings.excuses.is_empty() && scenario.draft.injections.is_none() {
+        findings.spaced = true;
+    }
+}
+
+/// Adds the target's `choices` to those of `[hunt]`, except for settings that the scenario or the
+/// profile fixes. The cluster sizes in `[hunt]` likewise yield to the scenario's `nodes`.
+fn merge_choices(
+    config: &mut HuntKeys,
+    mut choices: Choices,
+    scenario: &Scenario,
+    profile: &RunProfile,
+) {
+    let draft = &scenario.draft;
+    choices.retain(|name, _| {
+        !draft.settings.contains_key(name) && !profile.settings.contains_key(name)
+    });
+    choices.append(&mut config.settings);
+    config.settings = choices;
+    if draft.nodes.is_some() {
+        config.nodes.clear();
+    }
+}
+
+/// The entries of `hunt.known` that are only a pattern.
+fn patterns_of_known_findings(config: &HuntKeys) -> Vec<LinePattern> {
+    config
+        .known
+        .iter()
+        .filter_map(KnownFinding::bare_pattern)
+        .cloned()
+        .collect()
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::deck::{Cards, DECK, Dealer};
+use super::deck::{Card, Cards, DECK, Dealer};
 use super::openings::{OPENINGS, Opening};
 
 /// The number of seeds after which the lengths of runs repeat. On real servers the first `DECK` of
@@ -94,29 +94,14 @@ impl RunRecipe {
     /// Chooses the properties of a seed's run, before they are fitted to each other and to a
     /// scenario.
     ///
-    /// Each property has a shuffled deck in which every value has a fixed number of cards, and
-    /// consecutive seeds take consecutive cards. Unlike independent draws, this gives each value
-    /// its share within a few seeds. The opening is the run's style of faults.
+    /// Each property is dealt to consecutive seeds like cards from a shuffled deck. Unlike
+    /// independent draws, this gives each value its share within a few seeds.
     pub(super) fn dealt(dealer: Dealer) -> Self {
-        let openings = OPENINGS.iter();
-        let openings = Vec::from_iter(openings.map(|opening| (*opening, opening.row().cards)));
-        let mut deck = dealer.shuffled(&openings, "hunt openings");
-        // A short hunt of real servers makes only a few runs, so their order matters.
-        if !dealer.is_simulated {
-            deck.sort_by_key(|card| card.value.row().order_of(card.number));
-        }
-        let card = dealer.take(&deck);
-
-        // Some openings give way to another in the second half of each round of seeds.
-        let is_second_half = dealer.seed % ROUND >= DECK;
-        let opening = match card.value.row().in_longer_runs {
-            Some(replacement) if is_second_half => replacement,
-            _ => card.value,
-        };
+        let fault_style = deal_opening(dealer);
         let is_dense = dealer.deal(IS_DENSE, "hunt rates");
         RunRecipe {
-            opening,
-            opening_card: card.number,
+            opening: fault_style.value,
+            opening_card: fault_style.number,
             moment: dealer.deal(MOMENTS, "hunt moments"),
             calls: dealer.deal(CALLS, "hunt calls"),
             catches_up: dealer.deal(CATCHES_UP, "hunt calm"),
@@ -144,6 +129,27 @@ impl RunRecipe {
             self.calls = row.calls[0];
         }
     }
+}
+
+/// Chooses the style of faults for a seed's run.
+fn deal_opening(dealer: Dealer) -> Card<Opening> {
+    let card_counts: Vec<_> = OPENINGS
+        .iter()
+        .map(|opening| (*opening, opening.row().cards))
+        .collect();
+    let mut deck = dealer.shuffled(&card_counts, "hunt openings");
+    // A short hunt of real servers makes only a few runs, so their order matters.
+    if !dealer.is_simulated {
+        deck.sort_by_key(|card| card.value.row().order_of(card.number));
+    }
+    let mut card = dealer.take(&deck);
+
+    // Some openings give way to another in the second half of each round of seeds.
+    let is_second_half = dealer.seed % ROUND >= DECK;
+    if is_second_half && let Some(replacement) = card.value.row().in_longer_runs {
+        card.value = replacement;
+    }
+    card
 }
 
 impl CallMix {

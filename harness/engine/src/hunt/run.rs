@@ -37,48 +37,48 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Chooses the cluster size, length and recipe of a seed's run. The recipe has the style of
-    /// faults (`opening`), the events that trigger further faults (`moment`), and the mix of calls.
-    /// A choice that the scenario rules out is replaced by a common one.
+    /// Chooses the cluster size, length, style of faults and client load of a seed's run.
     pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
         let recipe = RunRecipe::dealt(hunt.dealer(seed));
-        let drawn_time = recipe.length.time(hunt.failover());
-        let drawn_time = drawn_time
-            .max(hunt.bounds.time_needed())
-            .max(hunt.load.time_needed());
+        let time_needed = hunt.bounds.time_needed().max(hunt.load.time_needed());
+        let default_time = recipe.length.time(hunt.failover()).max(time_needed);
         let sizes = recipe.opening.row().sizes;
         let mut run = Run {
             hunt,
             seed,
             recipe,
             nodes: nodes(hunt, sizes, &mut Chance::new(seed, "hunt nodes")),
-            time: hunt.scenario.draft.time.unwrap_or(drawn_time),
+            time: hunt.scenario.draft.time.unwrap_or(default_time),
         };
-
-        let opening = run.fitting_opening();
-        run = run.sized_for(opening);
-        let mut fitted = RunRecipe {
-            opening,
-            calls: hunt.load.nearest(recipe.calls),
-            ..recipe
-        };
-        fitted.fit_to_opening(|moment| run.can_strike_at(moment));
-        run.recipe = fitted;
-        if run.has_only_planned_faults() {
-            run.recipe.opening = WITHOUT_TRIGGERS;
-            run.recipe.moment = StrikeAt::Never;
-        }
+        run.replace_impossible_choices();
 
         // A run that is not steady lowers its rate between faults, and may then last longer.
-        if !run.may_calm() {
-            run.recipe.is_steady = true;
-        }
         if !run.recipe.is_steady && hunt.has_lengths() {
             let failovers = hunt.failover().saturating_mul(CALM_FAILOVERS);
             let min_time = failovers.clamp(*CALM_TIME.start(), *CALM_TIME.end());
             run.time = run.time.max(min_time);
         }
         run
+    }
+
+    /// Replaces each choice of the recipe that the scenario rules out by a common one.
+    fn replace_impossible_choices(&mut self) {
+        let opening = self.fitting_opening();
+        *self = self.sized_for(opening);
+
+        let mut recipe = self.recipe;
+        recipe.opening = opening;
+        recipe.calls = self.hunt.load.nearest(recipe.calls);
+        recipe.fit_to_opening(|moment| self.can_strike_at(moment));
+        self.recipe = recipe;
+
+        if self.has_only_planned_faults() {
+            self.recipe.opening = WITHOUT_TRIGGERS;
+            self.recipe.moment = StrikeAt::Never;
+        }
+        if !self.may_calm() {
+            self.recipe.is_steady = true;
+        }
     }
 
     /// Whether the run may lower its rate between faults. It needs drawn calls and drawn faults.
@@ -153,51 +153,74 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The user's scenario with the drawn size, load, faults and settings.
+    /// Builds the test scenario for this run, by filling in the user's scenario with a random
+    /// cluster size, client load, faults and server settings.
     pub(super) fn scenario(&self) -> Result<Scenario, PlanError> {
-        let opening = self.recipe.opening.row();
+        let style = self.recipe.opening.row();
         let mut scenario = self.hunt.scenario.clone();
-        let draft = &mut scenario.draft;
-        draft.seed = Some(self.seed);
-        // The times of listed faults and calls were written for the usual run.
-        if draft.injections.is_none() && draft.script.is_none() {
-            draft.time = Some(self.time);
-            if self.recipe.length == Length::Short || !self.recipe.is_steady {
-                draft.warm_up.get_or_insert(SHORT_WARM_UP);
-            }
-        }
+        scenario.draft.seed = Some(self.seed);
+        self.set_duration_and_warm_up(&mut scenario);
 
-        if opening.is_varied {
-            draft.nodes = Some(self.nodes);
-            let chance = &mut self.chance("hunt load");
-            self.hunt.load.draw(draft, self.recipe, chance);
+        // Some styles of run keep the default cluster size, load and settings.
+        if style.is_varied {
+            self.vary_cluster_size_and_load(&mut scenario);
         }
-
         if self.hunt.is_simulated() {
-            let failovers = self.hunt.failover().saturating_mul(PATIENT_FAILOVERS);
-            let patience = failovers.max(self.hunt.usual.recovery);
-            scenario.keys.sim.patience.get_or_insert(patience);
-
-            // A cluster that can no longer change its members shows that only if a request lasts.
-            if self.allows(Strike::Remove) || self.allows(Strike::Replace) {
-                scenario.draft.verify_timeout.get_or_insert(patience);
-            }
+            self.set_simulation_timeouts(&mut scenario);
         }
 
-        // The opening is the run's style of faults, such as long partitions, and draws them.
-        (opening.draw)(self, &mut scenario);
+        // Add the faults, and adjust the run to the system's speed and the user's limits.
+        (style.draw)(self, &mut scenario);
         self.hunt.fit_to_pace(&mut scenario.draft);
         self.lengthen_schedule(&mut scenario);
         self.fit_schedule(&mut scenario)?;
 
-        if !self.recipe.is_steady {
-            let chance = &mut self.chance("hunt calm rate");
-            self.hunt.load.draw_calm_rate(&mut scenario, chance);
-        }
-        if opening.is_varied {
+        self.lower_rate_between_faults(&mut scenario);
+        if style.is_varied {
             self.draw_settings(&mut scenario);
         }
         Ok(scenario)
+    }
+
+    /// Sets how long the run lasts, unless the scenario lists its faults or calls. Their times were
+    /// written for the usual run.
+    fn set_duration_and_warm_up(&self, scenario: &mut Scenario) {
+        let draft = &mut scenario.draft;
+        if draft.injections.is_some() || draft.script.is_some() {
+            return;
+        }
+        draft.time = Some(self.time);
+        if self.recipe.length == Length::Short || !self.recipe.is_steady {
+            draft.warm_up.get_or_insert(SHORT_WARM_UP);
+        }
+    }
+
+    /// Gives the scenario this run's number of nodes, and a random client load.
+    fn vary_cluster_size_and_load(&self, scenario: &mut Scenario) {
+        let draft = &mut scenario.draft;
+        draft.nodes = Some(self.nodes);
+        let chance = &mut self.chance("hunt load");
+        self.hunt.load.draw(draft, self.recipe, chance);
+    }
+
+    /// Gives a simulated cluster the time of many failovers to serve, unless the user set another.
+    fn set_simulation_timeouts(&self, scenario: &mut Scenario) {
+        let failovers = self.hunt.failover().saturating_mul(PATIENT_FAILOVERS);
+        let timeout = failovers.max(self.hunt.usual.recovery);
+        scenario.keys.sim.patience.get_or_insert(timeout);
+
+        // A cluster that can no longer change its members shows that only if a request lasts.
+        if self.allows(Strike::Remove) || self.allows(Strike::Replace) {
+            scenario.draft.verify_timeout.get_or_insert(timeout);
+        }
+    }
+
+    /// Draws a lower rate of calls for the times without faults, unless the load has to be steady.
+    fn lower_rate_between_faults(&self, scenario: &mut Scenario) {
+        if !self.recipe.is_steady {
+            let chance = &mut self.chance("hunt calm rate");
+            self.hunt.load.draw_calm_rate(scenario, chance);
+        }
     }
 
     /// Lengthens a run whose faults all come from its nemesis, until that plans enough of them.

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use super::recipe::CallMix;
 use super::run::Run;
+use crate::chance::Chance;
 use crate::fault::{FaultKind, PlannedInjection};
 use crate::plan::draft::NemesisDraft;
 use crate::trigger::{Strike, Trigger};
+use crate::units::span::SpanRange;
 
 impl Run<'_> {
     /// The nemesis of a run that has planned faults.
@@ -51,45 +53,53 @@ impl Run<'_> {
         }
     }
 
-    /// Draws the settings of a random fault schedule with a few kinds of faults. It keeps the
-    /// durations, gaps and overlap that the scenario sets. Times are in thousandths of a failover.
+    /// Picks random fault-injection settings for one test run: which kinds of faults to inject, how
+    /// long they last, and how far apart they are.
     fn few_kinds(&self) -> Option<NemesisDraft> {
-        const KINDS: RangeInclusive<u32> = 2..=7;
-        /// The middles of the run's ranges, which reach from half of their middle to twice that.
-        const MIDDLE_DURATION: RangeInclusive<u64> = 400..=6_000;
-        const MIDDLE_GAP: RangeInclusive<u64> = 40..=2_000;
+        const TYPICAL_DURATIONS: RangeInclusive<u64> = 400..=6_000;
+        const TYPICAL_GAPS: RangeInclusive<u64> = 40..=2_000;
         const OVERLAP_PERCENTS: &[u32] = &[0, 30, 60, 90];
 
-        let repertoire = &self.hunt.repertoire;
-        let chance = &mut self.chance("hunt schedule");
-        let mut kinds = repertoire.kinds(self.nodes);
-        if kinds.is_empty() {
-            return self.hunt.scenario.draft.nemesis.clone();
+        let user_settings = self.hunt.scenario.draft.nemesis.clone();
+        let available_kinds = self.hunt.repertoire.kinds(self.nodes);
+        if available_kinds.is_empty() {
+            return user_settings;
         }
+
+        let chance = &mut self.chance("hunt schedule");
+        let kinds = self.select_fault_kinds(available_kinds, chance);
+        let duration = self.random_time_range(TYPICAL_DURATIONS, chance);
+        let gap = self.random_time_range(TYPICAL_GAPS, chance);
+        let overlap = chance.one_of(OVERLAP_PERCENTS);
+
+        // Use the random timing only where the user has not configured any.
+        let mut settings = user_settings.unwrap_or_default();
+        settings.duration.get_or_insert(duration);
+        settings.gap.get_or_insert(gap);
+        settings.overlap.get_or_insert(overlap);
+        settings.kinds = Some(kinds.into_iter().collect());
+        Some(settings)
+    }
+
+    /// Keeps a random few of `kinds`, and adds those that the user declared or that the run needs.
+    fn select_fault_kinds(&self, mut kinds: Vec<FaultKind>, chance: &mut Chance) -> Vec<FaultKind> {
+        const KINDS_PER_RUN: RangeInclusive<u32> = 2..=7;
+
         chance.shuffle(&mut kinds);
-        kinds.truncate(chance.log_uniform_u32_in(KINDS) as usize);
-        let declared = repertoire.declared_strikes(self.nodes);
+        kinds.truncate(chance.log_uniform_u32_in(KINDS_PER_RUN) as usize);
+
+        let declared = self.hunt.repertoire.declared_strikes(self.nodes);
         kinds.extend(declared.into_iter().map(Strike::kind));
         if self.needs_power_losses() && self.has_only_planned_faults() {
             kinds.push(FaultKind::PowerLoss);
         }
+        kinds
+    }
 
-        let mut draw_range = |middles| {
-            let middle = chance.log_uniform_in(middles);
-            self.range(middle / 2..=middle * 2)
-        };
-        let duration = draw_range(MIDDLE_DURATION);
-        let gap = draw_range(MIDDLE_GAP);
-        let scenario_nemesis = self.named_nemesis();
-        Some(NemesisDraft {
-            kinds: Some(kinds.into_iter().collect()),
-            duration: scenario_nemesis.duration.or(Some(duration)),
-            gap: scenario_nemesis.gap.or(Some(gap)),
-            overlap: scenario_nemesis
-                .overlap
-                .or(Some(chance.one_of(OVERLAP_PERCENTS))),
-            ..scenario_nemesis
-        })
+    /// Draws a time in thousandths of a failover, and returns the range from half to twice that.
+    fn random_time_range(&self, typical: RangeInclusive<u64>, chance: &mut Chance) -> SpanRange {
+        let middle = chance.log_uniform_in(typical);
+        self.range(middle / 2..=middle * 2)
     }
 
     /// Like [`few_kinds`](Self::few_kinds), but the faults are brief, and mostly compactions if the

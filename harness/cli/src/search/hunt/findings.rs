@@ -38,52 +38,35 @@ pub(crate) struct FirstFinding {
 }
 
 impl Hunter {
-    /// Records the smallest run of each finding and of each unexplained symptom, for the page to
-    /// link to. Returns the first finding.
+    /// Saves the smallest run of each distinct failure to disk, for the results page to link to.
+    /// Returns the first finding, if there is one.
     pub(super) fn keep_findings(
         &mut self,
         options: &HuntOptions<'_>,
     ) -> Result<Option<FirstFinding>, Failure> {
         let review = Review::new(self.sweep.results());
         let has_finding = !review.findings.is_empty();
-        let unexplained = review
-            .troubles
-            .into_iter()
-            .filter(|trouble| trouble.cause.open);
-        let groups = review
-            .findings
-            .into_iter()
-            .chain(unexplained)
-            .chain(review.known);
-        let smallest: Vec<Found> = groups
-            .take(CAUSES_KEPT)
-            .map(|group| group.cause.smallest)
-            .collect();
+        let smallest_runs = smallest_run_of_each_cause(review);
 
         // Record the first finding last, so that pruning for the others cannot remove it.
         let mut runner = options.runner();
         let mut first = None;
-        for found in smallest.into_iter().rev() {
-            first = self.record(&found, &mut runner).map(|run| (found, run));
+        for found in smallest_runs.into_iter().rev() {
+            first = self.record(&found, &mut runner).map(|run| FirstFinding {
+                found,
+                run,
+                is_regression: self.is_regression,
+                is_erratic: false,
+            });
         }
-        if !has_finding {
-            return Ok(None);
-        }
-        let Some((found, run)) = first else {
-            return Ok(None);
-        };
 
-        let mut is_erratic = false;
-        if let Ok(recorded) = RunFolder::open(run.folder.as_ref()) {
-            recorded.point_latest_here(&options.storage.out);
-            is_erratic = self::is_erratic(options.simulator, &recorded, &run)?;
+        match first {
+            Some(mut finding) if has_finding => {
+                mark_latest_and_check_determinism(options, &mut finding)?;
+                Ok(Some(finding))
+            }
+            _ => Ok(None),
         }
-        Ok(Some(FirstFinding {
-            found,
-            run,
-            is_regression: self.is_regression,
-            is_erratic,
-        }))
     }
 
     /// The rendered report of a failed run. A simulated run has no folder yet, and is run again to
@@ -108,59 +91,60 @@ impl Hunter {
         Some(rendered)
     }
 
-    /// Shrinks the first finding, if the options ask for that and there is time.
+    /// Reduces a failed test run to a smaller one that shows the same bug, and adds that to the
+    /// results. Returns `None` if shrinking is skipped or fails.
     pub(super) fn shrink(
         &mut self,
         options: &HuntOptions<'_>,
-        first: &FirstFinding,
+        finding: &FirstFinding,
     ) -> Option<Shrunk> {
-        let within = match options.shrinking {
-            Shrinking::Never => return None,
-            Shrinking::IfNew(_) if first.is_regression => return None,
-            Shrinking::IfNew(within) => Some(within),
-            Shrinking::InTimeLeft => None,
-        };
-        if first.is_erratic || interrupts::count() > 0 {
+        if !should_shrink(options, finding) {
             return None;
         }
 
-        let folder = self.repeatable_folder(options, first)?;
-        let mut time_left = None;
-        if within.is_some() {
+        // Shrinking replays the run many times, so it needs a recording that repeats exactly.
+        let folder = self.repeatable_folder(options, finding)?;
+        let mut shrink_options = ShrinkOptions {
+            jobs: options.jobs,
+            simulator: options.simulator,
+            ..ShrinkOptions::of(folder.as_ref(), &options.storage.out, options.limits)
+        };
+
+        // It either has a time budget of its own, or gets what the search for bugs has left over.
+        if let Shrinking::IfNew(own_budget) = options.shrinking {
+            shrink_options.within = Some(own_budget);
             console::progress(&format!("shrinking {folder}"));
         } else {
-            time_left = self.time_left();
-            if time_left.is_some_and(|left| left.is_zero()) {
+            shrink_options.time_left = self.time_left();
+            if shrink_options.time_left == Some(Duration::ZERO) {
                 console::progress("the time of --for is used up, so the finding is not shrunk");
                 return None;
             }
             console::progress(&format!("shrinking {folder}; skip this with --no-shrink"));
         }
 
-        let shrunk = shrink::shrink(&ShrinkOptions {
-            within,
-            time_left,
-            jobs: options.jobs,
-            simulator: options.simulator,
-            ..ShrinkOptions::of(folder.as_ref(), &options.storage.out, options.limits)
-        });
-        let shrunk = shrunk
+        let shrunk = shrink::shrink(&shrink_options)
             .inspect_err(console::tell_failure)
             .ok()?;
+        self.add_shrunk_run_to_results(finding, &shrunk);
+        Some(shrunk)
+    }
+
+    /// Saves the faults and the folder of a shrunk run with its finding.
+    fn add_shrunk_run_to_results(&mut self, finding: &FirstFinding, shrunk: &Shrunk) {
         self.sweep.amend(|results| {
-            results.change_run(first.found.id(), &|kept| {
+            results.change_run(finding.found.id(), &|kept| {
                 kept.shrunk_faults = Some(shrunk.fault_names.clone());
             });
         });
 
         let folder = shrunk.folder.display().to_string();
         self.sweep.amend(|results| {
-            results.change_run(first.found.id(), &|kept| {
+            results.change_run(finding.found.id(), &|kept| {
                 kept.shrunk = Some(folder.clone());
                 kept.is_partly_shrunk = shrunk.ending != ShrinkEnding::Finished;
             });
         });
-        Some(shrunk)
     }
 
     /// The folder of a run that has the finding, and replays exactly. For a finding in real time,
@@ -187,6 +171,46 @@ impl Hunter {
         let limit = self.sweep.stop.duration?;
         Some(self.sweep.watch.left_of(limit))
     }
+}
+
+/// The runs that are worth keeping: those of new findings, of unexplained symptoms, and of known
+/// findings, in that order.
+fn smallest_run_of_each_cause(review: Review<'_>) -> Vec<Found> {
+    let unexplained = review
+        .troubles
+        .into_iter()
+        .filter(|trouble| trouble.cause.open);
+    review
+        .findings
+        .into_iter()
+        .chain(unexplained)
+        .chain(review.known)
+        .take(CAUSES_KEPT)
+        .map(|group| group.cause.smallest)
+        .collect()
+}
+
+/// Makes the finding's folder the latest run, and notes whether its plan repeats it.
+fn mark_latest_and_check_determinism(
+    options: &HuntOptions<'_>,
+    finding: &mut FirstFinding,
+) -> Result<(), Failure> {
+    if let Ok(recorded) = RunFolder::open(finding.run.folder.as_ref()) {
+        recorded.point_latest_here(&options.storage.out);
+        finding.is_erratic = is_erratic(options.simulator, &recorded, &finding.run)?;
+    }
+    Ok(())
+}
+
+/// Whether the options ask to shrink a finding, its run is deterministic, and the user has not
+/// interrupted the hunt.
+fn should_shrink(options: &HuntOptions<'_>, finding: &FirstFinding) -> bool {
+    let is_wanted = match options.shrinking {
+        Shrinking::Never => false,
+        Shrinking::IfNew(_) => !finding.is_regression,
+        Shrinking::InTimeLeft => true,
+    };
+    is_wanted && !finding.is_erratic && interrupts::count() == 0
 }
 
 /// Whether the recorded run is of a user's protocol that is not deterministic. Our tests show that

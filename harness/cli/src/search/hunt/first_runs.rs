@@ -32,31 +32,33 @@ const BEFORE_SEEDS_PARTS: u32 = 5;
 const WITH_FAILOVER_FACTOR: f64 = 3.0;
 
 impl Hunter {
-    /// Makes the preliminary runs that calibrate a hunt: they measure the system's pace and
-    /// failover time, sample its code for the race search, and try a real-time lab. What an earlier
-    /// hunt has measured is reused.
-    ///
-    /// A hunt with a time limit runs a few seeds before the slow measurements, because their plain
-    /// faults find more bugs.
+    /// Makes the preliminary runs that calibrate a search for bugs to the system under test.
+    /// Measurements that an earlier search has cached are reused.
     pub(super) fn make_first_runs(
         &mut self,
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
-        let without_faults = self.measure_pace(setup, runs)?;
-        let mut cache = Remembered::read(setup, without_faults.as_ref());
-        if let Some(run) = without_faults {
-            runs.control.get_or_init(|| run.proofs.clone());
-            self.count(setup, run);
+        // Run without faults first, to learn the system's speed and its normal behaviour.
+        let baseline = self.measure_pace(setup, runs)?;
+        let mut cache = Remembered::read(setup, baseline.as_ref());
+        if let Some(run) = baseline {
+            self.record_baseline(setup, runs, run);
         }
 
+        // Measure the failover time now, unless that would keep the actual tests waiting too long.
         let is_failover_postponed = cache.failover().is_none() && self.is_slow_to_start(setup);
         if !is_failover_postponed {
             self.measure_failover(setup, runs, &mut cache)?;
         }
-        let needs_sample = setup.sample_steps() > 0 && !self.recall_sample(setup, runs, &cache);
 
-        if self.runs_seeds_early(setup) && (is_failover_postponed || needs_sample) {
+        // The search for data races needs a sample of the code that the system executes.
+        let searches_for_races = setup.sample_steps() > 0;
+        let needs_sample = searches_for_races && !self.recall_sample(setup, runs, &cache);
+
+        // Actual tests find more bugs than measurements do, so run a few before any slow one.
+        let has_slow_measurements = is_failover_postponed || needs_sample;
+        if self.runs_seeds_early(setup) && has_slow_measurements {
             self.run_seeds(setup, runs, SeedShare::OneForEachJob)?;
         }
 
@@ -70,6 +72,12 @@ impl Hunter {
             self.try_real_time(setup, runs)?;
         }
         Ok(())
+    }
+
+    /// Counts the run without faults, and keeps what it has shown for comparison with later runs.
+    fn record_baseline(&mut self, setup: &HuntSetup<'_>, runs: &HuntRuns<'_, '_>, run: RunResult) {
+        runs.control.get_or_init(|| run.proofs.clone());
+        self.count(setup, run);
     }
 
     /// Whether seeds come before the costly measurements. Without faults they would only repeat
@@ -89,8 +97,8 @@ impl Hunter {
         self.runs_seeds_early(setup) && expected > allowed.as_secs_f64()
     }
 
-    /// Makes the run without faults. If the system is too slow for it to test enough, a second run
-    /// at the system's pace takes its place.
+    /// Makes a run without faults and returns it. If the system cannot keep up with the rate of
+    /// requests, this lowers the rate for all later runs.
     fn measure_pace(
         &mut self,
         setup: &mut HuntSetup<'_>,
@@ -101,23 +109,17 @@ impl Hunter {
             return Ok(None);
         };
         cost.tell(setup, &run);
+        lower_rate_if_slow(setup, &run);
 
-        let has_ended = !run.is_interrupted && !run.is_unfinished;
-        if has_ended && let Some(pace) = pace_in(&run.summary) {
-            setup.hunt.set_pace(pace);
-        }
-        let Some(pace) = setup.hunt.pace() else {
-            return Ok(Some(run));
-        };
-        console::tell(&format!(
-            "the system is slow, so the hunt lowers its rate to {pace} and makes longer runs; set \
-             `rate` to choose another"
-        ));
-
+        // If the overload kept the run from testing enough, replace it by one at the lower rate.
+        let is_rate_lowered = setup.hunt.pace().is_some();
         let tested_too_little = run.outcome == RunOutcome::Broken && run.proofs.open.is_none();
-        if tested_too_little && let Some(paced) = self.make_run_without_faults(setup, runs)? {
+        if is_rate_lowered
+            && tested_too_little
+            && let Some(slower_run) = self.make_run_without_faults(setup, runs)?
+        {
             runs.note_trial(TrialKind::TooFast, &run);
-            return Ok(Some(paced));
+            return Ok(Some(slower_run));
         }
         Ok(Some(run))
     }
@@ -133,18 +135,20 @@ impl Hunter {
         self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults)
     }
 
-    /// Sets the time that the cluster takes to replace its leader. It comes from an earlier hunt,
-    /// or else from the first measuring run in which another node takes over.
+    /// Finds out how long the cluster takes to replace its leader, and stores that time in `setup`.
     fn measure_failover(
         &mut self,
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
         cache: &mut Remembered,
     ) -> Result<(), Failure> {
-        let drafts = setup.hunt.first_runs(FIRST_RUNS_SEED);
-        if !drafts.is_empty()
-            && let Some(failover) = cache.failover()
-        {
+        let experiments = setup.hunt.first_runs(FIRST_RUNS_SEED);
+        if experiments.is_empty() {
+            return Ok(());
+        }
+
+        // Measuring is slow, so prefer a cached result.
+        if let Some(failover) = cache.failover() {
             console::progress(
                 "taking the failover from an earlier hunt; `hunt.failover` sets another",
             );
@@ -152,42 +156,42 @@ impl Hunter {
             return Ok(());
         }
 
-        let mut no_failover = None;
-        for (draft, name) in drafts.into_iter().zip(FirstRun::MEASURING) {
-            let longest_fault = draft
-                .injections
-                .iter()
-                .flatten()
-                .map(|fault| fault.duration)
-                .max();
-            let Some(run) = self.make_first_run(setup, runs, &draft, name)? else {
+        // Each experiment disables the leader for longer. Stop as soon as another node takes over.
+        let mut last_wait = None;
+        for (experiment, name) in experiments.into_iter().zip(FirstRun::MEASURING) {
+            let Some(run) = self.make_first_run(setup, runs, &experiment, name)? else {
+                // The run was skipped, for example because time is up.
                 return Ok(());
             };
-
-            let failover = run.failover;
-            let has_fault_ended = run.summary.all_injections().healed > 0 && !run.is_unfinished;
-            no_failover = has_fault_ended.then(|| NoFailover {
-                within: span::format(longest_fault.unwrap_or(Duration::ZERO)),
-                folder: run.folder().map(str::to_owned),
-            });
+            let measured = run.failover;
+            last_wait = completed_wait(&experiment, &run);
             self.count(setup, run);
 
-            if let Some(failover) = failover {
+            if let Some(failover) = measured {
                 setup.hunt.set_failover(failover);
                 cache.keep_failover(failover);
                 return Ok(());
             }
         }
 
-        if no_failover.is_some() && self.sweep.results().count(RunOutcome::Violation) == 0 {
-            console::progress(&format!(
-                "no other node was seen to take over, so the hunt assumes a failover of {}; set \
-                 `hunt.failover` to give that time and to skip the measuring",
-                span::format(setup.hunt.failover())
-            ));
-            self.note(|facts| facts.no_failover = no_failover);
+        // No node took over, so the default stays. Record how long we waited in vain.
+        if let Some(wait) = last_wait {
+            self.report_no_failover(setup, wait);
         }
         Ok(())
+    }
+
+    /// Tells the user that the failover time is only assumed, unless a violation was found.
+    fn report_no_failover(&mut self, setup: &HuntSetup<'_>, wait: NoFailover) {
+        if self.sweep.results().count(RunOutcome::Violation) > 0 {
+            return;
+        }
+        console::progress(&format!(
+            "no other node was seen to take over, so the hunt assumes a failover of {}; set \
+             `hunt.failover` to give that time and to skip the measuring",
+            span::format(setup.hunt.failover())
+        ));
+        self.note(|facts| facts.no_failover = Some(wait));
     }
 
     /// Uses the sample of an earlier hunt, and returns whether there is one.
@@ -248,8 +252,8 @@ impl Hunter {
         runs.candidates.get_or_init(|| candidates);
     }
 
-    /// Tries a run without faults in each real-time lab, until the system answers in one. Only that
-    /// run is counted.
+    /// Looks for a real-time test environment ("lab") in which the system works, by trying a run
+    /// without faults in each. Runs in unusable labs do not count towards the results.
     fn try_real_time(
         &mut self,
         setup: &HuntSetup<'_>,
@@ -260,68 +264,58 @@ impl Hunter {
         }
 
         for lab in runs.real_time.all(&setup.hunt) {
-            let Some(draft) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
+            let Some(plan) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
                 continue;
             };
-            let Some(run) = self.make_first_run(&lab.setup, runs, &draft, FirstRun::RealTime)?
+            let Some(run) = self.make_first_run(&lab.setup, runs, &plan, FirstRun::RealTime)?
             else {
+                // The run was skipped, for example because time is up.
                 return Ok(());
             };
 
-            let works = run.has_answered();
-            lab.control
-                .get_or_init(|| works.then(|| run.proofs.clone()));
-            if works || run.is_interrupted || run.is_unfinished {
+            // Keep a working run as the baseline for later runs in this lab.
+            let system_works = run.has_answered();
+            let baseline = system_works.then_some(&run.proofs);
+            lab.control.get_or_init(|| baseline.cloned());
+
+            // A run that was cut short is no evidence against the lab, so it ends the search too.
+            if system_works || was_cut_short(&run) {
                 self.count(setup, run);
                 return Ok(());
             }
-
-            runs.note_trial(TrialKind::UnusableLab, &run);
-            let why = run.cause.map(|(_, why)| why).unwrap_or_default();
-            let name = lab.setup.lab;
-            console::tell(&format!("the system does not run in the {name} lab: {why}"));
+            report_unusable_lab(&lab.setup, runs, run);
         }
         Ok(())
     }
 
-    /// Makes one of the first runs. `None` if the hunt is already decided, or its time is over.
+    /// Makes one preliminary run. `None` if the hunt is already decided, or has no time for it.
     fn make_first_run(
         &mut self,
         setup: &HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
         draft: &Draft,
-        name: FirstRun,
+        purpose: FirstRun,
     ) -> Result<Option<RunResult>, Failure> {
         if self.is_decided(setup.options) || runs.is_too_late() {
             return Ok(None);
         }
-
-        // The runs that measure a failover end as soon as they have seen one.
-        let length = match name {
-            FirstRun::RealTime => draft.time.unwrap_or_default(),
-            _ => Duration::ZERO,
-        };
-        if name != FirstRun::WithoutFaults && runs.is_time_for_seeds(length) {
+        if would_delay_seeds(runs, draft, purpose) {
             self.note(|facts| facts.lacks_first_runs = true);
             return Ok(None);
         }
 
-        let activity = match name {
-            FirstRun::WithoutFaults if setup.hunt.pace().is_some() => {
-                "trying that rate without faults".to_owned()
-            }
-            FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
-            FirstRun::Sample => "preparing the search for races".to_owned(),
-            FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
-            FirstRun::Failover | FirstRun::LongFailover => {
-                "measuring how long the cluster takes to replace its leader".to_owned()
-            }
-        };
-        console::progress(&activity);
-        let id = RunId::of_first(name, FIRST_RUNS_SEED);
+        let activity = describe_activity(setup, purpose);
+        let id = RunId::of_first(purpose, FIRST_RUNS_SEED);
+        let run = self.run_with_progress(&activity, || runs.perform(setup, id, draft))?;
+        Ok(Some(run))
+    }
+
+    /// Runs `job` on another thread, and regularly tells the user that `activity` still goes on.
+    fn run_with_progress<T: Send + Sync>(&self, activity: &str, job: impl Fn() -> T + Sync) -> T {
+        console::progress(activity);
         let result = OnceLock::new();
         let mut since_progress = Stopwatch::start();
-        let work = || drop(result.set(runs.perform(setup, id, draft)));
+        let work = || drop(result.set(job()));
         pool::run_on_threads(1, &work, &mut || {
             if since_progress.seconds() >= PROGRESS_SECONDS {
                 since_progress = Stopwatch::start();
@@ -329,12 +323,79 @@ impl Hunter {
                 console::progress(&format!("{seconds:.0} s: still {activity}"));
             }
         });
-        result.into_inner().expect("the job has set it").map(Some)
+        result.into_inner().expect("the job has set it")
     }
 
     pub(super) fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
         self.sweep.count(&run);
         tell(setup, self.sweep.results(), &run);
         self.examples.offer(self.sweep.results(), run);
+    }
+}
+
+/// Whether a run was stopped before its end.
+fn was_cut_short(run: &RunResult) -> bool {
+    run.is_interrupted || run.is_unfinished
+}
+
+/// Lowers the hunt's rate of calls if the system fell behind in `run`, and tells the user.
+fn lower_rate_if_slow(setup: &mut HuntSetup<'_>, run: &RunResult) {
+    if !was_cut_short(run)
+        && let Some(pace) = pace_in(&run.summary)
+    {
+        setup.hunt.set_pace(pace);
+    }
+    if let Some(pace) = setup.hunt.pace() {
+        console::tell(&format!(
+            "the system is slow, so the hunt lowers its rate to {pace} and makes longer runs; set \
+             `rate` to choose another"
+        ));
+    }
+}
+
+/// How long a run gave the cluster to replace its leader. `None` if the run is unfinished, or none
+/// of its faults has ended.
+fn completed_wait(draft: &Draft, run: &RunResult) -> Option<NoFailover> {
+    if run.summary.all_injections().healed == 0 || run.is_unfinished {
+        return None;
+    }
+    let faults = draft.injections.iter().flatten();
+    let longest_fault = faults.map(|fault| fault.duration).max();
+    Some(NoFailover {
+        within: span::format(longest_fault.unwrap_or(Duration::ZERO)),
+        folder: run.folder().map(str::to_owned),
+    })
+}
+
+/// Records that the system answered no call in the lab of `setup`, and tells the user why.
+fn report_unusable_lab(setup: &HuntSetup<'_>, runs: &HuntRuns<'_, '_>, run: RunResult) {
+    runs.note_trial(TrialKind::UnusableLab, &run);
+    let why = run.cause.map(|(_, why)| why).unwrap_or_default();
+    let name = setup.lab;
+    console::tell(&format!("the system does not run in the {name} lab: {why}"));
+}
+
+/// Whether a preliminary run has to be skipped, to leave enough time for the seeds.
+fn would_delay_seeds(runs: &HuntRuns<'_, '_>, draft: &Draft, purpose: FirstRun) -> bool {
+    match purpose {
+        FirstRun::WithoutFaults => false,
+        FirstRun::RealTime => runs.is_time_for_seeds(draft.time.unwrap_or_default()),
+        // The runs that measure a failover end as soon as they have seen one.
+        _ => runs.is_time_for_seeds(Duration::ZERO),
+    }
+}
+
+/// Says what a preliminary run is doing, for a line of progress.
+fn describe_activity(setup: &HuntSetup<'_>, purpose: FirstRun) -> String {
+    match purpose {
+        FirstRun::WithoutFaults if setup.hunt.pace().is_some() => {
+            "trying that rate without faults".to_owned()
+        }
+        FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
+        FirstRun::Sample => "preparing the search for races".to_owned(),
+        FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
+        FirstRun::Failover | FirstRun::LongFailover => {
+            "measuring how long the cluster takes to replace its leader".to_owned()
+        }
     }
 }

@@ -12,41 +12,52 @@ use crate::finding::is_failure;
 const ERROR_MAX: usize = 200;
 
 impl Conductor {
-    /// Records how a call has ended. If it was calm, which means that no fault was in effect since
-    /// it began, it shows what load the healthy system can take and which functions work.
+    /// Updates the statistics on how the system behaves without faults, after a client's call ends.
     pub(super) fn note_calm_call(&mut self, open: &OpenCall, ending: &Ending) {
         let has_completed = matches!(ending, Ending::Ok(_));
         let took = self.now.since(open.invoked_at);
-        let observations = self.monitor.observations();
-        if has_completed && let Some(calls) = observations.calm_calls.get_mut(open.call.f.name()) {
-            calls.failed_at_end = 0;
-        }
-        if !has_completed && matches!(open.purpose, Purpose::FinalRead(_)) {
+        if has_completed {
+            self.reset_failure_streak(&open.call.f);
+        } else if matches!(open.purpose, Purpose::FinalRead(_)) {
             // A read that fails this quickly got an error, and did not time out.
-            observations.is_read_refused = took < self.plan.call_timeout / 2;
+            self.monitor.observations().is_read_refused = took < self.plan.call_timeout / 2;
         }
 
-        let calm_since = self.monitor.last_fault_at().unwrap_or_default();
-        if self.monitor.is_under_fault() || open.invoked_at < calm_since {
+        // A call that overlapped a fault says nothing about the healthy system.
+        let last_fault_at = self.monitor.last_fault_at().unwrap_or_default();
+        if self.monitor.is_under_fault() || open.invoked_at < last_fault_at {
             return;
         }
-        let is_update = self.shows_service(&open.call);
+
         self.fit_load(&MeasuredCall {
             took,
             has_completed,
-            is_update,
+            is_update: self.shows_service(&open.call),
             among: open.among,
             is_of_warm_up: self.phase == Phase::WarmUp,
         });
+        self.count_call_if_node_recovered(open, ending);
+    }
 
-        // Until a node has served again, its failures may still come from the last fault.
-        let serving_since = self
-            .settled_at
-            .get(&open.node)
-            .filter(|time| **time >= calm_since);
-        if serving_since.is_some_and(|time| *time <= open.invoked_at) {
-            self.count_calm_call(&open.call.f, ending);
-        } else if serving_since.is_none() && has_completed && is_update {
+    /// Resets the count of consecutive failed calls of `function`.
+    fn reset_failure_streak(&mut self, function: &Function) {
+        let calls_by_function = &mut self.monitor.observations().calm_calls;
+        if let Some(calls) = calls_by_function.get_mut(function.name()) {
+            calls.failed_at_end = 0;
+        }
+    }
+
+    /// Counts a call if it began after its node had recovered, since an earlier failure may still
+    /// come from the last fault. A node's first successful update marks its recovery.
+    fn count_call_if_node_recovered(&mut self, open: &OpenCall, ending: &Ending) {
+        let last_fault_at = self.monitor.last_fault_at().unwrap_or_default();
+        if let Some(&recovered_at) = self.settled_at.get(&open.node)
+            && recovered_at >= last_fault_at
+        {
+            if recovered_at <= open.invoked_at {
+                self.count_calm_call(&open.call.f, ending);
+            }
+        } else if matches!(ending, Ending::Ok(_)) && self.shows_service(&open.call) {
             self.settled_at.insert(open.node.clone(), self.now);
         }
     }

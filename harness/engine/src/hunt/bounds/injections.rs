@@ -34,53 +34,59 @@ struct Timeline {
 }
 
 impl Bounds {
-    /// The injections, which are sorted by their beginning, with the lengths and gaps that the
-    /// bounds allow. Two that were apart stay apart. Those that no longer fit into `time` are left
-    /// out, and the last may be cut short as in any schedule.
+    /// Adjusts a random schedule of faults to the user's limits on how long faults last and how far
+    /// apart they are. Faults that did not overlap before still do not.
+    ///
+    /// `schedule` must be sorted by start time. Whatever no longer fits into `run_time` is cut off.
     pub(in crate::hunt) fn fit_injections(
         &self,
-        drawn: Vec<PlannedInjection>,
-        time: Duration,
+        schedule: Vec<PlannedInjection>,
+        run_time: Duration,
     ) -> Vec<PlannedInjection> {
-        if self.are_open() {
-            return drawn;
+        let has_no_limits = self.are_open();
+        if has_no_limits {
+            return schedule;
         }
 
         let mut timeline = Timeline::default();
-        let mut fitted: Vec<PlannedInjection> = Vec::new();
-        for injection in drawn {
-            let previous_kind = fitted.last().map(|previous| previous.kind);
-            let at = match timeline.recent.last() {
-                None => injection.at,
-                // A series, such as a rolling restart, is one fault with a rhythm of its own.
-                Some(previous)
-                    if is_series(&injection) && previous_kind == Some(injection.kind) =>
-                {
-                    previous.fitted.end + injection.at.saturating_sub(previous.drawn.end)
-                }
-                Some(previous) => self.start_after(*previous, injection.at, &timeline),
-            };
+        let mut new_schedule = Vec::new();
+        for original in schedule {
+            let start = self.adjusted_start(&original, new_schedule.last(), &timeline);
+            let duration = self.length_of(&original);
 
-            // Only the first injection may be cut to less than a third of its length.
-            let length = self.length_of(&injection);
-            let room = nemesis::last_end(time).saturating_sub(at);
-            if room.is_zero() || (room < length / 3 && !fitted.is_empty()) {
+            // Stop at the end of the run. Less than a third of a fault is only worth keeping if the
+            // schedule would otherwise be empty.
+            let time_left = nemesis::last_end(run_time).saturating_sub(start);
+            let is_worth_keeping = time_left >= duration / 3 || new_schedule.is_empty();
+            if time_left.is_zero() || !is_worth_keeping {
                 break;
             }
 
-            let moved = PlannedInjection {
-                id: 0,
-                at,
-                duration: length.min(room),
-                ..injection.clone()
-            };
-            timeline.add(Placed {
-                drawn: Interval::of(&injection),
-                fitted: Interval::of(&moved),
-            });
-            fitted.push(moved);
+            // Remember how the fault has moved, because later ones are placed relative to it.
+            let adjusted = rescheduled(&original, start, duration.min(time_left));
+            timeline.record_move(&original, &adjusted);
+            new_schedule.push(adjusted);
         }
-        fitted
+        new_schedule
+    }
+
+    /// When `injection` has to start, now that the earlier ones have moved.
+    fn adjusted_start(
+        &self,
+        injection: &PlannedInjection,
+        previous: Option<&PlannedInjection>,
+        timeline: &Timeline,
+    ) -> Duration {
+        let Some(previous_times) = timeline.recent.last() else {
+            return injection.at;
+        };
+
+        // A series, such as a rolling restart, is one fault with a rhythm of its own.
+        if is_series(injection) && previous.is_some_and(|other| other.kind == injection.kind) {
+            let original_gap = injection.at.saturating_sub(previous_times.drawn.end);
+            return previous_times.fitted.end + original_gap;
+        }
+        self.start_after(*previous_times, injection.at, timeline)
     }
 
     /// The injection's duration, clamped to the scenario's limits. Instant faults and the steps of
@@ -112,6 +118,16 @@ impl Bounds {
     }
 }
 
+/// An unnumbered copy of `original` with another start and duration.
+fn rescheduled(original: &PlannedInjection, at: Duration, duration: Duration) -> PlannedInjection {
+    PlannedInjection {
+        id: 0,
+        at,
+        duration,
+        ..original.clone()
+    }
+}
+
 impl Interval {
     fn of(injection: &PlannedInjection) -> Self {
         Interval {
@@ -122,12 +138,15 @@ impl Interval {
 }
 
 impl Timeline {
-    fn add(&mut self, placed: Placed) {
-        self.overlaps.count(placed.fitted.start < self.fitted_end());
-        self.others_end = self.fitted_end_of_those_over_at(placed.drawn.start);
+    /// Adds an injection with its times before and after the adjustment.
+    fn record_move(&mut self, original: &PlannedInjection, adjusted: &PlannedInjection) {
+        let drawn = Interval::of(original);
+        let fitted = Interval::of(adjusted);
+        self.overlaps.count(fitted.start < self.fitted_end());
+        self.others_end = self.fitted_end_of_those_over_at(drawn.start);
         self.recent
-            .retain(|earlier| earlier.drawn.end > placed.drawn.start);
-        self.recent.push(placed);
+            .retain(|earlier| earlier.drawn.end > drawn.start);
+        self.recent.push(Placed { drawn, fitted });
     }
 
     fn drawn_end(&self) -> Duration {

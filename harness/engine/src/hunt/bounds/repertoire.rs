@@ -29,50 +29,24 @@ pub(in crate::hunt) struct Repertoire {
 }
 
 impl Repertoire {
-    /// Works out which kinds of faults a hunt may draw. They are those that the scenario chooses,
-    /// or else the target, as far as the target, the lab and this machine support them. `usual` is
-    /// the scenario's plan without any variation.
+    /// Works out which kinds of faults a hunt may inject: those that are both requested and
+    /// possible. `usual` is the scenario's plan without any random variation.
     pub(in crate::hunt) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
-        let profile = target.profile_of(usual.mode.as_deref()).nemesis;
-        let scenario_nemesis = scenario.draft.nemesis.clone().unwrap_or_default();
-        let nemesis = profile.overlay(&scenario_nemesis);
-
         let declared = scenario.declared_faults();
-        let supported: BTreeSet<FaultKind> = target
-            .faults
-            .union(&target.beyond)
-            .copied()
-            .filter(|kind| declared.can_inject(*kind, &usual.lab))
-            .collect();
+        let mut supported = &target.faults | &target.beyond;
+        supported.retain(|kind| declared.can_inject(*kind, &usual.lab));
 
-        let mut chosen = nemesis.kinds.unwrap_or_else(|| target.faults.clone());
-        if scenario_nemesis.kinds.is_none() && chosen.contains(&FaultKind::KillAll) {
-            chosen.insert(FaultKind::PowerLoss);
-        }
-        chosen.retain(|kind| supported.contains(kind) && nemesis.weights.get(kind) != Some(&0));
-        // Listed injections are all the faults that a scenario wants.
-        if scenario.draft.injections.is_some() {
-            chosen.clear();
-        }
+        let wanted = &requested_kinds(scenario, target, usual) & &supported;
+        let impossible_on_this_machine = &scenario.keys.left_out;
+        let chosen = &wanted - impossible_on_this_machine;
 
-        // This machine cannot inject the kinds in `left_out`.
-        let impossible = &scenario.keys.left_out;
-        let left_out = &chosen & impossible;
-        let chosen = &chosen - impossible;
-
-        let excluded = scenario_nemesis
-            .weights
-            .iter()
-            .filter(|(_, weight)| **weight == 0)
-            .map(|(kind, _)| *kind)
-            .collect();
         Repertoire {
-            excluded,
+            excluded: kinds_with_zero_weight(scenario),
             declared: &declared.kinds() & &chosen,
             commands: scenario.chosen_faults.clone(),
             chosen,
-            left_out,
-            supported: &supported - impossible,
+            left_out: &wanted & impossible_on_this_machine,
+            supported: &supported - impossible_on_this_machine,
             reorders: usual.lab_kind().is_simulated(),
             sees_syncs: usual.sees_syncs(),
         }
@@ -183,4 +157,40 @@ impl Repertoire {
         }
         allowed
     }
+}
+
+/// The kinds of random faults that the scenario asks for, or else the target's defaults.
+fn requested_kinds(
+    scenario: &Scenario,
+    target: &TargetInfo,
+    usual: &RunSpec,
+) -> BTreeSet<FaultKind> {
+    // Listed injections are all the faults that a scenario wants.
+    if scenario.draft.injections.is_some() {
+        return BTreeSet::new();
+    }
+
+    let defaults = target.profile_of(usual.mode.as_deref()).nemesis;
+    let user_settings = scenario.draft.nemesis.clone().unwrap_or_default();
+    let settings = defaults.overlay(&user_settings);
+
+    let mut kinds = settings.kinds.unwrap_or_else(|| target.faults.clone());
+    if user_settings.kinds.is_none() && kinds.contains(&FaultKind::KillAll) {
+        kinds.insert(FaultKind::PowerLoss);
+    }
+    kinds.retain(|kind| settings.weights.get(kind) != Some(&0));
+    kinds
+}
+
+/// The kinds of faults that the scenario turns off by giving them the weight 0.
+fn kinds_with_zero_weight(scenario: &Scenario) -> BTreeSet<FaultKind> {
+    let Some(nemesis) = &scenario.draft.nemesis else {
+        return BTreeSet::new();
+    };
+    nemesis
+        .weights
+        .iter()
+        .filter(|(_, weight)| **weight == 0)
+        .map(|(kind, _)| *kind)
+        .collect()
 }

@@ -37,67 +37,86 @@ pub(super) fn fits(run: &Run<'_>) -> bool {
 /// begins with the removal of a node, and further faults are aimed into each change.
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let mut chain = Chain::new(run);
-    // A trigger draws evenly from its list, so three removals come for one replacement.
-    let mut removals = vec![Strike::Remove; 3];
-    if run.allows(Strike::Replace) {
-        removals.push(Strike::Replace);
-    }
+    let removals = weighted_removals(run);
 
-    let mut aimed = into_each_change(run, &mut chain);
+    let mut during_changes = into_each_change(run, &mut chain);
     if run.hunt.promises.guards_member_changes {
-        aimed.push(further_removals(run, &mut chain, &removals));
+        during_changes.push(further_removals(run, &mut chain, &removals));
     }
-    aimed.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
+    during_changes.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
 
-    let after_calm = chain.after_calm(removals);
-    let first_removal = Trigger {
-        percent: 100,
-        peer: PEER_PERCENT,
-        duration: run.range(TIME_OUTSIDE),
-        episode: Some(run.span(chain.chance.log_uniform_in(EPISODE))),
-        awaits: after_calm
-            .awaits
-            .or(run.hunt.load.is_drawn.then_some(Awaited::Update)),
-        ..after_calm
-    };
-    let mut triggers = chain.following(first_removal);
-    triggers.extend(aimed);
+    let first = first_removal(run, &mut chain, removals);
+    let mut triggers = chain.following(first);
+    triggers.extend(during_changes);
 
     scenario.draft.nemesis = run.nemesis_beside(&triggers);
     scenario.keys.triggers.extend(triggers);
 }
 
-/// The triggers that strike at the leader, or at the node that comes or goes, just after a request.
+/// The ways to take a node out of the cluster. A trigger draws evenly from the list, so three
+/// removals come for one replacement.
+fn weighted_removals(run: &Run<'_>) -> Vec<Strike> {
+    let mut removals = vec![Strike::Remove; 3];
+    if run.allows(Strike::Replace) {
+        removals.push(Strike::Replace);
+    }
+    removals
+}
+
+/// The trigger that begins each episode of faults with one of the `removals`.
+fn first_removal(run: &Run<'_>, chain: &mut Chain<'_>, removals: Vec<Strike>) -> Trigger {
+    let mut trigger = chain.after_calm(removals);
+    trigger.percent = 100;
+    trigger.peer = PEER_PERCENT;
+    trigger.duration = run.range(TIME_OUTSIDE);
+    trigger.episode = Some(run.span(chain.chance.log_uniform_in(EPISODE)));
+    if run.hunt.load.is_drawn {
+        trigger.awaits.get_or_insert(Awaited::Update);
+    }
+    trigger
+}
+
+/// The triggers that disturb a change of members with a network cut, a kill or an admin request.
 fn into_each_change(run: &Run<'_>, chain: &mut Chain<'_>) -> Vec<Trigger> {
     const CUT_PERCENTS: &[u32] = &[20, 40, 60];
     const KILL_PERCENTS: &[u32] = &[0, 10, 25];
     const REQUEST_PERCENTS: &[u32] = &[0, 20, 40];
-    /// A change is appended, committed and applied within a few hundredths of a failover.
-    const AFTER: RangeInclusive<u64> = 0..=40;
     const DOWNTIME: RangeInclusive<u64> = 100..=2_000;
-    const TIMES: u32 = 6;
+
+    let cut = at_member_change(run, chain.cuts.clone(), CUT_PERCENTS, chain);
+
+    let mut kill = at_member_change(run, chain.kills.clone(), KILL_PERCENTS, chain);
+    kill.duration = run.range(DOWNTIME);
 
     let mut requests = vec![Strike::Transfer, Strike::Snapshot];
-    requests.retain(|strike| run.allows(*strike));
+    requests.retain(|request| run.allows(*request));
+    let request = at_member_change(run, requests, REQUEST_PERCENTS, chain);
 
-    let mut triggers = Vec::new();
-    for (strikes, percents, duration) in [
-        (chain.cuts.clone(), CUT_PERCENTS, None),
-        (chain.kills.clone(), KILL_PERCENTS, Some(DOWNTIME)),
-        (requests, REQUEST_PERCENTS, None),
-    ] {
-        let usual = chain.trigger(EventPattern::MemberChange, strikes);
-        triggers.push(Trigger {
-            percent: chain.chance.one_of(percents),
-            after: run.range(AFTER),
-            duration: duration.map_or(usual.duration, |duration| run.range(duration)),
-            times: Some(TIMES),
-            peer: chain.chance.one_of(&[20, 50]),
-            defer: chain.chance.one_of(&[0, 30, 60]),
-            ..usual
-        });
+    vec![cut, kill, request]
+}
+
+/// Draws a trigger that hits the leader, or the node that comes or goes, with one of `faults` just
+/// after a change of members is requested.
+fn at_member_change(
+    run: &Run<'_>,
+    faults: Vec<Strike>,
+    percents: &[u32],
+    chain: &mut Chain<'_>,
+) -> Trigger {
+    /// A change is appended, committed and applied within a few hundredths of a failover.
+    const AFTER: RangeInclusive<u64> = 0..=40;
+    const TIMES: u32 = 6;
+    const PEER_PERCENTS: &[u32] = &[20, 50];
+    const DEFER_PERCENTS: &[u32] = &[0, 30, 60];
+
+    Trigger {
+        percent: chain.chance.one_of(percents),
+        after: run.range(AFTER),
+        times: Some(TIMES),
+        peer: chain.chance.one_of(PEER_PERCENTS),
+        defer: chain.chance.one_of(DEFER_PERCENTS),
+        ..chain.trigger(EventPattern::MemberChange, faults)
     }
-    triggers
 }
 
 /// The trigger that asks for another removal during an episode. If that ends the one before, one

@@ -108,40 +108,47 @@ pub(super) fn fits(run: &Run<'_>) -> bool {
 /// runs the clients stop updating during the last one.
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let hunt = run.hunt;
-    let usual = &hunt.usual;
-    let staging = Staging { run };
+    let ends_quietly =
+        may_end_without_updates(run) && run.chance("hunt end").percent(ENDS_QUIETLY_PERCENT);
+    let mut stages = Staging { run }.stages(ends_quietly);
+    hunt.usual.name_nodes_of(&mut stages.injections);
 
-    let has_reads =
-        usual.can_only_read() && matches!(run.recipe.calls, CallMix::Appends | CallMix::Mixed);
-    // An end without updates needs a restart during a long partition, which limits on lengths and
-    // gaps would separate or shorten.
-    let ends_quietly = has_reads
-        && !staging.always_requests()
-        && usual.keys().updates_until.is_none()
-        && hunt.bounds.are_open()
-        && run.chance("hunt end").percent(ENDS_QUIETLY_PERCENT);
-
-    let mut stages = staging.stages(ends_quietly);
-    usual.name_nodes_of(&mut stages.injections);
-    let keys = &mut scenario.keys;
-    keys.updates_until = keys.updates_until.or(stages.updates_until);
-
-    // Prolong the faults while no update completes. A stall shows only if its faults stay, and a
-    // healthy run loses no time.
-    if keys.require_progress.is_some() && !hunt.is_simulated() {
-        let until = &mut keys.tempo.get_or_insert_default().until;
-        for injection in &stages.injections {
-            if !hunt.bounds.limit_length_of(injection.kind) {
-                until.entry(injection.kind).or_insert(Until::Progress);
-            }
-        }
+    scenario.keys.updates_until = scenario.keys.updates_until.or(stages.updates_until);
+    if scenario.keys.require_progress.is_some() && !hunt.is_simulated() {
+        prolong_faults_until_progress(run, &stages.injections, scenario);
     }
 
-    let needed = end_of(&stages.injections) + hunt.failover();
+    let time_needed = end_of(&stages.injections) + hunt.failover();
     let draft = &mut scenario.draft;
-    draft.time = hunt.scenario.draft.time.or(Some(needed));
+    draft.time = hunt.scenario.draft.time.or(Some(time_needed));
     draft.nemesis = None;
     draft.injections = Some(stages.injections);
+}
+
+/// Whether the clients may stop updating towards the end of the run. Such an end needs a restart
+/// during a long partition, which limits on lengths and gaps would separate or shorten.
+fn may_end_without_updates(run: &Run<'_>) -> bool {
+    let usual = &run.hunt.usual;
+    usual.can_only_read()
+        && matches!(run.recipe.calls, CallMix::Appends | CallMix::Mixed)
+        && !Staging { run }.always_requests()
+        && usual.keys().updates_until.is_none()
+        && run.hunt.bounds.are_open()
+}
+
+/// Prolongs the faults while no update completes. A stall shows only if its faults stay, and a
+/// healthy run loses no time.
+fn prolong_faults_until_progress(
+    run: &Run<'_>,
+    faults: &[PlannedInjection],
+    scenario: &mut Scenario,
+) {
+    let until = &mut scenario.keys.tempo.get_or_insert_default().until;
+    for fault in faults {
+        if !run.hunt.bounds.limit_length_of(fault.kind) {
+            until.entry(fault.kind).or_insert(Until::Progress);
+        }
+    }
 }
 
 /// The planned faults of a run that consists of long partitions, each with a second fault.
@@ -238,87 +245,87 @@ impl Staging<'_> {
         }
     }
 
-    /// Plans one partition and a second fault during it, from `start` on. Returns when both are
-    /// over, in thousandths of a failover.
+    /// Adds one stage to a schedule of faults: a network partition of the shape `cut`, and a second
+    /// fault during it. With `stops_updates`, the clients stop writing before that second fault.
+    ///
+    /// Returns when the stage ends. All times are in thousandths of the cluster's failover time.
     fn stage(
         &self,
-        stages: &mut Stages,
+        schedule: &mut Stages,
         start: u64,
         cut: Cut,
         stops_updates: bool,
-        chance: &mut Chance,
+        rng: &mut Chance,
     ) -> u64 {
-        // The leader comes first. The majority side survives the loss of `spare_nodes`.
-        let ranked_nodes = self.order(chance);
-        let minority = (ranked_nodes.len() - 1) / 2;
-        let spare_nodes = match cut {
-            Cut::LeaderInMinority | Cut::FollowersBehind => 0,
-            _ => minority - 1,
-        };
-        let second_fault = self.draw_second_fault(spare_nodes, stops_updates, chance);
+        // Which second faults are possible depends on how many nodes the majority can still lose.
+        let nodes = self.order(rng);
+        let spare_nodes = cut.spare_nodes(nodes.len());
+        let second_fault = self.draw_second_fault(spare_nodes, stops_updates, rng);
+        let mut stage = StageLayout::with_random_timing(nodes, cut, second_fault, start, rng);
 
-        // The followers that are to fall behind may be killed instead of being cut off.
-        let kills_laggards = stops_updates && cut == Cut::FollowersBehind && self.kills_laggards();
-        let killed = if kills_laggards { minority } else { 0 };
-        let (living, dead) = ranked_nodes.split_at(ranked_nodes.len() - killed);
-
-        // The clients stop updating some time before the second fault.
-        let cut_start = start + STEP_GAP;
-        let mut second_at = cut_start + chance.log_uniform_in(SECOND_AFTER);
         if stops_updates {
-            stages.updates_until = Some(self.run.span(second_at));
-            second_at += QUIET_TIME;
+            self.add_read_only_period(&mut stage, schedule);
         }
-        let cut_after_second = match second_fault {
-            SecondFault::LoseLeaderAndHeal => STEP_GAP,
-            SecondFault::Restart => CUT_AFTER_RESTART,
-            SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => {
-                CUT_AFTER_SECOND
-            }
-        };
-        let cut_end = second_at + cut_after_second;
 
-        let second_step = match second_fault {
-            SecondFault::BareMajority => self.pause_or_kill(
-                &ranked_nodes[ranked_nodes.len() - spare_nodes..],
-                start,
-                cut_end,
-                chance,
-            ),
-            SecondFault::LoseLeaderAndHeal => self.pause_or_kill(
-                &ranked_nodes[..minority],
-                second_at,
-                second_at + LEADER_DOWNTIME,
-                chance,
-            ),
-            SecondFault::Restart => self.restart(living, second_at, chance),
-            SecondFault::Request => self.request(
-                &ranked_nodes,
-                start + 2 * STEP_GAP,
-                second_at + REQUEST_AFTER_SECOND,
-                chance,
-            ),
-            SecondFault::Nothing => None,
-        };
-        let cut_step = if kills_laggards {
-            let nodes = dead.to_vec();
-            StageFault::new(Strike::Kill, Fault::Kill { nodes }, cut_start, cut_end)
-        } else {
-            StageFault::new(cut.strike(), cut.fault(&ranked_nodes), cut_start, cut_end)
-        };
-
-        let mut end = 0;
-        for step in second_step.into_iter().chain([cut_step]) {
-            end = end.max(step.to);
-            stages.injections.push(PlannedInjection {
-                id: 0,
-                at: self.run.span(step.from),
-                duration: self.run.span(step.to) - self.run.span(step.from),
-                kind: step.strike.kind(),
-                fault: step.fault,
-            });
+        // The user may have ruled out the second fault, which leaves just the partition.
+        let mut end = stage.partition_end();
+        if let Some(fault) = self.plan_second_fault(&stage, rng) {
+            end = end.max(fault.to);
+            schedule.injections.push(self.injection_of(fault));
         }
+        schedule
+            .injections
+            .push(self.injection_of(stage.partition()));
         end
+    }
+
+    /// Makes the clients stop updating some time before the stage's second fault. The followers
+    /// that are to fall behind may then be killed instead of being cut off.
+    fn add_read_only_period(&self, stage: &mut StageLayout, schedule: &mut Stages) {
+        schedule.updates_until = Some(self.run.span(stage.second_at));
+        stage.second_at += QUIET_TIME;
+
+        if stage.cut == Cut::FollowersBehind && self.kills_laggards() {
+            let majority = stage.nodes.len() - largest_minority(stage.nodes.len());
+            stage.killed = stage.nodes[majority..].to_vec();
+        }
+    }
+
+    /// Chooses the victims and times of a stage's second fault, if it has one that is allowed.
+    fn plan_second_fault(&self, stage: &StageLayout, chance: &mut Chance) -> Option<StageFault> {
+        let nodes = &stage.nodes;
+        let second_at = stage.second_at;
+        match stage.second_fault {
+            SecondFault::BareMajority => {
+                let spare = &nodes[nodes.len() - stage.cut.spare_nodes(nodes.len())..];
+                self.pause_or_kill(spare, stage.start, stage.partition_end(), chance)
+            }
+            SecondFault::LoseLeaderAndHeal => {
+                let leader_side = &nodes[..largest_minority(nodes.len())];
+                self.pause_or_kill(leader_side, second_at, second_at + LEADER_DOWNTIME, chance)
+            }
+            SecondFault::Restart => {
+                let living = &nodes[..nodes.len() - stage.killed.len()];
+                self.restart(living, second_at, chance)
+            }
+            SecondFault::Request => {
+                let from = stage.partition_start + STEP_GAP;
+                self.request(nodes, from, second_at + REQUEST_AFTER_SECOND, chance)
+            }
+            SecondFault::Nothing => None,
+        }
+    }
+
+    /// Converts a fault's times from thousandths of a failover to durations.
+    fn injection_of(&self, planned: StageFault) -> PlannedInjection {
+        let at = self.run.span(planned.from);
+        PlannedInjection {
+            id: 0,
+            at,
+            duration: self.run.span(planned.to) - at,
+            kind: planned.strike.kind(),
+            fault: planned.fault,
+        }
     }
 
     /// The leader, or a node in its place, and then the others in a drawn order.
@@ -388,6 +395,70 @@ impl Staging<'_> {
     }
 }
 
+/// The choices for one stage. Its times are in thousandths of a failover.
+struct StageLayout {
+    /// All nodes, with the leader first.
+    nodes: Vec<Selector>,
+    /// The last of the `nodes`, if those are killed instead of being cut off.
+    killed: Vec<Selector>,
+    cut: Cut,
+    second_fault: SecondFault,
+    start: u64,
+    partition_start: u64,
+    second_at: u64,
+}
+
+impl StageLayout {
+    /// A stage whose second fault comes a random time after its partition begins.
+    fn with_random_timing(
+        nodes: Vec<Selector>,
+        cut: Cut,
+        second_fault: SecondFault,
+        start: u64,
+        chance: &mut Chance,
+    ) -> Self {
+        let partition_start = start + STEP_GAP;
+        StageLayout {
+            nodes,
+            killed: Vec::new(),
+            cut,
+            second_fault,
+            start,
+            partition_start,
+            second_at: partition_start + chance.log_uniform_in(SECOND_AFTER),
+        }
+    }
+
+    /// When the partition is healed.
+    fn partition_end(&self) -> u64 {
+        let after_second = match self.second_fault {
+            SecondFault::LoseLeaderAndHeal => STEP_GAP,
+            SecondFault::Restart => CUT_AFTER_RESTART,
+            SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => {
+                CUT_AFTER_SECOND
+            }
+        };
+        self.second_at + after_second
+    }
+
+    /// The partition, or the kill that takes its place.
+    fn partition(&self) -> StageFault {
+        let from = self.partition_start;
+        let to = self.partition_end();
+        if self.killed.is_empty() {
+            StageFault::new(self.cut.strike(), self.cut.fault(&self.nodes), from, to)
+        } else {
+            let nodes = self.killed.clone();
+            StageFault::new(Strike::Kill, Fault::Kill { nodes }, from, to)
+        }
+    }
+}
+
+/// The most nodes that are fewer than half of a cluster, such as 2 of 5.
+fn largest_minority(cluster_size: usize) -> usize {
+    (cluster_size - 1) / 2
+}
+
 /// One fault of a stage. Its times are in thousandths of a failover.
 struct StageFault {
     /// Gives the kind of fault under which the injection is counted.
@@ -409,6 +480,14 @@ impl StageFault {
 }
 
 impl Cut {
+    /// How many nodes the majority side of this partition can lose and still be a majority.
+    fn spare_nodes(self, cluster_size: usize) -> usize {
+        match self {
+            Cut::LeaderInMinority | Cut::FollowersBehind => 0,
+            _ => largest_minority(cluster_size) - 1,
+        }
+    }
+
     /// The trigger fault that does the same harm as this partition. A run can have the partition if
     /// it allows that fault.
     fn strike(self) -> Strike {
@@ -422,7 +501,7 @@ impl Cut {
 
     /// The fault that makes this cut. The first node of `order` is the leader.
     fn fault(self, order: &[Selector]) -> Fault {
-        let minority = (order.len() - 1) / 2;
+        let minority = largest_minority(order.len());
         let (leader_side, other_side) = match self {
             Cut::LeaderAlone | Cut::LeaderDeaf => order.split_at(1),
             Cut::LeaderWithOneLink => (&order[..1], &order[2..]),

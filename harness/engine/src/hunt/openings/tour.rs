@@ -87,36 +87,27 @@ fn waits_for_failovers(run: &Run<'_>, share: Share) -> bool {
     share == Share::Plain && hunt.keys.failover.is_none() && hunt.usual.keys().tempo.is_some()
 }
 
-/// Plans a tour: one fault after another, one for each kind that `share` selects (all kinds, a part
-/// of them, or the few plain ones that find most bugs). On real servers further laps follow while
-/// the run has time left.
+/// Schedules one fault after another, one for each kind that `share` selects, within the scenario's
+/// limits on their lengths and gaps.
 fn injections(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
+    let tour = faults_in_turn(run, share);
+    run.hunt.bounds.fit_injections(tour, time_limit(run))
+}
+
+/// Goes through the kinds of faults. On real servers further laps follow while time is left.
+fn faults_in_turn(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
     let kinds = kinds_in_order(run, share);
-    let time_max = run.hunt.scenario.draft.time.unwrap_or(TIME_MAX);
-    let laps = if run.hunt.is_simulated() || waits_for_failovers(run, share) {
-        1
-    } else {
-        LAPS_MAX
-    };
+    let has_one_lap = run.hunt.is_simulated() || waits_for_failovers(run, share);
+    let laps = if has_one_lap { 1 } else { LAPS_MAX };
 
     let mut tour = Vec::new();
     for lap in 0..laps {
         for &kind in &kinds {
             let start = end_of(&tour);
             let fault = one_fault(run, share, kind, lap);
-
-            // Only the first lap may lengthen the run. The plain faults never outlast the
-            // scenario's time, since the first of them are worth a run by themselves.
-            let end = start + end_of(&fault);
-            let is_too_late = match (lap, share) {
-                (0, Share::Plain) => end >= time_max,
-                (0, Share::All | Share::Part(_)) => false,
-                _ => end >= run.time,
-            };
-            if is_too_late {
-                return run.hunt.bounds.fit_injections(tour, time_max);
+            if ends_too_late(run, share, lap, start + end_of(&fault)) {
+                return tour;
             }
-
             for injection in fault {
                 tour.push(PlannedInjection {
                     id: 0,
@@ -126,7 +117,23 @@ fn injections(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
             }
         }
     }
-    run.hunt.bounds.fit_injections(tour, time_max)
+    tour
+}
+
+/// Whether the tour has to stop before a fault that would last until `end`.
+fn ends_too_late(run: &Run<'_>, share: Share, lap: u64, end: Duration) -> bool {
+    // Only the first lap may lengthen the run.
+    if lap > 0 {
+        return end >= run.time;
+    }
+    // The plain faults never outlast the scenario's time, since the first of them are worth a run
+    // by themselves.
+    share == Share::Plain && end >= time_limit(run)
+}
+
+/// The longest time that a tour may take.
+fn time_limit(run: &Run<'_>) -> Duration {
+    run.hunt.scenario.draft.time.unwrap_or(TIME_MAX)
 }
 
 fn kinds_in_order(run: &Run<'_>, share: Share) -> Vec<FaultKind> {
@@ -148,31 +155,18 @@ fn kinds_in_order(run: &Run<'_>, share: Share) -> Vec<FaultKind> {
     kinds
 }
 
-/// Draws one fault of `kind`, by resolving a scenario with only that kind and taking its first
-/// injection. A series, such as a rolling restart, keeps all its injections. The result is empty if
-/// the kind is impossible.
+/// Draws the injections of one fault of `kind`, by planning a run with only that kind. The result
+/// is empty if the kind is impossible.
 fn one_fault(run: &Run<'_>, share: Share, kind: FaultKind, lap: u64) -> Vec<PlannedInjection> {
-    let (duration, gap) = match share {
-        Share::Plain => (PLAIN_DURATION, PLAIN_GAP),
-        Share::All | Share::Part(_) => (DURATION, GAP),
-    };
-    let fault_time = duration.end() + gap.end() + SPARE_TIME;
+    let mut scenario = scenario_with_only(run, share, kind);
+    scenario.draft.seed = Some(run.seed.wrapping_add(lap));
 
+    // A series, such as a rolling restart, is one fault that consists of several injections.
     let is_series = matches!(kind.row().draw, Recipe::Series(..));
-    let mut scenario = run.hunt.scenario.clone();
-    let draft = &mut scenario.draft;
-    draft.seed = Some(run.seed.wrapping_add(lap));
-    draft.nodes = Some(run.nodes);
-    draft.time = Some(if is_series {
-        SERIES_TIME
-    } else {
-        run.span(fault_time)
-    });
-    draft.nemesis = Some(NemesisDraft {
-        duration: Some(run.range(duration)),
-        gap: Some(run.range(gap)),
-        ..NemesisDraft::only([kind])
-    });
+    if is_series {
+        scenario.draft.time = Some(SERIES_TIME);
+    }
+
     let Ok(plan) = scenario.resolve(&run.hunt.target) else {
         return Vec::new();
     };
@@ -181,4 +175,22 @@ fn one_fault(run: &Run<'_>, share: Share, kind: FaultKind, lap: u64) -> Vec<Plan
         injections.truncate(1);
     }
     injections
+}
+
+/// The hunt's scenario with only one kind of fault, and enough time for one injection.
+fn scenario_with_only(run: &Run<'_>, share: Share, kind: FaultKind) -> Scenario {
+    let is_plain = share == Share::Plain;
+    let duration = if is_plain { PLAIN_DURATION } else { DURATION };
+    let gap = if is_plain { PLAIN_GAP } else { GAP };
+
+    let mut scenario = run.hunt.scenario.clone();
+    let draft = &mut scenario.draft;
+    draft.nodes = Some(run.nodes);
+    draft.time = Some(run.span(duration.end() + gap.end() + SPARE_TIME));
+    draft.nemesis = Some(NemesisDraft {
+        duration: Some(run.range(duration)),
+        gap: Some(run.range(gap)),
+        ..NemesisDraft::only([kind])
+    });
+    scenario
 }

@@ -25,53 +25,66 @@ struct BrokenRun {
 }
 
 impl Hunter {
-    /// If the first finding is only a broken invariant, looks for a continuation of its run in
-    /// which a client gets a wrong answer, and notes what came of that.
+    /// If a finding is only a broken internal invariant, tests whether further faults turn it into
+    /// a wrong answer to a client, and adds the outcome to the results.
     pub(in crate::search::hunt) fn look_for_harm(
         &mut self,
         setup: &HuntSetup<'_>,
-        first: &FirstFinding,
+        finding: &FirstFinding,
     ) {
-        let is_wanted = setup.options.shrinking != Shrinking::Never && setup.lab.is_simulated();
-        if !is_wanted || first.is_regression || first.is_erratic {
+        if !should_look_for_harm(setup, finding) {
             return;
         }
-        let Some(broken) = broken_run(setup, first) else {
+        let Some(broken) = broken_run(setup, finding) else {
             return;
         };
 
         console::progress("going on from the broken invariant, to see whether a client is harmed");
-        let mut continued = Continued::default();
-        while continued.runs < CONTINUATIONS && continued.harm.is_none() {
-            if interrupts::count() > 0 || self.time_left().is_some_and(|left| left.is_zero()) {
+        let outcome = self.try_further_faults(setup, &broken);
+        if outcome.runs == 0 {
+            return;
+        }
+
+        // The search may have saved a newer run, so mark the finding as the latest one again.
+        if let Ok(folder) = RunFolder::open(finding.run.folder.as_ref()) {
+            folder.point_latest_here(&setup.options.storage.out);
+        }
+        self.sweep.amend(|results| {
+            results.change_run(finding.found.id(), &|entry| {
+                entry.continued = Some(outcome.clone());
+            });
+        });
+    }
+
+    /// Continues a run with various faults, until a client gets a wrong answer or a limit is hit.
+    fn try_further_faults(&self, setup: &HuntSetup<'_>, broken: &BrokenRun) -> Continued {
+        let hunt = &setup.hunt;
+        let mut outcome = Continued::default();
+        for attempt in 0..CONTINUATIONS {
+            if interrupts::count() > 0 || self.time_left() == Some(Duration::ZERO) {
                 break;
             }
-            let next = (setup.hunt).continuation(&broken.pinned, broken.after, continued.runs);
-            let Some(plan) = next else {
+            let Some(plan) = hunt.continuation(&broken.pinned, broken.after, attempt) else {
                 break;
             };
-            continued.runs += 1;
+            outcome.runs += 1;
 
             if has_wrong_answer(setup, &plan)
                 && let Ok(run) = setup.options.runner().perform(&plan)
             {
-                continued.harm = Some(run.report().in_a_sentence());
-                continued.folder = run.folder().display().to_string();
+                outcome.harm = Some(run.report().in_a_sentence());
+                outcome.folder = run.folder().display().to_string();
+                break;
             }
         }
-        if continued.runs == 0 {
-            return;
-        }
-
-        if let Ok(recorded) = RunFolder::open(first.run.folder.as_ref()) {
-            recorded.point_latest_here(&setup.options.storage.out);
-        }
-        self.sweep.amend(|results| {
-            results.change_run(first.found.id(), &|kept| {
-                kept.continued = Some(continued.clone());
-            });
-        });
+        outcome
     }
+}
+
+/// Whether the finding is a new one of a deterministic simulation, and shrinking is turned on.
+fn should_look_for_harm(setup: &HuntSetup<'_>, finding: &FirstFinding) -> bool {
+    let is_wanted = setup.options.shrinking != Shrinking::Never && setup.lab.is_simulated();
+    is_wanted && !finding.is_regression && !finding.is_erratic
 }
 
 /// The run of the finding, if that is a broken invariant and no client got a wrong answer.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use testimony_engine::{LabKind, NodeSource};
+use testimony_engine::{LabKind, NodeSource, RunSpec};
 use testimony_report::counted;
 
 use crate::campaign::results::Results;
 use crate::campaign::review::Review;
+use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
 use crate::campaign::workers::{StopRequest, Workers};
 use crate::files::run_folder::RunFolder;
@@ -40,46 +41,42 @@ pub(super) fn folder(
     })
 }
 
-/// Tries to reproduce the finding of the run folder `found_in` in the virtual lab, under several
-/// thread interleavings and within `time`. Returns the folder of the first run with `signature`.
+/// Tries to reproduce the failure recorded in the folder `found_in` in the virtual lab (our
+/// deterministic sandbox), where it can be replayed exactly.
+///
+/// Returns the folder of the first run that fails with the same `signature`.
 fn look_for(
     runner: Runner<'_>,
     found_in: &str,
     signature: &str,
-    time: Duration,
+    time_limit: Duration,
 ) -> Result<Option<String>, Failure> {
-    let earlier = RunFolder::open(found_in.as_ref())?;
-    let lab = earlier.plan().map_err(Failure::usage)?.lab_kind();
-    let can_move = lab.row().nodes == NodeSource::Started;
-    if time.is_zero() || !can_move || LabSupport::find_out(LabKind::Virtual).obstacle().is_some() {
+    let original = RunFolder::open(found_in.as_ref())?;
+    let original_lab = original.plan().map_err(Failure::usage)?.lab_kind();
+    if time_limit.is_zero() || !can_move_to_virtual_lab(original_lab) {
         return Ok(None);
     }
 
-    let plan = for_the_virtual_lab(&earlier)?;
-    let workers = Workers::in_processes(runner, Some(earlier), 1);
-    let watch = Stopwatch::start();
-    let stop_request = || StopRequest::at(watch, Some(time), plan.lab_kind());
+    let plan = for_the_virtual_lab(&original)?;
+    let worker_count = 1;
+    let workers = Workers::in_processes(runner, Some(original), worker_count);
+    let stopwatch = Stopwatch::start();
+    let check_timeout = || StopRequest::at(stopwatch, Some(time_limit), plan.lab_kind());
 
+    // The failure may depend on thread scheduling, so try another interleaving each time.
     console::progress("repeating the finding in the virtual lab, to shrink it there");
     let mut tries = 0;
-    while tries < INTERLEAVINGS && stop_request() == StopRequest::None && interrupts::count() == 0 {
-        console::detail(&format!("trying interleaving {tries}"));
-        let id = RunId {
-            seed: plan.seed,
-            interleaving: Some(tries),
-            first_run: None,
-        };
-        let run = workers.perform_until(id, plan.interleaved(tries), &stop_request)?;
+    while tries < INTERLEAVINGS && check_timeout() == StopRequest::None && interrupts::count() == 0
+    {
+        let run = run_interleaving(&workers, &plan, tries, &check_timeout)?;
         tries += 1;
 
-        if run.signatures.contains(signature)
-            && !run.is_interrupted
-            && let Some(folder) = run.folder()
-        {
+        if let Some(folder) = folder_if_reproduced(&run, signature) {
             console::tell(&format!("the virtual lab repeats the finding in {folder}"));
             return Ok(Some(folder.to_owned()));
         }
         if !run.has_answered() {
+            // The system served no request at all in the sandbox, so more tries are pointless.
             break;
         }
     }
@@ -89,4 +86,35 @@ fn look_for(
         counted(tries, "interleaving")
     ));
     Ok(None)
+}
+
+/// Whether `lab` starts its own nodes, and this machine can run those in the virtual lab.
+fn can_move_to_virtual_lab(lab: LabKind) -> bool {
+    lab.row().nodes == NodeSource::Started
+        && LabSupport::find_out(LabKind::Virtual).obstacle().is_none()
+}
+
+/// Runs `plan` under the thread interleaving with this `number`.
+fn run_interleaving(
+    workers: &Workers<'_>,
+    plan: &RunSpec,
+    number: u64,
+    stop_request: &dyn Fn() -> StopRequest,
+) -> Result<RunResult, Failure> {
+    console::detail(&format!("trying interleaving {number}"));
+    let id = RunId {
+        seed: plan.seed,
+        interleaving: Some(number),
+        first_run: None,
+    };
+    workers.perform_until(id, plan.interleaved(number), stop_request)
+}
+
+/// The folder of `run`, if it has the finding with `signature` and was not interrupted.
+fn folder_if_reproduced<'a>(run: &'a RunResult, signature: &str) -> Option<&'a str> {
+    if run.signatures.contains(signature) && !run.is_interrupted {
+        run.folder()
+    } else {
+        None
+    }
 }
