@@ -172,6 +172,7 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
     }
 }
 
+/// Calls the handler of a subcommand.
 fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
     match command {
         Command::Run(arguments) if arguments.dry_run => dry_run::run(arguments),
@@ -199,6 +200,7 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Completions(arguments) => manual::completions(arguments),
         Command::Man(arguments) => manual::man(arguments),
         Command::Node(arguments) => node::run(arguments),
+        // The caller, `dispatch`, handles these itself, so there is nothing left to do.
         Command::Hunt(_)
         | Command::Worker(_)
         | Command::Shard(_)

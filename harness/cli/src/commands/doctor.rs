@@ -58,54 +58,62 @@ struct LabJson<'a> {
 /// Prints which labs and systems work on this machine. Exits with 4 if even the process lab does
 /// not.
 pub(crate) fn run(format: FormatArgs) -> Result<RunOutcome, Failure> {
+    let basic_needs = vec![loopback(), processes(), own_program(), run_folder()];
+    let process_lab = examine(LabKind::Process, basic_needs);
+    let outcome = if process_lab.works {
+        RunOutcome::Pass
+    } else {
+        RunOutcome::Broken
+    };
     let labs = [
-        examine(
-            LabKind::Process,
-            vec![loopback(), processes(), own_program(), run_folder()],
-        ),
+        process_lab,
         examine(LabKind::Virtual, Vec::new()),
         examine(LabKind::Netns, Vec::new()),
         examine(LabKind::Compose, Vec::new()),
         examine(LabKind::Sim, Vec::new()),
     ];
+    let systems = systems();
 
+    let report = if format.json {
+        json_report(outcome, &labs, &systems)
+    } else {
+        text_report(&labs, &systems)
+    };
+    terminal::answer(&report)?;
+    Ok(outcome)
+}
+
+/// Lists the prerequisites of each lab, then the systems, and then which labs work.
+fn text_report(labs: &[Examined], systems: &[Prerequisite]) -> String {
     let mut text = String::new();
-    for lab in &labs {
+    for lab in labs {
         describe(&mut text, &format!("{} lab", lab.kind), &lab.needs);
         if lab.works {
             let faults: Vec<&str> = lab.faults.iter().map(|kind| kind.name()).collect();
             line(&mut text, &format!("  faults   {}", faults.join(", ")));
         }
     }
-    let systems = systems();
-    describe(&mut text, "systems", &systems);
-    for lab in &labs {
+    describe(&mut text, "systems", systems);
+    for lab in labs {
         let verb = if lab.works { "works" } else { "does not work" };
         line(&mut text, &format!("The {} lab {verb} here.", lab.kind));
     }
+    text
+}
 
-    let [process_lab, ..] = &labs;
-    let outcome = if process_lab.works {
-        RunOutcome::Pass
-    } else {
-        RunOutcome::Broken
+/// Lists the labs and the systems in one line of JSON.
+fn json_report(outcome: RunOutcome, labs: &[Examined], systems: &[Prerequisite]) -> String {
+    let labs = labs.iter().map(|lab| LabJson {
+        name: lab.kind.name(),
+        works: lab.works,
+        needs: &lab.needs,
+        faults: &lab.faults,
+    });
+    let fields = DoctorJson {
+        labs: labs.collect(),
+        systems,
     };
-
-    if format.json {
-        let labs = labs.iter().map(|lab| LabJson {
-            name: lab.kind.name(),
-            works: lab.works,
-            needs: &lab.needs,
-            faults: &lab.faults,
-        });
-        let fields = DoctorJson {
-            labs: labs.collect(),
-            systems: &systems,
-        };
-        text = Answer::new(outcome, fields, None).to_line();
-    }
-    terminal::answer(&text)?;
-    Ok(outcome)
+    Answer::new(outcome, fields, None).to_line()
 }
 
 /// `__try`: tests what the new namespaces allow, and prints that as JSON for

@@ -78,24 +78,45 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
         files => from_compose_files(files, kind)?,
     };
     create(path, &format!("#:schema ./{SCHEMA_FILE}\n{text}"))?;
-    let mut files = vec![path.display().to_string()];
 
-    // Write the client into the working directory, where the scenario's commands run, and not
-    // beside the scenario.
-    if matches!(kind, InitKind::Client) && !Path::new(PROGRAM_FILE).exists() {
+    let mut files = vec![path.display().to_string()];
+    if matches!(kind, InitKind::Client) {
+        create_client_if_missing(&mut files)?;
+    }
+    create_schema_if_missing(path)?;
+
+    console::tell(&format!("{}: {advice}", path.display()));
+    let next = if matches!(kind, InitKind::Raft) {
+        NextStep::on("run", path)
+    } else {
+        let task = format!("fill in {}", files.join(" and "));
+        NextStep::on("run --dry-run", path).after(&task)
+    };
+    let answer = Answer::new(RunOutcome::Pass, InitJson { files }, Some(next));
+    Ok(terminal::conclude(arguments.format, "", &answer))
+}
+
+/// Writes the outline of a client program and the package that it imports. They go into the working
+/// directory, where the scenario's commands run, and not beside the scenario.
+fn create_client_if_missing(files_to_fill_in: &mut Vec<String>) -> Result<(), Failure> {
+    if !Path::new(PROGRAM_FILE).exists() {
         create(PROGRAM_FILE.as_ref(), PROGRAM)?;
-        files.push(PROGRAM_FILE.to_owned());
+        files_to_fill_in.push(PROGRAM_FILE.to_owned());
         console::tell(&format!(
             "{PROGRAM_FILE}: fill in the calls of your system's library"
         ));
     }
-    if matches!(kind, InitKind::Client) && !Path::new(PACKAGE_FOLDER).exists() {
+    if !Path::new(PACKAGE_FOLDER).exists() {
         for (name, text) in PACKAGE {
             create(&Path::new(PACKAGE_FOLDER).join(name), text)?;
         }
     }
+    Ok(())
+}
 
-    let schema = path.with_file_name(SCHEMA_FILE);
+/// Writes the JSON schema beside the scenario.
+fn create_schema_if_missing(scenario_path: &Path) -> Result<(), Failure> {
+    let schema = scenario_path.with_file_name(SCHEMA_FILE);
     if !schema.exists() {
         create(&schema, &scenario_schema())?;
         console::tell(&format!(
@@ -103,15 +124,7 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
             schema.display()
         ));
     }
-
-    console::tell(&format!("{}: {advice}", path.display()));
-    let mut next = NextStep::on("run", path);
-    if !matches!(kind, InitKind::Raft) {
-        let task = format!("fill in {}", files.join(" and "));
-        next = NextStep::on("run --dry-run", path).after(&task);
-    }
-    let answer = Answer::new(RunOutcome::Pass, InitJson { files }, Some(next));
-    Ok(terminal::conclude(arguments.format, "", &answer))
+    Ok(())
 }
 
 fn create(path: &Path, text: &str) -> Result<(), Failure> {
@@ -132,7 +145,7 @@ fn first_step(kind: InitKind) -> &'static str {
 
 /// Builds a scenario from Compose files. Returns its text, and advice on what to fill in.
 fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, String), Failure> {
-    let calls = match kind {
+    let calls_section = match kind {
         InitKind::Own => HTTP,
         InitKind::Client => CLIENT,
         InitKind::External | InitKind::Raft => {
@@ -140,35 +153,41 @@ fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, Strin
             return Err(Failure::usage(why));
         }
     };
-    let Suggestion {
-        nodes,
-        mut ports,
-        others,
-        other_groups,
-        name,
-        ..
-    } = compose::suggest(files)?;
+    let cluster = compose::suggest(files)?;
+    let ports = ports_to_list(&cluster.ports);
+    let template = containers(files, &cluster.nodes, ports, &cluster.other_groups);
+    let text = fill_in_name(&template, &cluster.name) + calls_section;
+    Ok((text, advice_on_cluster(&cluster)))
+}
 
-    let mut advice = format!("the nodes are {}", nodes.join(", "));
-    if !others.is_empty() {
-        advice += &format!(", and beside them run {}", others.join(", "));
+/// The ports that the scenario lists: one for each node if they differ, and otherwise just one.
+fn ports_to_list(ports: &[u16]) -> &[u16] {
+    match ports {
+        [] => &[SOME_PORT],
+        [first, rest @ ..] if rest.iter().all(|port| port == first) => &ports[..1],
+        _ => ports,
     }
-    advice += if ports.is_empty() {
+}
+
+/// Replaces the template's sample name, and keeps the comment after it aligned.
+fn fill_in_name(template: &str, name: &str) -> String {
+    let name: String = name.chars().take(NAME_MAX).collect();
+    let name_line = format!("{:28}", format!("name = {}", toml::Value::from(name)));
+    template.replacen("# name = \"my-store\"         ", &name_line, 1)
+}
+
+/// Tells the user what was guessed from the Compose files, and what is left to fill in.
+fn advice_on_cluster(cluster: &Suggestion) -> String {
+    let mut advice = format!("the nodes are {}", cluster.nodes.join(", "));
+    if !cluster.others.is_empty() {
+        advice += &format!(", and beside them run {}", cluster.others.join(", "));
+    }
+    advice += if cluster.ports.is_empty() {
         ". Nothing names their port, so correct `port`; a run says where they listen. Fill in"
     } else {
         ". Check that and `port`, and fill in"
     };
-    advice += " how to call your system";
-
-    // The scenario lists a port for each node only if they differ.
-    if ports.iter().all(|port| *port == ports[0]) {
-        ports = vec![ports.first().copied().unwrap_or(SOME_PORT)];
-    }
-    let name: String = name.chars().take(NAME_MAX).collect();
-    let name_line = format!("{:28}", format!("name = {}", toml::Value::from(name)));
-    let template = containers(files, &nodes, &ports, &other_groups);
-    let text = template.replacen("# name = \"my-store\"         ", &name_line, 1) + calls;
-    Ok((text, advice))
+    advice + " how to call your system"
 }
 
 fn containers(files: &[String], nodes: &[String], ports: &[u16], others: &[Vec<String>]) -> String {

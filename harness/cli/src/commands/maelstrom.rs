@@ -90,49 +90,62 @@ fn rate(arguments: &MaelstromTest) -> u32 {
     (arguments.rate.ceil() as u32).max(1)
 }
 
+/// Translates Maelstrom's command-line options into a test configuration.
 fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
     let numbers = node_numbers(arguments);
     let nodes = numbers.end - numbers.start;
-    let program = std::fs::canonicalize(&arguments.bin)
-        .with_context(|| format!("--bin {}", arguments.bin.display()))
-        .map_err(Failure::usage)?
-        .display()
-        .to_string();
-    let latency = Duration::from_millis(arguments.latency.into());
-    let mut clients = arguments.concurrency.clients;
-    if arguments.concurrency.is_per_node {
-        clients = clients.saturating_mul(nodes);
-    }
-
     let mut draft = Draft {
+        program: Some(node_command(arguments)?),
         lab: maelstrom::info().labs.pop(),
-        program: Some([vec![program], arguments.arguments.clone()].concat()),
         nodes: Some(nodes),
-        clients: Some(clients),
+        clients: Some(client_count(arguments, nodes)),
         rate: Some(rate(arguments)),
         warm_up: Some(Duration::ZERO),
         time: Some(arguments.time_limit),
-        // These timeouts are those of Maelstrom's `client.clj` and `workload/lin_kv.clj`.
-        call_timeout: Some(match arguments.workload {
-            WorkloadKind::CasRegister => (latency * 10).max(Duration::from_secs(1)),
-            _ => Duration::from_secs(5),
-        }),
+        call_timeout: Some(call_timeout(arguments)),
         settings: settings(arguments),
         workload: Some(workload(arguments)),
         nemesis: Some(nemesis(arguments, nodes)),
         ..Draft::default()
     };
 
+    let has_transactions = arguments.workload.is_transactional();
     draft
         .change_keys(|keys| {
             keys.require_availability = arguments.availability;
-            keys.max_txn_length = arguments
-                .workload
-                .is_transactional()
-                .then_some(arguments.max_txn_length);
+            keys.max_txn_length = has_transactions.then_some(arguments.max_txn_length);
         })
         .map_err(Failure::usage)?;
     Ok(draft)
+}
+
+/// The command that starts a node: the absolute path of `--bin`, and its arguments.
+fn node_command(arguments: &MaelstromTest) -> Result<Vec<String>, Failure> {
+    let program = std::fs::canonicalize(&arguments.bin)
+        .with_context(|| format!("--bin {}", arguments.bin.display()))
+        .map_err(Failure::usage)?;
+    let mut command = vec![program.display().to_string()];
+    command.extend_from_slice(&arguments.arguments);
+    Ok(command)
+}
+
+/// The total number of clients, which `--concurrency` may give per node.
+fn client_count(arguments: &MaelstromTest, nodes: u32) -> u32 {
+    let clients = arguments.concurrency.clients;
+    if arguments.concurrency.is_per_node {
+        clients.saturating_mul(nodes)
+    } else {
+        clients
+    }
+}
+
+/// The timeout of a call, as in Maelstrom's `client.clj` and `workload/lin_kv.clj`.
+fn call_timeout(arguments: &MaelstromTest) -> Duration {
+    let latency = Duration::from_millis(arguments.latency.into());
+    match arguments.workload {
+        WorkloadKind::CasRegister => (latency * 10).max(Duration::from_secs(1)),
+        _ => Duration::from_secs(5),
+    }
 }
 
 fn workload(arguments: &MaelstromTest) -> WorkloadDraft {

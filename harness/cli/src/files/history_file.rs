@@ -14,9 +14,10 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use testimony_history::account::Account;
 use testimony_history::format::read_accounted;
+use testimony_history::intake::Intake;
 use testimony_history::{
-    Answer, Call, CompactHistory, Entry, Event, Format, Model, Operation, Process, RecordedHistory,
-    Recording, Value, Warning, spelled_alike,
+    Answer, Call, CompactHistory, CompactRecording, Entry, Event, Format, Header, Model, Operation,
+    Process, RecordedHistory, Recording, Value, Warning, spelled_alike,
 };
 
 use crate::files::keys;
@@ -177,83 +178,102 @@ impl HistoryFile {
         Ok(HistoryFile { typed, ..file })
     }
 
-    /// Parses `source` with the user's options in `reading`, and prepares the history for the
-    /// checker. A history beyond the memory limit is no error: it comes back empty, with
-    /// `is_too_large` set.
+    /// Parses a log of database operations, and prepares it for the consistency checker.
+    ///
+    /// A log that exceeds the memory limit is no error: it comes back empty, with `is_too_large`
+    /// set.
     fn read(
         name: String,
         source: Source,
-        reading: &Reading,
-        watch: &Stopwatch,
+        options: &Reading,
+        stopwatch: &Stopwatch,
     ) -> Result<Self, Failure> {
         let sort_by_time = false;
-        let settings = ReadSettings::of(reading, sort_by_time)?;
-        let intake = reader::read(&name, &source, reading, &settings)?;
-        let is_too_large = intake.is_none();
-        let intake = intake.unwrap_or_else(reader::empty_intake);
-        let mut parsed = intake.recording;
-        if let Some((key, value)) = &reading.header_key {
-            parsed.header.set(key, value.clone());
-        }
-
-        let history = if reading.as_text {
-            unify_numbers_and_texts(parsed.history)
-        } else {
-            parsed.history
+        let settings = ReadSettings::of(options, sort_by_time)?;
+        let Some(mut parsed) = reader::read(&name, &source, options, &settings)? else {
+            return Self::too_large(name, source, settings, options);
         };
+        let model_origin = parsed.recording.model_from;
+        let transactions = parsed.transactions.take();
+        let mut file = Self::from_parsed(name, source, settings, options, parsed)?;
 
-        // An initial value that the file uses for "absent" means that the object starts empty.
-        let account = intake.account.unwrap_or_default();
-        let initial =
-            initial(&parsed.header, reading)?.filter(|value| !means_absent(value, &account));
-
-        // Only the events of faults are kept. Those of clients are read again if a report needs
-        // them.
-        let (lines, events) = parsed.nemesis.into_iter().unzip();
-        let mut file = HistoryFile {
-            key: None,
-            time_offset: 0,
-            model_program: reading.model_program.clone(),
-            initial,
-            beginning: Beginning::of(reading, &parsed.header, intake.tells_initial),
-            typed: TypedOptions::default(),
-            compares_text: reading.as_text,
-            is_by_clocks: intake.is_by_clocks,
-            is_by_lines: intake.is_by_lines,
-            database: None,
-            completed: parsed.completed,
-            recording: Recording {
-                header: parsed.header,
-                events,
-                lines,
-                warnings: parsed.warnings,
-                ..Recording::default()
-            },
-            history,
-            seconds: 0.0,
-            name,
-            source,
-            settings,
-            account,
-            is_too_large,
-            reading: reading.clone(),
-        };
-        if is_too_large {
-            return Ok(file);
-        }
-
-        file.choose_promise(reading, parsed.model_from)?;
-        file.load_transactions(intake.transactions, reading)?;
+        file.choose_promise(options, model_origin)?;
+        file.load_transactions(transactions, options)?;
         file.note_what_is_untested();
 
         // If no numbered process completed anything, the named processes must be the clients.
-        if file.completed == 0 && !reading.has_named_clients && file.named_call().is_some() {
-            return file.read_otherwise(|reading| reading.has_named_clients = true);
+        if file.completed == 0 && !options.has_named_clients && file.named_call().is_some() {
+            return file.read_otherwise(|options| options.has_named_clients = true);
         }
 
         file.count_time_from_the_first_event();
-        file.seconds = watch.seconds();
+        file.seconds = stopwatch.seconds();
         Ok(file)
+    }
+
+    /// The empty placeholder for a file that exceeds the memory limit.
+    fn too_large(
+        name: String,
+        source: Source,
+        settings: ReadSettings,
+        options: &Reading,
+    ) -> Result<Self, Failure> {
+        let mut file = Self::from_parsed(name, source, settings, options, reader::empty_intake())?;
+        file.is_too_large = true;
+        Ok(file)
+    }
+
+    /// Builds a `HistoryFile` from the parser's output and the user's command-line `options`.
+    fn from_parsed(
+        name: String,
+        source: Source,
+        settings: ReadSettings,
+        options: &Reading,
+        parsed: Intake,
+    ) -> Result<Self, Failure> {
+        let log = apply_overrides(parsed.recording, options);
+        let field_meanings = parsed.account.unwrap_or_default();
+        let initial = initial_value_if_present(&log.header, options, &field_meanings)?;
+
+        // Keep only the raw events of the fault injector (the nemesis), to save memory. Those of
+        // clients are read again if a report needs them.
+        let (fault_lines, fault_events) = log.nemesis.into_iter().unzip();
+
+        Ok(HistoryFile {
+            // Remember where the file is and how it was parsed, so that it can be read again.
+            name,
+            source,
+            settings,
+            reading: options.clone(),
+            account: field_meanings,
+            is_by_lines: parsed.is_by_lines,
+
+            // These tell the checker what to assume.
+            initial,
+            beginning: Beginning::of(options, &log.header, parsed.tells_initial),
+            model_program: options.model_program.clone(),
+            compares_text: options.as_text,
+            is_by_clocks: parsed.is_by_clocks,
+
+            // These are the file's contents.
+            history: log.history,
+            completed: log.completed,
+            recording: Recording {
+                header: log.header,
+                events: fault_events,
+                lines: fault_lines,
+                warnings: log.warnings,
+                ..Recording::default()
+            },
+
+            // Later steps fill these in.
+            database: None,
+            key: None,
+            typed: TypedOptions::default(),
+            time_offset: 0,
+            seconds: 0.0,
+            is_too_large: false,
+        })
     }
 
     /// The first call by a process that has a name instead of a number, and is therefore not judged
@@ -432,20 +452,23 @@ impl HistoryFile {
             origins.push(operation.call);
             origins.extend(operation.end);
         }
-        // The operations count their times from `time_offset`, and the file does not.
+        // Add `time_offset` back, since the operations count from it and the file does not.
         for origin in &mut origins {
             origin.time = origin
                 .time
                 .map(|time| time.saturating_add(self.time_offset));
         }
 
-        let Ok(recalled) = self
+        if let Ok(events) = self
             .source
             .events(origins, &self.settings, self.is_by_lines)
-        else {
-            return;
-        };
+        {
+            self.replace_client_events(events);
+        }
+    }
 
+    /// Stores client events that were just read from the file, each with its line number.
+    fn replace_client_events(&mut self, new_events: Vec<(Event, u32)>) {
         // Drop the client events of an earlier recall, since duplicates could not be paired. They
         // follow the events of the nemesis, whose process has a name.
         let Recording { events, lines, .. } = &mut self.recording;
@@ -456,12 +479,32 @@ impl HistoryFile {
         events.truncate(nemesis_count);
         lines.truncate(nemesis_count);
 
-        for (event, line) in recalled {
+        for (event, line) in new_events {
             events.push(event);
             lines.push(line);
         }
         count_time_from(self.time_offset, &mut events[nemesis_count..]);
     }
+}
+
+/// Applies the options that change a parsed file: an extra header entry, and `--as-text`.
+fn apply_overrides(mut recording: CompactRecording, options: &Reading) -> CompactRecording {
+    if let Some((key, value)) = &options.header_key {
+        recording.header.set(key, value.clone());
+    }
+    if options.as_text {
+        recording.history = unify_numbers_and_texts(recording.history);
+    }
+    recording
+}
+
+/// The object's initial value. One that the file uses for "absent" means that it starts empty.
+fn initial_value_if_present(
+    header: &Header,
+    options: &Reading,
+    account: &Account,
+) -> Result<Option<Value>, Failure> {
+    Ok(initial(header, options)?.filter(|value| !means_absent(value, account)))
 }
 
 /// Whether the file uses `value` to say that a key has no value.

@@ -113,34 +113,41 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
         entry_bytes_left.set(entry.size() + HEADER_BYTES_MAX);
 
         let name = entry.path()?.into_owned();
-        let is_inside = name
-            .components()
-            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-        ensure!(is_inside, "{name:?} is outside of the run's folder");
-        match entry.header().entry_type() {
-            EntryType::Regular => {}
-            EntryType::Directory | EntryType::XGlobalHeader => continue,
-            _ => bail!("{name:?} is not a regular file"),
+        if should_extract(&name, entry.header().entry_type())? {
+            extract_file(&mut entry, &name, out)?;
         }
+    }
+    Ok(())
+}
 
+/// Whether an entry of an archive is a file to extract. Fails if its path or its type is unsafe.
+fn should_extract(name: &Path, entry_type: EntryType) -> Result<bool> {
+    let is_inside = name
+        .components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+    ensure!(is_inside, "{name:?} is outside of the run's folder");
+    match entry_type {
         // A hidden file at the top of a run is Testimony's own bookkeeping, and a foreign one could
         // point to any folder.
-        if is_hidden_at_top_of_run(&name) {
-            continue;
-        }
-
-        let path = out.join(&name);
-        fs::create_dir_all(path.parent().unwrap_or(out))?;
-        let mode = (entry.header().mode()? & KEPT_PERMISSIONS) | OWNER_READ_WRITE;
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(mode)
-            .open(path)?;
-        let copied = io::copy(&mut entry, &mut file)?;
-        ensure!(copied == entry.size(), "it is cut short in {name:?}");
+        EntryType::Regular => Ok(!is_hidden_at_top_of_run(name)),
+        EntryType::Directory | EntryType::XGlobalHeader => Ok(false),
+        _ => bail!("{name:?} is not a regular file"),
     }
+}
+
+/// Writes the contents of `entry` to the file `name` in the folder `out`.
+fn extract_file(entry: &mut tar::Entry<'_, impl Read>, name: &Path, out: &Path) -> Result<()> {
+    let path = out.join(name);
+    fs::create_dir_all(path.parent().unwrap_or(out))?;
+    let mode = (entry.header().mode()? & KEPT_PERMISSIONS) | OWNER_READ_WRITE;
+    let mut file = OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(mode)
+        .open(path)?;
+    let copied = io::copy(entry, &mut file)?;
+    ensure!(copied == entry.size(), "it is cut short in {name:?}");
     Ok(())
 }
 

@@ -63,58 +63,10 @@ impl Reading {
     /// These options as command-line arguments, except for the model and the initial value.
     pub(crate) fn as_typed(&self) -> Vec<String> {
         let mut words = Vec::new();
-        let mut option = |name: &str, value: &str| {
-            words.push(format!("--{name} {}", testimony_engine::quoted(value)));
-        };
-
-        if let Some(command) = &self.model_program {
-            option("model-program", command);
-        }
-        if let Ok(Some(promise)) = self.typed_promise() {
-            option("promise", &promise.to_string());
-        }
-        if let Some(json) = &self.initial_by_key {
-            option("initial-by-key", json);
-        }
-
-        if let Some(format) = &self.format {
-            option("format", format);
-        }
-        match self.failed_cas {
-            FailedCasArgument::Detect => {}
-            FailedCasArgument::Silent => option("failed-cas", "silent"),
-            FailedCasArgument::Mismatch => option("failed-cas", "mismatch"),
-        }
-        match self.keyed {
-            None => {}
-            Some(YesOrNo::Yes) => option("keyed", "yes"),
-            Some(YesOrNo::No) => option("keyed", "no"),
-        }
-
-        for name in &self.not_client {
-            option("not-client", name);
-        }
-        for (part, name) in &self.columns {
-            option("columns", &format!("{part}={name}"));
-        }
-        if let Some(path) = &self.reading_file {
-            option("reading", &path.display().to_string());
-        }
-        for (name, function) in &self.operations {
-            option("operations", &format!("{name}={function}"));
-        }
-        for (word, meaning) in &self.outcomes {
-            option("outcomes", &format!("{word}={meaning}"));
-        }
-
-        if let Some(unit) = &self.time_unit {
-            option("time-unit", unit);
-        }
-        if let Some(error) = self.clock_error {
-            let error = humantime::format_duration(error).to_string();
-            option("clock-error", &error.replace(' ', ""));
-        }
-
+        self.push_checker_options(&mut words);
+        self.push_format_options(&mut words);
+        self.push_mapping_options(&mut words);
+        self.push_clock_options(&mut words);
         if let Some(total) = self.total_amount {
             words.push(format!("--total-amount={total}"));
         }
@@ -130,20 +82,76 @@ impl Reading {
         }
         words
     }
+
+    /// Appends the options that say what the history is checked against.
+    fn push_checker_options(&self, words: &mut Vec<String>) {
+        if let Some(command) = &self.model_program {
+            words.push(long_option("model-program", command));
+        }
+        if let Ok(Some(promise)) = self.typed_promise() {
+            words.push(long_option("promise", &promise.to_string()));
+        }
+        if let Some(json) = &self.initial_by_key {
+            words.push(long_option("initial-by-key", json));
+        }
+    }
+
+    /// Appends the options that describe the file's format.
+    fn push_format_options(&self, words: &mut Vec<String>) {
+        if let Some(format) = &self.format {
+            words.push(long_option("format", format));
+        }
+        match self.failed_cas {
+            FailedCasArgument::Detect => {}
+            FailedCasArgument::Silent => words.push(long_option("failed-cas", "silent")),
+            FailedCasArgument::Mismatch => words.push(long_option("failed-cas", "mismatch")),
+        }
+        match self.keyed {
+            None => {}
+            Some(YesOrNo::Yes) => words.push(long_option("keyed", "yes")),
+            Some(YesOrNo::No) => words.push(long_option("keyed", "no")),
+        }
+    }
+
+    /// Appends the options that say what the names in the file mean.
+    fn push_mapping_options(&self, words: &mut Vec<String>) {
+        for name in &self.not_client {
+            words.push(long_option("not-client", name));
+        }
+        for (part, name) in &self.columns {
+            words.push(long_option("columns", &format!("{part}={name}")));
+        }
+        if let Some(path) = &self.reading_file {
+            words.push(long_option("reading", &path.display().to_string()));
+        }
+        for (name, function) in &self.operations {
+            words.push(long_option("operations", &format!("{name}={function}")));
+        }
+        for (word, meaning) in &self.outcomes {
+            words.push(long_option("outcomes", &format!("{word}={meaning}")));
+        }
+    }
+
+    /// Appends the options about timestamps.
+    fn push_clock_options(&self, words: &mut Vec<String>) {
+        if let Some(unit) = &self.time_unit {
+            words.push(long_option("time-unit", unit));
+        }
+        if let Some(error) = self.clock_error {
+            let duration = humantime::format_duration(error).to_string();
+            words.push(long_option("clock-error", &duration.replace(' ', "")));
+        }
+    }
+}
+
+/// Formats `--name value`, with the value quoted for a shell.
+fn long_option(name: &str, value: &str) -> String {
+    format!("--{name} {}", testimony_engine::quoted(value))
 }
 
 /// Translates the user's options for reading a history into the settings of the parser.
 fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
-    let mut conventions = Conventions::new().threads(limits::cores());
-    let starts_filled = !matches!(reading.initial.as_deref(), None | Some("null" | UNKNOWN));
-    if starts_filled {
-        conventions = conventions.starts_filled();
-    } else if !reading.as_text && reading.initial_by_key.is_none() && reading.header_key.is_none() {
-        // Initial values and `--as-text` are applied to operations, so only without them can
-        // transactions be read straight into columns.
-        conventions = conventions.transactions_in_columns();
-    }
-
+    let mut conventions = base_conventions(reading);
     if reading.has_named_clients {
         conventions = conventions.named_clients();
     }
@@ -168,6 +176,22 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
 
     let typed = typed_entries(reading).map_err(|problem| Failure::usage(anyhow!(problem)))?;
     Ok(conventions.reading(&reading.entries.iter().cloned().chain(typed).collect()))
+}
+
+/// Sets the parser up for the initial value, and lets it read as fast as the options allow.
+fn base_conventions(reading: &Reading) -> Conventions {
+    let conventions = Conventions::new().threads(limits::cores());
+    let has_initial_value = !matches!(reading.initial.as_deref(), None | Some("null" | UNKNOWN));
+    if has_initial_value {
+        return conventions.starts_filled();
+    }
+
+    // Initial values and `--as-text` are applied to operations, so only without them can
+    // transactions be read straight into columns.
+    if reading.as_text || reading.initial_by_key.is_some() || reading.header_key.is_some() {
+        return conventions;
+    }
+    conventions.transactions_in_columns()
 }
 
 /// The entries of a reading that options of the command line stand for.

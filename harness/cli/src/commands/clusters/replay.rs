@@ -4,6 +4,8 @@
 mod stopped_nodes;
 mod stopped_replicas;
 
+use std::ops::Range;
+
 use anyhow::anyhow;
 use serde::Serialize;
 use testimony_engine::RunSpec;
@@ -14,6 +16,7 @@ use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
+use crate::judge::decided_run::DecidedRun;
 use crate::running::planning;
 use crate::running::planning::targets::for_the_virtual_lab;
 use crate::running::runner::Runner;
@@ -31,65 +34,114 @@ struct ReplayJson<'a> {
 
 /// Repeats a recorded run until a violation, or as often as asked, and reports the worst outcome.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
-    let earlier = RunFolder::open(&arguments.run)?;
-    let mut plan = earlier.artifacts()?.plan;
-    if arguments.interleavings.is_some() && !plan.lab_kind().row().has_interleavings {
-        plan = for_the_virtual_lab(&earlier)?;
-    }
-    let plan = planning::overridden(plan, &arguments.overrides)?;
+    let original = RunFolder::open(&arguments.run)?;
+    let plan = plan_to_replay(&original, arguments)?;
     if let Some(when) = &arguments.stop_at {
-        stop(when, plan, &earlier, arguments)?;
+        stop(when, plan, &original, arguments)?;
         return Ok(RunOutcome::Pass);
     }
 
-    let tries = match &arguments.interleavings {
-        Some(range) => range.clone(),
-        None => 0..arguments.until_violation.into(),
-    };
     let mut runner = Runner {
         require_recovery: arguments.require_recovery,
         ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     };
+    let summary = replay_until_violation(&mut runner, &plan, &original, arguments)?;
+    Ok(terminal::conclude(
+        arguments.format,
+        &summary.to_text(),
+        &summary.to_answer(),
+    ))
+}
 
-    let mut outcome = RunOutcome::Pass;
-    let mut runs = 0;
-    let mut worst = None;
-    for number in tries {
-        let decided = if arguments.interleavings.is_some() {
-            runner.repeat(&plan.interleaved(number), &earlier)?
+/// Loads the plan of the `original` run, and applies the command-line options to it.
+fn plan_to_replay(original: &RunFolder, arguments: &ReplayArguments) -> Result<RunSpec, Failure> {
+    let mut plan = original.artifacts()?.plan;
+    if arguments.interleavings.is_some() && !plan.lab_kind().row().has_interleavings {
+        plan = for_the_virtual_lab(original)?;
+    }
+    planning::overridden(plan, &arguments.overrides)
+}
+
+/// Runs `plan` as often as the user asked, but stops early at a violation or at Ctrl-C.
+fn replay_until_violation(
+    runner: &mut Runner<'_>,
+    plan: &RunSpec,
+    original: &RunFolder,
+    arguments: &ReplayArguments,
+) -> Result<ReplaySummary, Failure> {
+    let mut summary = ReplaySummary::new();
+    for attempt in attempt_numbers(arguments) {
+        let run = if arguments.interleavings.is_some() {
+            runner.repeat(&plan.interleaved(attempt), original)?
         } else {
-            runner.repeat(&plan, &earlier)?
+            runner.repeat(plan, original)?
         };
-        runs += 1;
-        outcome = outcome.worse(decided.outcome());
         if !arguments.format.json {
-            terminal::verdict(&decided.text());
+            terminal::verdict(&run.text());
         }
 
-        let is_last = outcome == RunOutcome::Violation || decided.is_interrupted();
-        if decided.outcome() == outcome {
-            worst = Some(decided);
-        }
-        if is_last {
+        let is_interrupted = run.is_interrupted();
+        summary.add(run);
+        if is_interrupted || summary.outcome == RunOutcome::Violation {
             break;
         }
     }
+    Ok(summary)
+}
 
-    let text = format!(
-        "{} of {} found a violation\n",
-        u8::from(outcome == RunOutcome::Violation),
-        counted(runs, "run"),
-    );
-    let object = match worst {
-        Some(worst) => {
-            let answer = worst.answer();
-            let run = Some(answer.to_object());
-            Answer::new(outcome, ReplayJson { runs, run }, worst.next())
-                .about_report(&worst.report())
+/// One number for each replay. With `--interleavings`, it selects the order of the threads.
+fn attempt_numbers(arguments: &ReplayArguments) -> Range<u64> {
+    match &arguments.interleavings {
+        Some(range) => range.clone(),
+        None => 0..arguments.until_violation.into(),
+    }
+}
+
+/// The combined result of several replays.
+struct ReplaySummary {
+    runs: u64,
+    /// The worst outcome so far.
+    outcome: RunOutcome,
+    /// The last run with that outcome.
+    worst_run: Option<DecidedRun>,
+}
+
+impl ReplaySummary {
+    fn new() -> Self {
+        ReplaySummary {
+            runs: 0,
+            outcome: RunOutcome::Pass,
+            worst_run: None,
         }
-        None => Answer::new(outcome, ReplayJson { runs, run: None }, None),
-    };
-    Ok(terminal::conclude(arguments.format, &text, &object))
+    }
+
+    /// Counts a run, and keeps it unless an earlier one was worse.
+    fn add(&mut self, run: DecidedRun) {
+        self.runs += 1;
+        self.outcome = self.outcome.worse(run.outcome());
+        if run.outcome() == self.outcome {
+            self.worst_run = Some(run);
+        }
+    }
+
+    /// The closing line, such as "1 of 3 runs found a violation".
+    fn to_text(&self) -> String {
+        let violations = u8::from(self.outcome == RunOutcome::Violation);
+        let runs = counted(self.runs, "run");
+        format!("{violations} of {runs} found a violation\n")
+    }
+
+    /// The JSON result, with the command to suggest next.
+    fn to_answer(&self) -> Answer {
+        let runs = self.runs;
+        let Some(worst) = &self.worst_run else {
+            return Answer::new(self.outcome, ReplayJson { runs, run: None }, None);
+        };
+        let answer = worst.answer();
+        let run = Some(answer.to_object());
+        Answer::new(self.outcome, ReplayJson { runs, run }, worst.next())
+            .about_report(&worst.report())
+    }
 }
 
 fn stop(

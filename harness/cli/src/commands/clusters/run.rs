@@ -12,6 +12,7 @@ use testimony_sim::Simulator;
 use crate::answer::NextStep;
 use crate::campaign::account::counts::Counts;
 use crate::campaign::regressions::Regressions;
+use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
@@ -73,75 +74,148 @@ pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
     plan(arguments, &draft, scenario.as_deref(), RunId::default())
 }
 
-/// Runs `draft` for each seed that the arguments name, after the stored regressions, and prints the
-/// results. `after_pass` chooses the command to suggest if all runs pass.
+/// Runs a test once for each requested random seed, and prints the results.
+///
+/// `config` is expanded into a complete test plan for each seed. If all runs pass,
+/// `suggest_next_command` chooses what the user should try next.
 pub(crate) fn sweep(
     arguments: &RunArguments,
-    draft: &Draft,
-    scenario: Option<&Path>,
+    config: &Draft,
+    scenario_path: Option<&Path>,
     output: &mut Output,
-    after_pass: fn(&RunArguments, &RunSpec) -> Option<NextStep>,
+    suggest_next_command: fn(&RunArguments, &RunSpec) -> Option<NextStep>,
 ) -> Result<RunOutcome, Failure> {
+    // Plan the first run now, so that mistakes in the configuration show before anything starts.
+    let config = fit_to_this_machine(config)?;
+    let seeds = seeds(arguments, &config);
+    let planner = SeedPlanner::new(arguments, &config, scenario_path, seeds.first)?;
+    let first_plan = &planner.first_plan;
+    warn_of_unused_keys(first_plan, &config);
+
+    let mut batch = schedule_runs(arguments, first_plan, scenario_path, seeds)?;
+    let runner = new_runner(arguments);
+    let original_run = scenario_path.and_then(run_folder_containing);
+
+    // Run the saved regression tests first, because they have found bugs before.
+    if let Some(failed_run) = first_failed_regression(arguments, first_plan, scenario_path)? {
+        count_and_show(failed_run, &mut batch, output);
+        if !arguments.keep_going {
+            return conclude(arguments, &batch, None, None, output);
+        }
+    }
+
+    // Run all seeds, and print each result as it arrives.
+    let workers = Workers::new(runner, original_run, batch.jobs.count);
+    let run_one = |id| workers.perform(id, planner.plan_for(id)?);
+    let error = run_and_show_each(&mut batch, &run_one, output);
+
+    // A pass is no proof, so say what is still untested. A shard sees too few runs to tell.
+    let all_passed = error.is_none() && batch.results().outcome() == RunOutcome::Pass;
+    let mut next_command = None;
+    if all_passed && arguments.shard.is_none() {
+        warn_of_coverage_gaps(arguments, &config, first_plan, batch.results());
+        next_command = suggest_next_command(arguments, first_plan);
+    }
+    conclude(arguments, &batch, error, next_command, output)
+}
+
+/// Makes the plan of each run. It caches the first one, so that a single run does not print the
+/// warnings of planning twice.
+struct SeedPlanner<'a> {
+    arguments: &'a RunArguments,
+    draft: &'a Draft,
+    scenario: Option<&'a Path>,
+    first_id: RunId,
+    first_plan: RunSpec,
+}
+
+impl<'a> SeedPlanner<'a> {
+    fn new(
+        arguments: &'a RunArguments,
+        draft: &'a Draft,
+        scenario: Option<&'a Path>,
+        first_seed: u64,
+    ) -> Result<Self, Failure> {
+        let first_id = RunId {
+            seed: first_seed,
+            ..RunId::default()
+        };
+        let first_plan = plan(arguments, draft, scenario, first_id)?;
+        Ok(SeedPlanner {
+            arguments,
+            draft,
+            scenario,
+            first_id,
+            first_plan,
+        })
+    }
+
+    fn plan_for(&self, id: RunId) -> Result<RunSpec, Failure> {
+        if id == self.first_id {
+            return Ok(self.first_plan.clone());
+        }
+        plan(self.arguments, self.draft, self.scenario, id)
+    }
+}
+
+/// Adapts a copy of `draft` to what this machine supports.
+fn fit_to_this_machine(draft: &Draft) -> Result<Draft, Failure> {
     let mut fitted = draft.clone();
     machine::fit(&mut fitted, &info(draft)?, Draws::OfRun)?;
-    let draft = &fitted;
+    Ok(fitted)
+}
 
-    let seeds = seeds(arguments, draft);
-    let out = &arguments.storage.out;
-    let first_id = RunId {
-        seed: seeds.first,
-        ..RunId::default()
-    };
-    let first_plan = plan(arguments, draft, scenario, first_id)?;
-    warn_of_unused_keys(&first_plan, draft);
-
-    let jobs = choose_jobs(arguments, &first_plan, &seeds)?;
+/// Decides how many of the runs go on at once, when they stop, and where their results go.
+fn schedule_runs(
+    arguments: &RunArguments,
+    first_plan: &RunSpec,
+    scenario: Option<&Path>,
+    seeds: Seeds,
+) -> Result<Sweep, Failure> {
+    let jobs = choose_jobs(arguments, first_plan, &seeds)?;
     let stop = StopRule {
         duration: None,
         outcome: (!arguments.keep_going).then_some(RunOutcome::Broken),
     };
-    let subject = Subject::here(Variety::Seeds, &first_plan, scenario);
-    let files = ResultFiles::of_shard(out, arguments.shard);
-    let mut sweep = Sweep::new(subject, seeds, jobs, stop, files);
-    let runner = Runner {
+    let subject = Subject::here(Variety::Seeds, first_plan, scenario);
+    let files = ResultFiles::of_shard(&arguments.storage.out, arguments.shard);
+    Ok(Sweep::new(subject, seeds, jobs, stop, files))
+}
+
+/// Configures a runner from the command line.
+fn new_runner(arguments: &RunArguments) -> Runner<'_> {
+    Runner {
         to_the_end: arguments.to_the_end,
         require_recovery: arguments.require_recovery,
         ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
-    };
-    let recorded_run = scenario.and_then(|path| RunFolder::open(path.parent()?).ok());
-
-    if let Some(failed_regression) = regression(arguments, &first_plan, scenario)? {
-        sweep.count(&failed_regression);
-        if let Some(rendered) = failed_regression.rendered {
-            output.show(failed_regression.id.seed, None, rendered);
-        }
-        if !arguments.keep_going {
-            return conclude(arguments, &sweep, None, None, output);
-        }
     }
+}
 
-    let workers = Workers::new(runner, recorded_run, jobs.count);
-    // Reuse the first plan, so that a single run does not print the warnings of planning twice.
-    let make_run = |id| {
-        if id == first_id {
-            workers.perform(id, first_plan.clone())
-        } else {
-            workers.perform(id, plan(arguments, draft, scenario, id)?)
-        }
-    };
-    let failure = show_each(&mut sweep, &make_run, output);
+/// The recorded run in whose folder `file` lies, if there is one.
+fn run_folder_containing(file: &Path) -> Option<RunFolder> {
+    RunFolder::open(file.parent()?).ok()
+}
 
-    let results = sweep.results();
-    let mut next = None;
-    if failure.is_none() && results.outcome() == RunOutcome::Pass && arguments.shard.is_none() {
-        if results.runs() > 1 {
-            tell_untried(draft, &first_plan, &results.activity().faults);
-        } else if arguments.seeds.is_none() && arguments.interleavings.is_none() {
-            tell_limits_of_one_pass(&results.activity().faults);
-        }
-        next = after_pass(arguments, &first_plan);
+/// Adds a run that was made outside of `sweep` to its results, and prints it.
+fn count_and_show(run: RunResult, sweep: &mut Sweep, output: &mut Output) {
+    sweep.count(&run);
+    if let Some(rendered) = run.rendered {
+        output.show(run.id.seed, None, rendered);
     }
-    conclude(arguments, &sweep, failure, next, output)
+}
+
+/// Tells the user what the passing runs have left untested.
+fn warn_of_coverage_gaps(
+    arguments: &RunArguments,
+    draft: &Draft,
+    first_plan: &RunSpec,
+    results: &Results,
+) {
+    if results.runs() > 1 {
+        tell_untried(draft, first_plan, &results.activity().faults);
+    } else if arguments.seeds.is_none() && arguments.interleavings.is_none() {
+        tell_limits_of_one_pass(&results.activity().faults);
+    }
 }
 
 /// Chooses how many runs go on at once. A single job or run needs no worker process.
@@ -154,7 +228,11 @@ fn choose_jobs(arguments: &RunArguments, plan: &RunSpec, seeds: &Seeds) -> Resul
 }
 
 /// Makes the runs and shows them. Returns the failure that ended them, if one did.
-fn show_each(sweep: &mut Sweep, make: &Perform<'_>, output: &mut Output) -> Option<Failure> {
+fn run_and_show_each(
+    sweep: &mut Sweep,
+    make: &Perform<'_>,
+    output: &mut Output,
+) -> Option<Failure> {
     let mut lost = None;
     let swept = sweep.run(make, &mut |_, run: RunResult| {
         let RunId {
@@ -212,7 +290,7 @@ fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
 
 /// Runs the stored regression plans, and returns the first run that fails. They are skipped if the
 /// scenario is a complete plan, which asks for one particular run.
-fn regression(
+fn first_failed_regression(
     arguments: &RunArguments,
     usual: &RunSpec,
     scenario: Option<&Path>,
@@ -245,6 +323,25 @@ fn conclude(
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
     let results = sweep.results();
+    report_runs_skipped_by_interrupt(arguments, sweep, output);
+    if let Some(next) = &after_pass {
+        output.lead_to(next);
+    }
+    if failure.is_none() || results.runs() > 0 {
+        output.close();
+    }
+
+    point_latest_at_failed_run(arguments, sweep);
+    print_summary(arguments, sweep, after_pass);
+    match failure {
+        Some(failure) => console::unless_violation(failure, results.outcome()),
+        None => Ok(results.outcome()),
+    }
+}
+
+/// After Ctrl-C, says how many of the planned runs were not made.
+fn report_runs_skipped_by_interrupt(arguments: &RunArguments, sweep: &Sweep, output: &mut Output) {
+    let results = sweep.results();
     let planned = sweep.seeds().planned().unwrap_or(0);
     let skipped = planned.saturating_sub(results.runs());
     if results.is_interrupted() && skipped > 0 {
@@ -255,22 +352,22 @@ fn conclude(
         };
         output.leave_out(&format!("{} left out", counted(skipped, unit)));
     }
-    if let Some(next) = &after_pass {
-        output.lead_to(next);
-    }
-    if failure.is_none() || results.runs() > 0 {
-        output.close();
-    }
+}
 
-    // Point `latest` back at the failed run, since runs that began after it have moved the link.
+/// Points `latest` back at the failed run, since runs that began after it have moved the link.
+fn point_latest_at_failed_run(arguments: &RunArguments, sweep: &Sweep) {
     if sweep.jobs.count > 1
         && !arguments.keep_going
-        && let Some(failed) = results.causes().first()
+        && let Some(failed) = sweep.results().causes().first()
         && let Ok(folder) = RunFolder::open(failed.smallest.folder.as_ref())
     {
         folder.point_latest_here(&arguments.storage.out);
     }
+}
 
+/// Prints the totals of a shard or of parallel runs, and the command to try next.
+fn print_summary(arguments: &RunArguments, sweep: &Sweep, after_pass: Option<NextStep>) {
+    let results = sweep.results();
     let review = Review::new(results);
     if arguments.shard.is_some() {
         let answer = review.to_answer(Lists::OfRuns, &sweep.files);
@@ -280,11 +377,6 @@ fn conclude(
             terminal::verdict(&results.to_text());
         }
         terminal::verdict(&NextStep::line_of(after_pass.or(review.next()).as_ref()));
-    }
-
-    match failure {
-        Some(failure) => console::unless_violation(failure, results.outcome()),
-        None => Ok(results.outcome()),
     }
 }
 

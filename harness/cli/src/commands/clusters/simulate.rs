@@ -21,6 +21,7 @@ use crate::campaign::views::files::ResultFiles;
 use crate::commands::args::{FormatArgs, SimulateArguments};
 use crate::commands::terminal;
 use crate::files::runs::Runs;
+use crate::judge::decided_run::DecidedRun;
 use crate::running::runner::Runner;
 use crate::running::{planning, scenario_file};
 use crate::shell::failure::Failure;
@@ -31,61 +32,94 @@ use crate::shell::{console, interrupts, limits};
 pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> {
     arguments.choice().remark();
     let draft = draft(arguments)?;
-    let names_a_system = scenario_file::names_a_system(&draft);
-    if !names_a_system {
+    let uses_default_target = !scenario_file::names_a_system(&draft);
+    if uses_default_target {
         console::warn(scenario_file::BUNDLED);
     }
 
-    let info = simulated(&planning::targets::target_name(&draft))?;
+    let target = simulated(&planning::targets::target_name(&draft))?;
     let scenario = arguments.choice().scenario();
-    let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
+    let plan_for = |seed| plan(&draft, &target, seed, scenario.as_deref());
     // Report the plan's mistakes once before the start, since they are the same for every seed.
-    planning::warn_of_unused_keys(&plan(arguments.seeds.start)?, &draft);
+    planning::warn_of_unused_keys(&plan_for(arguments.seeds.start)?, &draft);
 
-    let out = arguments.out.as_deref().unwrap_or(Path::new("runs"));
+    let mut sweep = schedule_runs(arguments, &draft);
+    let other_seeds = simulate_all(&mut sweep, &plan_for, arguments)?;
+
+    // The runs were made in memory, so those that are to have a folder are simulated again.
+    let saved = sweep.amend(|results| save_runs(arguments, &plan_for, &other_seeds, results));
+    console::warn_on_error(saved);
+
+    print_summary(sweep.results(), arguments);
+    if uses_default_target {
+        console::tell(scenario_file::BUNDLED);
+    }
+    Ok(sweep.results().outcome())
+}
+
+/// The folder that receives the results and the runs.
+fn output_folder(arguments: &SimulateArguments) -> &Path {
+    arguments.out.as_deref().unwrap_or(Path::new("runs"))
+}
+
+/// Decides how many of the runs go on at once, when they stop, and where their results go.
+fn schedule_runs(arguments: &SimulateArguments, draft: &Draft) -> Sweep {
     let seeds = Seeds::of(&arguments.seeds, arguments.shard);
-    let jobs = Jobs::new(
-        arguments.jobs.unwrap_or_else(limits::cores).max(1),
-        Place::Memory,
-    );
+    let threads = arguments.jobs.unwrap_or_else(limits::cores).max(1);
+    let jobs = Jobs::new(threads, Place::Memory);
     let stop = StopRule {
         duration: None,
         outcome: (!arguments.keep_going).then_some(RunOutcome::Violation),
     };
-    let files = ResultFiles::of_shard(out, arguments.shard);
-    let mut sweep = Sweep::new(subject(arguments, &draft), seeds, jobs, stop, files);
+    let files = ResultFiles::of_shard(output_folder(arguments), arguments.shard);
+    Sweep::new(subject(arguments, draft), seeds, jobs, stop, files)
+}
 
-    let make_run = |id: RunId| {
-        Ok(match plan(id.seed) {
-            Ok(plan) => {
-                RunResult::simulated(Simulator::BUNDLED, id, plan, &arguments.limits, false)
-            }
-            Err(failure) => RunResult::lost(id, failure.to_string()),
-        })
-    };
-    let mut other_seeds_to_record = Vec::new();
-    sweep.run(&make_run, &mut |results, run| {
-        match results.cause_of(&run) {
+/// Simulates the seeds in memory. Returns those without a violation that `--out` asks to save.
+fn simulate_all(
+    sweep: &mut Sweep,
+    plan_for: &(dyn Fn(u64) -> Result<RunSpec, Failure> + Sync),
+    arguments: &SimulateArguments,
+) -> Result<Vec<u64>, Failure> {
+    let run_one = |id: RunId| Ok(simulate_one(id, plan_for(id.seed), arguments));
+    let mut other_seeds = Vec::new();
+    sweep.run(&run_one, &mut |results, run| {
+        if let Some(cause) = results.cause_of(&run)
+            && run.outcome == RunOutcome::Violation
+        {
             // Print each finding at once, since a long campaign may be killed before its summary.
-            Some(cause) if run.outcome == RunOutcome::Violation => {
-                if arguments.keep_going {
-                    console::tell(&cause.smallest.to_string());
-                }
+            if arguments.keep_going {
+                console::tell(&cause.smallest.to_string());
             }
-            _ => {
-                if arguments.out.is_some() {
-                    other_seeds_to_record.push(run.id.seed);
-                }
-            }
+        } else if arguments.out.is_some() {
+            other_seeds.push(run.id.seed);
         }
         true
     })?;
+    Ok(other_seeds)
+}
 
-    // The runs were made in memory, so those that are to have a folder are simulated again.
-    let kept = sweep.amend(|results| keep(arguments, out, &plan, &other_seeds_to_record, results));
-    console::warn_on_error(kept);
+/// Simulates one run in memory, or records why it could not be planned.
+fn simulate_one(
+    id: RunId,
+    plan: Result<RunSpec, Failure>,
+    arguments: &SimulateArguments,
+) -> RunResult {
+    let measures_failover = false;
+    match plan {
+        Ok(plan) => RunResult::simulated(
+            Simulator::BUNDLED,
+            id,
+            plan,
+            &arguments.limits,
+            measures_failover,
+        ),
+        Err(failure) => RunResult::lost(id, failure.to_string()),
+    }
+}
 
-    let results = sweep.results();
+/// Prints the results, and after Ctrl-C also what is missing from them.
+fn print_summary(results: &Results, arguments: &SimulateArguments) {
     let format = FormatArgs {
         json: arguments.json,
     };
@@ -95,10 +129,6 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
             console::tell(&gap);
         }
     }
-    if !names_a_system {
-        console::tell(scenario_file::BUNDLED);
-    }
-    Ok(results.outcome())
 }
 
 /// One of the command's plans, for finding mistakes before a campaign is submitted.
@@ -154,57 +184,75 @@ fn subject(arguments: &SimulateArguments, draft: &Draft) -> Subject {
     }
 }
 
-/// Simulates the first failing seeds again to write their run folders, and then the `others`. With
-/// `--out`, all runs are kept. A shard writes the smallest run of each cause first, since `merge`
-/// shows that.
-fn keep(
+/// Simulates the failing seeds again to write their run folders, and then the `other_seeds`.
+fn save_runs(
     arguments: &SimulateArguments,
-    out: &Path,
-    plan: &dyn Fn(u64) -> Result<RunSpec, Failure>,
-    others: &[u64],
+    plan_for: &dyn Fn(u64) -> Result<RunSpec, Failure>,
+    other_seeds: &[u64],
     results: &mut Results,
 ) -> Result<(), Failure> {
-    let (runs, most) = match &arguments.out {
-        Some(_) => (Runs::unlimited(out), usize::MAX),
-        None => (Runs::usual(out), arguments.keep),
-    };
-    let mut runner = Runner {
-        announces: false,
-        ..Runner::new(runs, &arguments.limits)
-    };
-
-    let mut causes = results.causes();
-    causes.retain(|cause| cause.outcome == RunOutcome::Violation);
-    let mut red: Vec<u64> = causes
-        .iter()
-        .flat_map(|cause| cause.seeds.clone())
-        .collect();
-    red.sort_by_cached_key(|&seed| {
-        let can_wait =
-            arguments.shard.is_some() && !causes.iter().any(|cause| cause.smallest.seed == seed);
-        (can_wait, seed)
-    });
+    let mut runner = quiet_runner(arguments);
+    let failing_seeds = failing_seeds_to_save(results, arguments);
 
     // An interrupted campaign still writes its runs. Only a further Ctrl-C ends that.
     let earlier_interrupts = interrupts::count();
-    for &seed in red.iter().take(most).chain(others) {
-        let decided = runner.perform(&plan(seed)?)?;
-        if decided.outcome() == RunOutcome::Violation {
-            let folder = decided.folder().display().to_string();
-            let id = RunId {
-                seed,
-                ..RunId::default()
-            };
-            results.change_run(id, &|found| {
-                found.folder = folder.clone();
-                found.what = decided.report().in_a_sentence();
-            });
+    for &seed in failing_seeds.iter().chain(other_seeds) {
+        let run = runner.perform(&plan_for(seed)?)?;
+        if run.outcome() == RunOutcome::Violation {
+            link_saved_run(results, seed, &run);
         }
         if interrupts::count() > earlier_interrupts {
             break;
         }
     }
     Ok(())
+}
+
+/// A runner that does not announce its plans. With `--out`, it keeps any number of run folders.
+fn quiet_runner(arguments: &SimulateArguments) -> Runner<'_> {
+    let folder = output_folder(arguments);
+    let runs = match &arguments.out {
+        Some(_) => Runs::unlimited(folder),
+        None => Runs::usual(folder),
+    };
+    Runner {
+        announces: false,
+        ..Runner::new(runs, &arguments.limits)
+    }
+}
+
+/// The seeds with a violation that get a folder: all with `--out`, and otherwise the first few.
+fn failing_seeds_to_save(results: &Results, arguments: &SimulateArguments) -> Vec<u64> {
+    let mut causes = results.causes();
+    causes.retain(|cause| cause.outcome == RunOutcome::Violation);
+    let mut seeds: Vec<u64> = causes
+        .iter()
+        .flat_map(|cause| cause.seeds.clone())
+        .collect();
+
+    // A shard writes the smallest run of each cause first, since `merge` shows that.
+    seeds.sort_by_cached_key(|&seed| {
+        let can_wait =
+            arguments.shard.is_some() && !causes.iter().any(|cause| cause.smallest.seed == seed);
+        (can_wait, seed)
+    });
+    if arguments.out.is_none() {
+        seeds.truncate(arguments.keep);
+    }
+    seeds
+}
+
+/// Enters the folder and the summary of a saved run into the result of its seed.
+fn link_saved_run(results: &mut Results, seed: u64, run: &DecidedRun) {
+    let folder = run.folder().display().to_string();
+    let id = RunId {
+        seed,
+        ..RunId::default()
+    };
+    results.change_run(id, &|found| {
+        found.folder = folder.clone();
+        found.what = run.report().in_a_sentence();
+    });
 }
 
 /// The command-line options that all seeds have in common.

@@ -49,17 +49,18 @@ struct BisectJson<'a> {
     passes_needed: u64,
 }
 
+/// Runs `testimony bisect`: finds the commit that introduced the bug of a failed run.
 pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
-    let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
-    // The work tree has to be removed after a Ctrl-C, too.
+    let failed_run = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    // Catch Ctrl-C, because the work tree has to be removed even then.
     interrupts::listen(OnSecondInterrupt::Count);
-    let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
-    let rate = red.rate_to_beat(&plan)?;
+    let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
+    let rate = failed_run.rate_to_beat(&plan)?;
     let bisection = Bisection {
         plan,
         rate,
         tree: WorkTree::new(&arguments.range).map_err(Failure::usage)?,
-        red: &red,
+        red: &failed_run,
         arguments,
     };
 
@@ -69,7 +70,15 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
     ));
     bisection.check_ends()?;
     let suspects = bisection.search()?;
+    Ok(print_suspects(&bisection, &suspects, passes))
+}
 
+/// Prints the commits that may be the first bad one. The command passes if only one is left.
+fn print_suspects(
+    bisection: &Bisection<'_>,
+    suspects: &[String],
+    passes_needed: u64,
+) -> RunOutcome {
     let (outcome, headline) = match suspects.len() {
         1 => (RunOutcome::Pass, "FOUND  the first bad commit is"),
         _ => (
@@ -77,19 +86,20 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
             "UNDECIDED  some commits were skipped, so the first bad commit is one of",
         ),
     };
-    let next = NextStep::on("keep", red.folder.path());
+    let failed_run = bisection.red;
+    let next = NextStep::on("keep", failed_run.folder.path());
     let mut text = format!("{headline}\n");
-    for commit in &suspects {
+    for commit in suspects {
         text += &format!("  {}\n", bisection.tree.describe(commit));
     }
 
     let fields = BisectJson {
-        commits: &suspects,
-        cause: &red.signature,
-        passes_needed: passes,
+        commits: suspects,
+        cause: &failed_run.signature,
+        passes_needed,
     };
-    let object = Answer::new(outcome, fields, Some(next)).about(red.what.clone());
-    Ok(terminal::conclude(arguments.format, &text, &object))
+    let answer = Answer::new(outcome, fields, Some(next)).about(failed_run.what.clone());
+    terminal::conclude(bisection.arguments.format, &text, &answer)
 }
 
 impl Bisection<'_> {

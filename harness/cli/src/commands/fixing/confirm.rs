@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde::Serialize;
+use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
@@ -11,6 +12,7 @@ use crate::campaign::regressions;
 use crate::campaign::repetition::{Goal, Repeated, Repetition};
 use crate::commands::args::ConfirmArguments;
 use crate::commands::terminal;
+use crate::judge::decided_run::DecidedRun;
 use crate::judge::rate::Rate;
 use crate::running::planning::today::TodaysPlan;
 use crate::running::{planning, scenario_file};
@@ -57,8 +59,8 @@ struct ConfirmJson<'a> {
     path: Option<String>,
 }
 
-/// How a test of a fix ended.
-struct FixVerdict {
+/// How a measurement or a test of a fix ended.
+struct ConfirmVerdict {
     result: Confirmation,
     text: String,
     next: Option<NextStep>,
@@ -116,179 +118,281 @@ pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     }
 }
 
-/// Measures the finding's rate, adding to the counts that are stored in the run's folder.
-fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
-    let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
+/// Measures how often a failed run fails again, adding to the counts that its folder stores.
+fn measure(mut failed_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
     let repetition = Repetition {
-        earlier: Some(red.folder.clone()),
+        earlier: Some(failed_run.folder.clone()),
         duration: arguments.duration.or(Some(USUAL_DURATION)),
-        ..red.repetition(&plan, &arguments.repeating)
+        ..failed_run.repetition(&plan, &arguments.repeating)
     };
-    let stored = red.measured(&plan).rate;
-    if !stored.is_known() {
-        console::progress(&format!("measuring the rate of: {}", red.what));
+    let stored_rate = failed_run.measured(&plan).rate;
+    if !stored_rate.is_known() {
+        console::progress(&format!("measuring the rate of: {}", failed_run.what));
     }
-    let repeated = repetition.until(Goal::Rate(stored))?;
-    red.store(&plan, repeated.rate, repeated.made)?;
+    let reruns = repetition.until(Goal::Rate(stored_rate))?;
+    failed_run.store(&plan, reruns.rate, reruns.made)?;
 
-    let rate = repeated.rate;
-    let mut remarks = repeated.remarks();
-    let run_path = red.quoted_path();
-    let path_and_options = red.arguments_for(&plan);
-    if let Some(first) = &repeated.other_finding {
-        let runs = counted(repeated.others, "run");
-        remarks += &format!("  {runs} had another finding, such as {first}\n");
-    }
-    if let Some(other) = &repeated.red {
-        remarks += &format!("  one of them is kept in {}\n", other.folder().display());
-    }
-
-    let signature = &red.signature;
-    let in_full = rate.in_full();
-    let Some(passes) = rate.passes_needed() else {
-        // Another finding that does come back is a better start, and may hide this one.
-        let next = repeated
-            .red
-            .as_ref()
-            .and_then(|other| NextStep::after_red_run(&plan, other.folder()))
-            .unwrap_or_else(|| NextStep::new(format!("confirm {path_and_options} --for 1h")));
-        let text = format!(
-            "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}"
-        );
-        let fields = ConfirmJson::new(Confirmation::Undecided, &red, rate, &repeated);
-        return Ok(fields.conclude(arguments, &text, &red.what, Some(next)));
+    let verdict = match reruns.rate.passes_needed() {
+        Some(passes) => reproduced(&failed_run, &plan, &reruns, passes),
+        None => not_reproduced(&failed_run, &plan, &reruns),
     };
+    let fields = ConfirmJson::new(verdict.result, &failed_run, reruns.rate, &reruns);
+    Ok(fields.conclude(arguments, &verdict.text, &failed_run.what, verdict.next))
+}
 
-    if !rate.is_known() {
-        remarks += "  the same command measures further, and then fewer passes are needed\n";
-    }
-    if repeated.made == 0 {
-        remarks += "  these are the stored counts, and no run was made\n";
-    }
-    if path_and_options != run_path {
-        remarks +=
-            "  this rate holds only with these options; `keep` writes the plan without them\n";
-    }
+/// The verdict for a finding that came back, and whose fix will need this many `passes`.
+fn reproduced(
+    failed_run: &RedRun,
+    plan: &RunSpec,
+    reruns: &Repeated,
+    passes: u64,
+) -> ConfirmVerdict {
+    let mut remarks = remarks_on_reruns(reruns) + &remarks_on_rate(reruns);
+    let run_path = failed_run.quoted_path();
+    let path_and_options = failed_run.arguments_for(plan);
 
     // Suggest `keep`, unless it would drop `--set` or `--program`. `bisect` is never the next
     // step, since only the user knows its commits.
     let next = if path_and_options == run_path {
         NextStep::new(format!("keep {run_path}"))
     } else {
-        red.test_of_fix(&plan).after("fix the bug")
+        remarks +=
+            "  this rate holds only with these options; `keep` writes the plan without them\n";
+        failed_run.test_of_fix(plan).after("fix the bug")
     };
-    let text = format!(
-        "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
-         row; after your change, add --fixed to this command\n  to find its commit: testimony \
-         bisect {path_and_options} GOOD..BAD --build CMD\n{remarks}"
-    );
-    let fields = ConfirmJson::new(Confirmation::Confirmed, &red, rate, &repeated);
-    Ok(fields.conclude(arguments, &text, &red.what, Some(next)))
+
+    let advice = advice_on_fixing(passes, &path_and_options);
+    let rate = reruns.rate;
+    let signature = &failed_run.signature;
+    let counts = rate.in_full();
+    ConfirmVerdict {
+        result: Confirmation::Confirmed,
+        text: format!("CONFIRMED  {rate}: {signature}\n  {counts}\n{advice}{remarks}"),
+        next: Some(next),
+    }
+}
+
+/// Tells the user how to test a fix, and how to find the commit that introduced the bug.
+fn advice_on_fixing(passes: u64, path_and_options: &str) -> String {
+    format!(
+        "  a fix needs {passes} passes in a row; after your change, add --fixed to this \
+         command\n  to find its commit: testimony bisect {path_and_options} GOOD..BAD --build CMD\n"
+    )
+}
+
+/// The verdict for a finding that did not come back.
+fn not_reproduced(failed_run: &RedRun, plan: &RunSpec, reruns: &Repeated) -> ConfirmVerdict {
+    let remarks = remarks_on_reruns(reruns);
+    let path_and_options = failed_run.arguments_for(plan);
+
+    // Another finding that does come back is a better start, and may hide this one.
+    let next = reruns
+        .red
+        .as_ref()
+        .and_then(|other| NextStep::after_red_run(plan, other.folder()))
+        .unwrap_or_else(|| NextStep::new(format!("confirm {path_and_options} --for 1h")));
+
+    let signature = &failed_run.signature;
+    let counts = reruns.rate.in_full();
+    ConfirmVerdict {
+        result: Confirmation::Undecided,
+        text: format!(
+            "UNDECIDED  the finding did not come back: {signature}\n  {counts}\n{remarks}"
+        ),
+        next: Some(next),
+    }
+}
+
+/// Lines about what else happened in the reruns, such as other findings.
+fn remarks_on_reruns(reruns: &Repeated) -> String {
+    let mut remarks = reruns.remarks();
+    if let Some(first) = &reruns.other_finding {
+        let runs = counted(reruns.others, "run");
+        remarks += &format!("  {runs} had another finding, such as {first}\n");
+    }
+    if let Some(other) = &reruns.red {
+        remarks += &format!("  one of them is kept in {}\n", other.folder().display());
+    }
+    remarks
+}
+
+/// Lines that say if the rate is still rough, or was not measured anew.
+fn remarks_on_rate(reruns: &Repeated) -> String {
+    let mut remarks = String::new();
+    if !reruns.rate.is_known() {
+        remarks += "  the same command measures further, and then fewer passes are needed\n";
+    }
+    if reruns.made == 0 {
+        remarks += "  these are the stored counts, and no run was made\n";
+    }
+    remarks
 }
 
 /// Runs `confirm --fixed`: repeats the failed run's plan with the current scenario, until a
 /// violation shows or enough runs have passed to rule out the finding's old rate.
-fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
-    // A regression is named after the recorded plan, so look for it first.
-    let once_fixed = after_the_fix(&red);
-    let today = TodaysPlan::load(&red.plan, None)?;
-    red.plan = today.plan;
+fn test_fix(mut failed_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    // A regression is named after the recorded plan, so look for it before the plan changes.
+    let next_if_fixed = after_the_fix(&failed_run);
+    let plan_changes = update_to_current_scenario(&mut failed_run.plan)?;
+    let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
+
+    let old_rate = failed_run.rate_to_beat(&plan)?;
+    let reruns = rerun_until_decided(&failed_run, &plan, old_rate, arguments)?;
+    let retry = failed_run.test_of_fix(&plan);
+    let verdict = judge_fix(&failed_run, old_rate, &reruns, retry, next_if_fixed);
+
+    let mut text = format!("{}\n{}", verdict.text, reruns.remarks());
+    for change in &plan_changes {
+        text += &format!("  {change}\n");
+    }
+    let mut fields = ConfirmJson {
+        now: Some(reruns.rate),
+        passes_needed: reruns.passes_needed(old_rate),
+        ..ConfirmJson::new(verdict.result, &failed_run, old_rate, &reruns)
+    };
+    fields.remarks.extend(plan_changes);
+    let finding = describe_latest_finding(&failed_run, &reruns);
+    Ok(fields.conclude(arguments, &text, &finding, verdict.next))
+}
+
+/// Brings a recorded plan up to date with its scenario file. Prints and returns what has changed.
+fn update_to_current_scenario(plan: &mut RunSpec) -> Result<Vec<String>, Failure> {
+    let today = TodaysPlan::load(plan, None)?;
+    *plan = today.plan;
     if let Some(warning) = &today.warning {
         console::warn(warning);
     }
     for remark in &today.remarks {
         console::progress(remark);
     }
+    Ok(today.remarks)
+}
 
-    let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
-    let old_rate = red.rate_to_beat(&plan)?;
+/// Repeats `plan` until a run fails, enough runs have passed to rule out `old_rate`, or time is up.
+fn rerun_until_decided(
+    failed_run: &RedRun,
+    plan: &RunSpec,
+    old_rate: Rate,
+    arguments: &ConfirmArguments,
+) -> Result<Repeated, Failure> {
     let passes = old_rate.passes_needed().unwrap_or_default();
     console::progress(&format!(
         "the finding's rate was {old_rate}, so a fix needs {passes} passes in a row"
     ));
     let repetition = Repetition {
         duration: arguments.duration,
-        ..red.repetition(&plan, &arguments.repeating)
+        ..failed_run.repetition(plan, &arguments.repeating)
     };
-    let repeated = repetition.until(Goal::Fix(old_rate))?;
-    let verdict = judge_fix(
-        &red,
-        old_rate,
-        &repeated,
-        red.test_of_fix(&plan),
-        once_fixed,
-    );
-    let mut remarks = repeated.remarks();
-    for remark in &today.remarks {
-        remarks += &format!("  {remark}\n");
-    }
-    let text = format!("{}\n{remarks}", verdict.text);
-    let mut fields = ConfirmJson {
-        now: Some(repeated.rate),
-        passes_needed: repeated.passes_needed(old_rate),
-        ..ConfirmJson::new(verdict.result, &red, old_rate, &repeated)
-    };
-    fields.remarks.extend(today.remarks);
-    let what = match repeated.red.as_ref().and_then(|run| run.report().cause()) {
-        Some((_, what)) => what,
-        None => red.what.clone(),
-    };
-    Ok(fields.conclude(arguments, &text, &what, verdict.next))
+    repetition.until(Goal::Fix(old_rate))
 }
 
-/// Decides from the repeats whether the finding of `red` is fixed, and chooses the next command.
+/// Says what went wrong in the rerun that failed, or else in the original run.
+fn describe_latest_finding(failed_run: &RedRun, reruns: &Repeated) -> String {
+    match reruns.red.as_ref().and_then(|run| run.report().cause()) {
+        Some((_, description)) => description,
+        None => failed_run.what.clone(),
+    }
+}
+
+/// Decides whether an intermittent bug is fixed, from reruns of the test that first showed it.
+/// Returns the verdict with a message for the user, and the command that they should run next.
 fn judge_fix(
-    red: &RedRun,
-    old_rate: Rate,
-    repeated: &Repeated,
-    retry: NextStep,
-    once_fixed: Option<NextStep>,
-) -> FixVerdict {
-    let before = format!("{} of {}", old_rate.hits, counted(old_rate.runs, "run"));
-    let now = format!("{} of {}", repeated.rate.hits, repeated.rate.runs);
+    original_failure: &RedRun,
+    old_failure_rate: Rate,
+    reruns: &Repeated,
+    retry_command: NextStep,
+    command_if_fixed: Option<NextStep>,
+) -> ConfirmVerdict {
+    let before = format!(
+        "{} of {}",
+        old_failure_rate.hits,
+        counted(old_failure_rate.runs, "run")
+    );
+    let now = format!("{} of {}", reruns.rate.hits, reruns.rate.runs);
     let counts = format!("{before} failed before; {now} failed now");
 
-    match &repeated.red {
-        Some(found) if found.report().signature().as_ref() == Some(&red.signature) => FixVerdict {
+    // If a rerun failed, its error signature tells whether that is the same bug or a new one.
+    if let Some(new_failure) = &reruns.red {
+        let old_signature = &original_failure.signature;
+        let is_same_bug = new_failure.report().signature().as_ref() == Some(old_signature);
+        return if is_same_bug {
+            ConfirmVerdict::not_fixed(new_failure, &counts, retry_command)
+        } else {
+            ConfirmVerdict::different_bug(new_failure, old_signature, &before, &now)
+        };
+    }
+
+    // No rerun failed. That may be luck, so demand a statistically significant drop in the rate.
+    if reruns.has_fallen_from(old_failure_rate) {
+        return ConfirmVerdict::fixed(old_failure_rate, &counts, command_if_fixed);
+    }
+
+    // The evidence is too weak, so tell the user whether more passing runs would settle it.
+    match reruns.passes_needed(old_failure_rate) {
+        Some(passes) => ConfirmVerdict::too_few_passes(passes, &counts, retry_command),
+        None => ConfirmVerdict::too_many_broken_runs(&counts, retry_command),
+    }
+}
+
+impl ConfirmVerdict {
+    /// The original finding showed again in `run`.
+    fn not_fixed(run: &DecidedRun, counts: &str, retry: NextStep) -> Self {
+        Self {
             result: Confirmation::NotFixed,
-            text: format!("{}\nNOT FIXED  {counts}", found.text()),
+            text: format!("{}\nNOT FIXED  {counts}", run.text()),
             next: Some(retry.after("change the code")),
-        },
-        Some(other) => FixVerdict {
+        }
+    }
+
+    /// `run` failed, but not with the original finding.
+    fn different_bug(run: &DecidedRun, old_signature: &str, before: &str, now: &str) -> Self {
+        Self {
             result: Confirmation::AnotherFinding,
             text: format!(
-                "{}\nANOTHER FINDING  this is not \"{}\", which showed in {before} before and in \
-                 {now} now",
-                other.text(),
-                red.signature
+                "{}\nANOTHER FINDING  this is not \"{old_signature}\", which showed in {before} \
+                 before and in {now} now",
+                run.text()
             ),
-            next: Some(NextStep::on("confirm", other.folder())),
-        },
-        None if repeated.has_fallen_from(old_rate) => FixVerdict {
+            next: Some(NextStep::on("confirm", run.folder())),
+        }
+    }
+
+    /// Enough runs have passed to rule out `old_rate`.
+    fn fixed(old_rate: Rate, counts: &str, next: Option<NextStep>) -> Self {
+        Self {
             result: Confirmation::Fixed,
             text: format!(
                 "FIXED  {counts}\n  with 99 % confidence the rate has fallen below {:.2} %, the \
                  lower end of its interval",
                 100.0 * old_rate.interval()[0],
             ),
-            next: once_fixed,
-        },
-        None if let Some(passes) = repeated.passes_needed(old_rate) => FixVerdict {
+            next,
+        }
+    }
+
+    /// The reruns ended before they reached the required number of `passes`.
+    fn too_few_passes(passes: u64, counts: &str, retry: NextStep) -> Self {
+        Self {
             result: Confirmation::Undecided,
             text: format!(
                 "UNDECIDED  {counts}, but a fix needs {passes} passes, and the next try counts \
                  from 0"
             ),
             next: Some(retry),
-        },
-        None => FixVerdict {
+        }
+    }
+
+    /// So many runs tested nothing that no number of passes would show a fix.
+    fn too_many_broken_runs(counts: &str, retry: NextStep) -> Self {
+        Self {
             result: Confirmation::Undecided,
             text: format!(
                 "UNDECIDED  {counts}, but the runs that tested nothing could hide the bug at its \
                  old rate"
             ),
             next: Some(retry.after("remove what broke those runs")),
-        },
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Write;
 
 use serde::Serialize;
+use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
@@ -39,47 +40,51 @@ struct KeepJson {
 /// Runs `testimony keep`: stores a failed run's plan as a regression, with the number of runs that
 /// should reproduce its finding.
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
-    let red = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
-    let plan = &red.plan;
+    let failed_run = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
+    let plan = &failed_run.plan;
+    let rate = failed_run.measured(plan).rate;
+    let runs = choose_run_count(plan, rate);
 
-    let max_runs = if plan.lab_kind().row().repeatable {
-        RUNS_MAX
-    } else {
-        FEW_RUNS
-    };
-    let rate = red.measured(&red.plan).rate;
-    // Each run searches anew for the race of a plan with breakpoints, and few find it.
-    let default_runs = if plan.virtual_lab().breakpoints().is_empty() {
-        FEW_RUNS
-    } else {
-        RACE_RUNS
-    };
-    let runs = match rate.runs_to_reproduce() {
-        Some(runs) => runs.min(max_runs),
-        None => default_runs,
-    };
-
-    let (path, text) = regressions::file_of(plan, &red.what, runs);
+    let (path, contents) = regressions::file_of(plan, &failed_run.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
-    write_to(&path, |out| out.write_all(text.as_bytes()))?;
+    write_to(&path, |out| out.write_all(contents.as_bytes()))?;
 
-    let path = path.display().to_string();
-    let (rate_in_words, next) = if rate.hits > 0 {
-        (rate.to_string(), red.test_of_fix(plan).after("fix the bug"))
+    // A fix can be tested only against a known failure rate, so that has to be measured first.
+    let next = if rate.hits > 0 {
+        failed_run.test_of_fix(plan).after("fix the bug")
     } else {
-        (
-            "unknown".to_owned(),
-            NextStep::on("confirm", red.folder.path()),
-        )
+        NextStep::on("confirm", failed_run.folder.path())
     };
-    let text = format!(
+    let path = path.display().to_string();
+    let text = describe_regression(&path, runs, rate);
+    let fields = KeepJson { path, runs, rate };
+    let answer = Answer::new(RunOutcome::Pass, fields, Some(next)).about(failed_run.what);
+    Ok(terminal::conclude(arguments.format, &text, &answer))
+}
+
+/// Chooses how often to run a regression whose plan fails at this `rate`.
+fn choose_run_count(plan: &RunSpec, rate: Rate) -> u64 {
+    match rate.runs_to_reproduce() {
+        Some(runs) if plan.lab_kind().row().repeatable => runs.min(RUNS_MAX),
+        Some(runs) => runs.min(FEW_RUNS),
+        None if plan.virtual_lab().breakpoints().is_empty() => FEW_RUNS,
+        // Each run searches anew for the race of a plan with breakpoints, and few find it.
+        None => RACE_RUNS,
+    }
+}
+
+/// Tells the user where the regression was saved, and how it will be used.
+fn describe_regression(path: &str, runs: u64, rate: Rate) -> String {
+    let rate_in_words = if rate.hits > 0 {
+        rate.to_string()
+    } else {
+        "unknown".to_owned()
+    };
+    format!(
         "KEPT  {path}\n  commit it: `run` and `hunt` now begin with {} of this plan, whose rate is \
          {rate_in_words}\n",
         counted(runs, "run"),
-    );
-    let answer =
-        Answer::new(RunOutcome::Pass, KeepJson { path, runs, rate }, Some(next)).about(red.what);
-    Ok(terminal::conclude(arguments.format, &text, &answer))
+    )
 }
 
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,

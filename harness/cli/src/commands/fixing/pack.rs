@@ -1,5 +1,6 @@
 //! `testimony pack`: a run as one file, to send to another person.
 
+use std::path::Path;
 use std::{fs, io};
 
 use flate2::Compression;
@@ -28,46 +29,18 @@ struct PackJson {
     left_out: Vec<String>,
 }
 
+/// Runs `testimony pack`: writes a run's folder into a `.tar.gz` file, and says what that holds.
 pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
     let run = RunFolder::open(&arguments.run)?.path().canonicalize()?;
     let mut name = run.file_name().unwrap_or_default().to_owned();
     name.push(pack::EXTENSION);
     let path = arguments.output.clone().unwrap_or_else(|| name.into());
 
-    let mut contents = Contents::list(&run);
-    // Leave out the output file itself, in case an earlier archive of that name lies in the run's
-    // folder.
-    let own = path.canonicalize().ok();
-    contents.files.retain(|file| Some(run.join(file)) != own);
-    write_to(&path, |out| -> io::Result<()> {
-        let mut gzip = GzEncoder::new(out, Compression::default());
-        pack::archive(&run, &contents.files, &mut gzip)?;
-        gzip.try_finish()
-    })?;
-
-    let files = counted(contents.files.len() as u64, "file");
+    let contents = write_archive(&run, &path)?;
     let bytes = fs::metadata(&path)?.len();
-    let mut text = format!(
-        "PACKED  {}: {files}, {}\n",
-        path.display(),
-        DecimalBytes(bytes)
-    );
-    for path in &contents.left_out {
-        text += &format!(
-            "  left out, since it may hold a secret: {}\n",
-            path.display()
-        );
-    }
-    let has_project = contents
-        .files
-        .iter()
-        .any(|file| file.starts_with("project"));
-    if has_project {
-        text +=
-            "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
-    }
-    let next = NextStep::on("replay", &path);
 
+    let text = describe_archive(&path, &contents, bytes);
+    let next = NextStep::on("replay", &path);
     let fields = PackJson {
         path: path.display().to_string(),
         files: contents.files.len(),
@@ -78,6 +51,45 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
             .map(|file| file.display().to_string())
             .collect(),
     };
-    let object = Answer::new(RunOutcome::Pass, fields, Some(next));
-    Ok(terminal::conclude(arguments.format, &text, &object))
+    let answer = Answer::new(RunOutcome::Pass, fields, Some(next));
+    Ok(terminal::conclude(arguments.format, &text, &answer))
+}
+
+/// Compresses the folder `run` into the file `output`. Returns what was packed and left out.
+fn write_archive(run: &Path, output: &Path) -> Result<Contents, Failure> {
+    let mut contents = Contents::list(run);
+    // Leave out the output file itself, in case an earlier archive of that name lies in the run's
+    // folder.
+    let old_archive = output.canonicalize().ok();
+    contents
+        .files
+        .retain(|file| Some(run.join(file)) != old_archive);
+    write_to(output, |out| -> io::Result<()> {
+        let mut gzip = GzEncoder::new(out, Compression::default());
+        pack::archive(run, &contents.files, &mut gzip)?;
+        gzip.try_finish()
+    })?;
+    Ok(contents)
+}
+
+/// Tells the user the archive's size, and what they should know before they share it.
+fn describe_archive(path: &Path, contents: &Contents, bytes: u64) -> String {
+    let files = counted(contents.files.len() as u64, "file");
+    let size = DecimalBytes(bytes);
+    let mut text = format!("PACKED  {}: {files}, {size}\n", path.display());
+    for file in &contents.left_out {
+        text += &format!(
+            "  left out, since it may hold a secret: {}\n",
+            file.display()
+        );
+    }
+    if contents
+        .files
+        .iter()
+        .any(|file| file.starts_with("project"))
+    {
+        text +=
+            "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
+    }
+    text
 }

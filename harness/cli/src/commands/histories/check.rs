@@ -5,8 +5,9 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
-use testimony_history::Place;
+use testimony_history::account::{Account, Doubt};
 use testimony_history::intake::read_account;
+use testimony_history::{CompactError, Place};
 use testimony_report::json::RunObjection;
 use testimony_report::junit::Case;
 use testimony_report::{Report, RunOutcome, json, junit};
@@ -19,6 +20,7 @@ use crate::files::browser;
 use crate::files::disk::write_to;
 use crate::files::history_file::{self, HistoryFile, history_in};
 use crate::files::reading::examples::{examples, written};
+use crate::files::reading::options::Reading;
 use crate::files::reading::toml_file::Inferred;
 use crate::files::reading::{ReadSettings, toml_file};
 use crate::files::source::Source;
@@ -27,6 +29,7 @@ use crate::judge::decided_run::check_answer::CheckAnswer;
 use crate::judge::judged_history::JudgedHistory;
 use crate::shell::console::{self, warnings};
 use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
 
 /// Judges every file; the worst outcome counts. An unreadable file does not stop the others from
 /// being judged, and hides no violation.
@@ -72,42 +75,77 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let source = Source::load(&path)
         .with_context(|| format!("{name} cannot be read"))
         .map_err(Failure::usage)?;
-    let settings = ReadSettings::of(&reading, false)?;
-
-    let read = match read_account(|| source.open(), &settings.options, &settings.conventions) {
-        Ok(read) => read,
-        Err(error) => {
-            let Some(draft) = history_file::draft(&source, &settings) else {
-                return Err(history_file::unread(&name, error));
-            };
-            let first_lines: Vec<String> = (1..=2)
-                .filter_map(|line| written(&source, Place { line, column: 1 }))
-                .collect();
-            let text = toml_file::write_draft(&name, &error.to_string(), &draft, &first_lines);
-            terminal::verdict(&text);
-            return Ok(RunOutcome::Pass);
-        }
-    };
-
-    let inferred = read.as_ref().map(|(account, model)| {
-        // Do not judge the history if that needs a model program, since `--print-reading` must run
-        // none.
-        let is_judged = !account.doubts.is_empty() && reading.model_program.is_none();
-        let decisive =
-            if is_judged && let Ok(mut file) = HistoryFile::read_source(&name, &source, &reading) {
-                ambiguity::decisive(&mut file, &arguments.limits)
-            } else {
-                None
-            };
-        Inferred {
-            account,
-            model: *model,
-            examples: examples(&source, account),
-            decisive,
-        }
-    });
-    terminal::verdict(&toml_file::write(&name, &reading, inferred));
+    terminal::verdict(&reading_as_toml(
+        &name,
+        &source,
+        &reading,
+        &arguments.limits,
+    )?);
     Ok(RunOutcome::Pass)
+}
+
+/// Parses a history, and describes in TOML what each of its fields was taken to mean.
+fn reading_as_toml(
+    name: &str,
+    source: &Source,
+    reading: &Reading,
+    limits: &Limits,
+) -> Result<String, Failure> {
+    let sort_by_time = false;
+    let settings = ReadSettings::of(reading, sort_by_time)?;
+    let parsed = match read_account(|| source.open(), &settings.options, &settings.conventions) {
+        Ok(parsed) => parsed,
+        Err(error) => return draft_as_toml(name, source, &settings, error),
+    };
+    let Some((account, model)) = &parsed else {
+        return Ok(toml_file::write(name, reading, None));
+    };
+    let inferred = Inferred {
+        account,
+        model: *model,
+        decisive: decisive_doubts(name, source, reading, account, limits),
+        examples: examples(source, account),
+    };
+    Ok(toml_file::write(name, reading, Some(inferred)))
+}
+
+/// Guesses the fields of a file that could not be parsed, as TOML for the user to complete. Fails
+/// with `error` if there is nothing to guess.
+fn draft_as_toml(
+    name: &str,
+    source: &Source,
+    settings: &ReadSettings,
+    error: CompactError,
+) -> Result<String, Failure> {
+    let Some(draft) = history_file::draft(source, settings) else {
+        return Err(history_file::unread(name, error));
+    };
+    let first_lines: Vec<String> = (1..=2)
+        .filter_map(|line| written(source, Place { line, column: 1 }))
+        .collect();
+    Ok(toml_file::write_draft(
+        name,
+        &error.to_string(),
+        &draft,
+        &first_lines,
+    ))
+}
+
+/// Finds the ambiguities of a history that change its verdict. Returns `None` if it is not judged.
+fn decisive_doubts(
+    name: &str,
+    source: &Source,
+    reading: &Reading,
+    account: &Account,
+    limits: &Limits,
+) -> Option<Vec<Doubt>> {
+    // Do not judge the history if that needs a model program, since `--print-reading` must run
+    // none.
+    if account.doubts.is_empty() || reading.model_program.is_some() {
+        return None;
+    }
+    let mut file = HistoryFile::read_source(name, source, reading).ok()?;
+    ambiguity::decisive(&mut file, limits)
 }
 
 /// Refuses an `--html` or `--junit` path that is one of the histories to check.
@@ -155,19 +193,15 @@ impl Answers {
         }
 
         let next = input.and_then(|path| next_step(path, &answer, arguments));
-        let case = answer.to_case();
+        let junit_case = answer.to_case();
         if arguments.json {
             self.objects.push(to_object(&answer, next, arguments));
         } else if arguments.reading.is_elle_cli {
-            if case.outcome != RunOutcome::Pass {
-                console::progress(&case.text);
-            }
-            let validity = elle::validity(case.outcome);
-            terminal::verdict(&format!("{}\t{validity}\n", case.name));
+            print_like_elle_cli(&junit_case);
         } else {
             terminal::verdict(&(answer.text() + &NextStep::line_of(next.as_ref())));
         }
-        self.add(case);
+        self.add(junit_case);
     }
 
     /// Counts a history's outcome, and keeps it for the JUnit file.
@@ -188,6 +222,16 @@ impl Answers {
             .reduce(RunOutcome::worse)
             .unwrap_or(RunOutcome::Pass)
     }
+}
+
+/// Prints a file's name and validity as `elle-cli` does. Unless it passed, the details go to
+/// stderr.
+fn print_like_elle_cli(case: &Case) {
+    if case.outcome != RunOutcome::Pass {
+        console::progress(&case.text);
+    }
+    let validity = elle::validity(case.outcome);
+    terminal::verdict(&format!("{}\t{validity}\n", case.name));
 }
 
 /// A run with a violation can be replayed, unless it was judged by another property than its own.

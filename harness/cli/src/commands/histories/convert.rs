@@ -42,70 +42,103 @@ struct ConvertJson {
 /// Converts a history to another format. It is judged only to see whether an ambiguity in the input
 /// changes the verdict.
 pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
-    let output = ConvertOutput::of(arguments)?;
+    let format = ConvertOutput::of(arguments)?;
     let reading = arguments.reading.with_its_file()?;
-    let mut original = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
-    refuse_idle(&original.name, &original.account.idle)?;
-    let doubts = converted::keep(&mut original, &reading, &Limits::for_doubts());
+    let mut input = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
+    refuse_idle(&input.name, &input.account.idle)?;
 
-    let name = original.name;
-    let mut recording = original.recording;
-    for warning in &recording.warnings {
-        // A conversion has no report that could hold what asks for no action.
+    let ambiguities = converted::keep(&mut input, &reading, &Limits::for_doubts());
+    print_parser_warnings(&input);
+    warn_of_ambiguities(&input, &ambiguities, format);
+
+    complete_header(&mut input.recording, &reading)?;
+    let answer = if arguments.output.as_os_str() == "-" {
+        convert_to_stdout(&input.recording, format, arguments)?
+    } else {
+        convert_to_file(&input.recording, format, &arguments.output)?
+    };
+    Ok(terminal::conclude(arguments.format, "", &answer))
+}
+
+/// Prints the parser's warnings, and also its notes, since a conversion has no report to hold them.
+fn print_parser_warnings(input: &Unpaired) {
+    let name = &input.name;
+    for warning in &input.recording.warnings {
         if testimony_report::understanding::is_said(warning) {
             console::tell(&format!("note: {name}: {warning}"));
         } else {
             console::warn(&format!("{name}: {warning}"));
         }
     }
-    for doubt in doubts {
-        let fate = match output {
-            ConvertOutput::History(_) => "Until then, the converted history is undecided too",
-            ConvertOutput::Csv => "A table cannot keep this doubt, so check the original",
-        };
-        console::warn(&format!("{name}: {doubt}. {fate}"));
+}
+
+/// Warns of what is uncertain about the input, and says whether the output preserves that.
+fn warn_of_ambiguities(input: &Unpaired, ambiguities: &[String], format: ConvertOutput) {
+    let name = &input.name;
+    let consequence = match format {
+        ConvertOutput::History(_) => "Until then, the converted history is undecided too",
+        ConvertOutput::Csv => "A table cannot keep this doubt, so check the original",
+    };
+    for ambiguity in ambiguities {
+        console::warn(&format!("{name}: {ambiguity}. {consequence}"));
     }
-    let has_unknown_start = doubts_in(&recording.header)
+
+    let has_unknown_start = doubts_in(&input.recording.header)
         .iter()
         .any(|doubt| Beginning::of_doubt(doubt) == Some(Beginning::Any));
-    if has_unknown_start && matches!(output, ConvertOutput::Csv) {
+    if has_unknown_start && matches!(format, ConvertOutput::Csv) {
         console::warn(&format!(
             "{name}: a table cannot keep --initial unknown, so give it to `check` too"
         ));
     }
+}
 
-    complete_header(&mut recording, &reading)?;
+/// Prints the converted history, or with `--json` embeds it in the returned answer.
+fn convert_to_stdout(
+    recording: &Recording,
+    format: ConvertOutput,
+    arguments: &ConvertArguments,
+) -> Result<Answer, Failure> {
     let mut fields = ConvertJson {
         path: None,
         events: recording.events.len(),
         history: None,
     };
-    let mut next = None;
-    let is_printed = arguments.output.as_os_str() == "-";
-    if is_printed && arguments.format.json {
-        fields.history = Some(terminal::text_of(|mut out| {
-            output.write(&recording, &mut out)
-        })?);
-    } else if is_printed {
-        terminal::answer_with(|mut out| output.write(&recording, &mut out))?;
+    if arguments.format.json {
+        let text = terminal::text_of(|mut out| format.write(recording, &mut out))?;
+        fields.history = Some(text);
     } else {
-        write_to(&arguments.output, |out| {
-            if compression::is_packed_name(&arguments.output) {
-                compression::pack(out, |out| output.write(&recording, out))
-            } else {
-                output.write(&recording, out)
-            }
-        })?;
-        let events = counted(recording.events.len() as u64, "event");
-        console::tell(&format!("{}: {events}", arguments.output.display()));
-        fields.path = Some(arguments.output.display().to_string());
-        if let ConvertOutput::History(_) = output {
-            next = Some(NextStep::on("check", &arguments.output));
-        }
+        terminal::answer_with(|mut out| format.write(recording, &mut out))?;
     }
+    Ok(Answer::new(RunOutcome::Pass, fields, None))
+}
 
-    let object = Answer::new(RunOutcome::Pass, fields, next);
-    Ok(terminal::conclude(arguments.format, "", &object))
+/// Writes the converted history to `path`, compressed if the extension asks for that.
+fn convert_to_file(
+    recording: &Recording,
+    format: ConvertOutput,
+    path: &Path,
+) -> Result<Answer, Failure> {
+    write_to(path, |out| {
+        if compression::is_packed_name(path) {
+            compression::pack(out, |out| format.write(recording, out))
+        } else {
+            format.write(recording, out)
+        }
+    })?;
+    let events = counted(recording.events.len() as u64, "event");
+    console::tell(&format!("{}: {events}", path.display()));
+
+    let fields = ConvertJson {
+        path: Some(path.display().to_string()),
+        events: recording.events.len(),
+        history: None,
+    };
+    let next = match format {
+        ConvertOutput::History(_) => Some(NextStep::on("check", path)),
+        ConvertOutput::Csv => None,
+    };
+    Ok(Answer::new(RunOutcome::Pass, fields, next))
 }
 
 /// Writes the model, the promise, the level and the initial value from the user's options into the

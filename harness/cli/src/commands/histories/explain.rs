@@ -22,34 +22,56 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         logs_shrinking: arguments.shrinking,
         ..arguments.limits.clone()
     };
-    let input = &arguments.input;
-    let reading = &arguments.reading;
-    let key = arguments.key.as_deref();
     let layout = console::installed().layout().brief(false);
 
     // With `--key` or another property, a run's history is judged without its run.
-    let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
-    let (answer, outcome, mut judged) = if is_run {
-        let folder = RunFolder::open(input)?;
-        check_model_program(&folder)?;
-        let run = DecidedRun::load(folder, &limits)?;
-        let answer = to_json(&run.report_here(), &run.judged, arguments)
-            .unwrap_or_else(|| run.text_in(layout));
-        (answer, run.outcome(), run.judged)
+    let is_whole_run = arguments.key.is_none()
+        && !arguments.reading.names_a_property()
+        && arguments.input.join("plan.toml").exists();
+    if is_whole_run {
+        explain_run(arguments, &limits, layout)
     } else {
-        let judged = JudgedHistory::load(input, reading, key, &limits)?;
-        let report = judged.report();
-        let answer = to_json(&report, &judged, arguments).unwrap_or_else(|| report.to_text(layout));
-        (answer, report.outcome(), judged)
-    };
+        explain_history(arguments, &limits, layout)
+    }
+}
 
-    let more = if arguments.json {
-        "\n".to_owned()
-    } else {
-        order(&mut judged).unwrap_or_default() + &shrinking(&judged, arguments)
-    };
-    terminal::verdict(&(answer + &more));
+/// Judges the run in a folder, and prints the explanation.
+fn explain_run(
+    arguments: &ExplainArguments,
+    limits: &Limits,
+    layout: text::Layout,
+) -> Result<RunOutcome, Failure> {
+    let folder = RunFolder::open(&arguments.input)?;
+    check_model_program(&folder)?;
+    let mut run = DecidedRun::load(folder, limits)?;
+    let text =
+        to_json(&run.report_here(), &run.judged, arguments).unwrap_or_else(|| run.text_in(layout));
+    let outcome = run.outcome();
+    terminal::verdict(&(text + &appendix(&mut run.judged, arguments)));
     Ok(outcome)
+}
+
+/// Judges a history on its own, and prints the explanation.
+fn explain_history(
+    arguments: &ExplainArguments,
+    limits: &Limits,
+    layout: text::Layout,
+) -> Result<RunOutcome, Failure> {
+    let key = arguments.key.as_deref();
+    let mut judged = JudgedHistory::load(&arguments.input, &arguments.reading, key, limits)?;
+    let report = judged.report();
+    let text = to_json(&report, &judged, arguments).unwrap_or_else(|| report.to_text(layout));
+    let outcome = report.outcome();
+    terminal::verdict(&(text + &appendix(&mut judged, arguments)));
+    Ok(outcome)
+}
+
+/// What follows the report: any legal order and the shrinker's log, or only a newline after JSON.
+fn appendix(judged: &mut JudgedHistory, arguments: &ExplainArguments) -> String {
+    if arguments.json {
+        return "\n".to_owned();
+    }
+    order(judged).unwrap_or_default() + &shrinking(judged, arguments)
 }
 
 /// The report as JSON, if the user asked for that.

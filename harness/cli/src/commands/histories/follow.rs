@@ -53,19 +53,24 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let path = history_in(path);
     let mut input = Input::open(&path)?;
     let followed = Followed::to_its_end(path.display().to_string(), &mut input, arguments)?;
+    report_or_recheck(followed, input, arguments)
+}
 
+/// Prints the verdict of the online check, or that of a full check if more is needed.
+fn report_or_recheck(
+    followed: Followed,
+    input: Input,
+    arguments: &CheckArguments,
+) -> Result<RunOutcome, Failure> {
     // The online check has to keep up with the writer, and keeps no evidence. So a full check
     // follows, unless it clearly passed and no files are wanted.
-    let end = &followed.end;
-    let is_tested = end.shows_an_update || end.operations < MANY || end.completed == 0;
-    let is_decided =
-        end.verdict == StreamVerdict::Linearizable && is_tested && !followed.has_doubts;
+    let has_passed = followed.has_clearly_passed();
     let wants_files = arguments.evidence.is_some() || arguments.html.is_some();
-    let needs_full_check = !is_decided || wants_files;
+    let needs_full_check = !has_passed || wants_files;
 
     let mut answers = Answers::default();
     if needs_full_check && let Some(source) = input.into_source() {
-        let why = if is_decided { FOR_FILES } else { GAVE_UP };
+        let why = if has_passed { FOR_FILES } else { GAVE_UP };
         let judged = followed.check_fully(source, why, arguments)?;
         answers.take(None, judged, arguments);
     } else {
@@ -161,56 +166,29 @@ impl Followed {
         input: &mut Input,
         arguments: &CheckArguments,
     ) -> Result<Self, Failure> {
-        let mut live = Live::new(name.clone(), &arguments.reading);
+        let mut checker = Live::new(name.clone(), &arguments.reading);
         let interrupts = interrupts();
-        let mut silence = Duration::ZERO;
-        let mut lines = 0;
-        let mut is_last = false;
+        let mut lines = poll_and_check(input, &mut checker, &interrupts, arguments.until_quiet)?;
 
-        loop {
-            let has_read = input.read(|bytes| {
-                if let Err(error) = live.feed(bytes) {
-                    // The events before the error may already be illegal.
-                    live.catch_up(true)?;
-                    let Some(violation) = live.violation() else {
-                        return Err(error);
-                    };
-                    lines = violation.event.line.into();
-                } else {
-                    lines += memchr::memchr_iter(b'\n', bytes).count() as u64;
-                }
-                Ok(live.violation().is_some())
-            })?;
-
-            silence = if has_read {
-                Duration::ZERO
-            } else {
-                silence + POLL
-            };
-            live.catch_up(silence >= QUIET)?;
-            let is_quiet = arguments.until_quiet.is_some_and(|limit| silence >= limit);
-            if live.violation().is_some() || is_last || is_quiet || input.is_over() {
-                break;
-            }
-            // The writer of a pipe gets the same Ctrl-C, and may write a little more.
-            is_last = interrupted(&interrupts, input.pause());
-        }
-
-        let has_doubts = live.has_named_calls
-            || live.header().is_some_and(|header| {
-                converted::has_doubts(header) || misspelt::keys(header).next().is_some()
-            });
         // Unless a violation came first, count a last line that lacks its newline.
-        if live.violation().is_none() {
+        if checker.violation().is_none() {
             lines += 1;
         }
-        let end = live.finish()?;
+        let has_doubts = is_ambiguous(&checker);
+        let end = checker.finish()?;
         Ok(Followed {
             name,
             lines,
             end,
             has_doubts,
         })
+    }
+
+    /// Whether the history is legal, with nothing suspicious that a full check should look at.
+    fn has_clearly_passed(&self) -> bool {
+        let end = &self.end;
+        let is_tested = end.shows_an_update || end.operations < MANY || end.completed == 0;
+        end.verdict == StreamVerdict::Linearizable && is_tested && !self.has_doubts
     }
 
     /// Runs the full check on the lines that were followed, to get evidence and an explanation. It
@@ -261,47 +239,51 @@ impl Followed {
         }
     }
 
+    /// Describes the online check's verdict for the user.
     fn text(&self, outcome: RunOutcome) -> String {
-        let LiveEnd {
-            model,
-            operations,
-            completed,
-            keys,
-            ..
-        } = self.end;
         let advice = "keep the history in a file and check that";
-
-        let verdict = match &self.end.verdict {
+        match &self.end.verdict {
             StreamVerdict::Illegal(found) => {
-                return format!("illegal: {}\nTo see why, {advice}.", described(found));
+                format!("illegal: {}\nTo see why, {advice}.", described(found))
             }
             StreamVerdict::Undecided(why) => {
                 let key = match &why.key {
                     Some(key) => format!(" on key {key}"),
                     None => String::new(),
                 };
-                format!(
-                    "undecided{key}: {}; a full check may decide it: {advice}",
-                    why.reason
-                )
+                let reason = &why.reason;
+                let totals = self.describe_totals();
+                format!("undecided{key}: {reason}; a full check may decide it: {advice} ({totals})")
             }
-            StreamVerdict::Linearizable => {
-                if completed == 0 {
-                    format!("0 of {operations} operations completed: nothing to check")
-                } else if outcome == RunOutcome::Broken {
-                    format!("linearizable, but only {completed} of {operations} completed")
-                } else if model == Model::Txn {
-                    let what = format!("{operations} transactions followed");
-                    return format!("strict-serializable ({what}, no witness kept)");
-                } else {
-                    "linearizable".to_owned()
-                }
-            }
-        };
-        format!(
-            "{verdict} (followed as a {model}: operations {operations}, keys {keys}, no witness \
-             kept)"
-        )
+            StreamVerdict::Linearizable => self.describe_legal_history(outcome),
+        }
+    }
+
+    /// Says that no violation was found, and whether too few operations completed to trust that.
+    fn describe_legal_history(&self, outcome: RunOutcome) -> String {
+        let operations = self.end.operations;
+        let completed = self.end.completed;
+        let totals = self.describe_totals();
+        if completed == 0 {
+            format!("0 of {operations} operations completed: nothing to check ({totals})")
+        } else if outcome == RunOutcome::Broken {
+            format!("linearizable, but only {completed} of {operations} completed ({totals})")
+        } else if self.end.model == Model::Txn {
+            format!("strict-serializable ({operations} transactions followed, no witness kept)")
+        } else {
+            format!("linearizable ({totals})")
+        }
+    }
+
+    /// Names the model, and the numbers of operations and keys that were checked.
+    fn describe_totals(&self) -> String {
+        let LiveEnd {
+            model,
+            operations,
+            keys,
+            ..
+        } = self.end;
+        format!("followed as a {model}: operations {operations}, keys {keys}, no witness kept")
     }
 
     fn json(&self) -> FollowJson<'_> {
@@ -329,6 +311,58 @@ impl Followed {
         }
         fields
     }
+}
+
+/// Feeds a growing input to `checker`, like `tail -f`. Returns the number of lines that it took.
+fn poll_and_check(
+    input: &mut Input,
+    checker: &mut Live,
+    interrupts: &Receiver<()>,
+    idle_timeout: Option<Duration>,
+) -> Result<u64, Failure> {
+    let mut lines = 0;
+    let mut idle_time = Duration::ZERO;
+    let mut is_interrupted = false;
+    loop {
+        let has_read = input.read(|bytes| check_chunk(checker, bytes, &mut lines))?;
+        idle_time = if has_read {
+            Duration::ZERO
+        } else {
+            idle_time + POLL
+        };
+        checker.catch_up(idle_time >= QUIET)?;
+
+        let is_timed_out = idle_timeout.is_some_and(|limit| idle_time >= limit);
+        if checker.violation().is_some() || is_interrupted || is_timed_out || input.is_over() {
+            return Ok(lines);
+        }
+        // Read once more after Ctrl-C, since the writer of a pipe gets it too and may still write.
+        is_interrupted = interrupted(interrupts, input.pause());
+    }
+}
+
+/// Feeds `bytes` to `checker`, and updates the count of `lines`. Returns whether a violation is
+/// known.
+fn check_chunk(checker: &mut Live, bytes: &[u8], lines: &mut u64) -> Result<bool, Failure> {
+    if let Err(error) = checker.feed(bytes) {
+        // The events before the error may already be illegal.
+        checker.catch_up(true)?;
+        let Some(violation) = checker.violation() else {
+            return Err(error);
+        };
+        *lines = violation.event.line.into();
+    } else {
+        *lines += memchr::memchr_iter(b'\n', bytes).count() as u64;
+    }
+    Ok(checker.violation().is_some())
+}
+
+/// Whether the history has an ambiguity that only the full check considers.
+fn is_ambiguous(checker: &Live) -> bool {
+    checker.has_named_calls
+        || checker.header().is_some_and(|header| {
+            converted::has_doubts(header) || misspelt::keys(header).next().is_some()
+        })
 }
 
 #[derive(Serialize)]

@@ -1,9 +1,10 @@
 //! `testimony shrink`: the few operations that contradict each other, as a history of their own.
 
 use std::io::Write;
+use std::path::Path;
 
 use testimony_report::text::Layout;
-use testimony_report::{RunOutcome, counted};
+use testimony_report::{Report, RunOutcome, counted};
 
 use crate::answer::{Answer, NextStep};
 use crate::commands::args::ShrinkArguments;
@@ -21,46 +22,55 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         return shrink_run::run(arguments);
     }
 
-    let judged = JudgedHistory::load(
-        &arguments.input,
-        &arguments.reading,
-        arguments.key.as_deref(),
-        &arguments.limits,
-    )?;
+    let key = arguments.key.as_deref();
+    let judged = JudgedHistory::load(&arguments.input, &arguments.reading, key, &arguments.limits)?;
     let report = judged.report();
+    let answer = export_counterexample(&report, arguments).about(report.in_a_sentence());
+    Ok(terminal::conclude(arguments.format, "", &answer))
+}
+
+/// Writes the report's counterexample and summarises it. If there is none, prints the report.
+fn export_counterexample(report: &Report<'_>, arguments: &ShrinkArguments) -> Answer {
     let mut fields = ShrinkJson::default();
     let Some(found) = report.counterexample() else {
         console::tell(&report.to_text(Layout::new(false)));
-        let answer = Answer::new(report.outcome(), fields, None).about(report.in_a_sentence());
-        return Ok(terminal::conclude(arguments.format, "", &answer));
+        return Answer::new(report.outcome(), fields, None);
     };
 
+    let written = write_counterexample(report, arguments, &mut fields);
+    let remaining = found.operations.operations().len();
+    let original = counted(found.original_operations as u64, "operation");
+    let headline = &found.explanation.headline;
+    console::tell(&format!("{remaining} of {original}: {headline}"));
+    fields.operations = Some(remaining as u64);
+
+    let is_written = console::warn_on_error(written);
+    let saved_file = arguments.output.as_deref().filter(|_| is_written);
+    fields.path = saved_file.map(|path| path.display().to_string());
+    Answer::new(report.outcome(), fields, next_step(arguments, saved_file))
+}
+
+/// Writes the counterexample to the file of `--output`, into the JSON `fields`, or to stdout.
+fn write_counterexample(
+    report: &Report<'_>,
+    arguments: &ShrinkArguments,
+    fields: &mut ShrinkJson,
+) -> Result<(), Failure> {
     let write = |out: &mut dyn Write| report.write_counterexample(out);
-    let written = match &arguments.output {
+    match &arguments.output {
+        Some(path) => write_to(path, |out| write(out)),
         None if arguments.format.json => {
-            terminal::text_of(write).map(|text| fields.history = Some(text))
+            fields.history = Some(terminal::text_of(write)?);
+            Ok(())
         }
         None => terminal::answer_with(write),
-        Some(path) => write_to(path, |out| write(out)),
-    };
-    let operations = found.operations.operations().len();
-    let from = counted(found.original_operations as u64, "operation");
-    console::tell(&format!(
-        "{operations} of {from}: {}",
-        found.explanation.headline
-    ));
-    fields.operations = Some(operations as u64);
+    }
+}
 
-    let mut next = None;
-    if console::warn_on_error(written)
-        && let Some(path) = &arguments.output
-    {
-        fields.path = Some(path.display().to_string());
-        next = Some(NextStep::on("check", path));
-    }
+/// Suggests `confirm` for a run that was judged by its own property, or else `check` for the file.
+fn next_step(arguments: &ShrinkArguments, saved_file: Option<&Path>) -> Option<NextStep> {
     if arguments.input.join("plan.toml").exists() && !arguments.reading.names_a_property() {
-        next = Some(NextStep::on("confirm", &arguments.input));
+        return Some(NextStep::on("confirm", &arguments.input));
     }
-    let answer = Answer::new(report.outcome(), fields, next).about(report.in_a_sentence());
-    Ok(terminal::conclude(arguments.format, "", &answer))
+    saved_file.map(|path| NextStep::on("check", path))
 }

@@ -116,75 +116,87 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
         ));
     }
 
-    let lacking = parts_without_field(error, draft)?;
-
-    // Every part has a field, so the error is about a malformed value.
-    if lacking.is_empty() {
+    let missing_parts = parts_without_field(error, draft)?;
+    if missing_parts.is_empty() {
+        // Every part has a field, so the error is about a malformed value.
         return Some(format!(
             "no reading changes how a value is spelt; unless this is the wrong field \
              (--print-reading), {CONVERT}"
         ));
     }
+    Some(suggest_columns_option(&missing_parts, draft))
+}
 
-    let columns: Vec<String> = lacking.iter().map(|part| format!("{part}=FIELD")).collect();
+/// Suggests an option such as `--columns key=FIELD`, and lists the unused fields to choose from.
+fn suggest_columns_option(missing_parts: &[&str], draft: &DraftReading) -> String {
+    let mappings: Vec<String> = missing_parts
+        .iter()
+        .map(|part| format!("{part}=FIELD"))
+        .collect();
+    let columns = mappings.join(",");
     let unused_fields: Vec<&str> = draft
         .unread
         .iter()
         .take(FIELDS_SHOWN_MAX)
         .map(|field| &**field)
         .collect();
-    Some(if unused_fields.is_empty() {
-        format!(
-            "no field is left for --columns {}, so {CONVERT}",
-            columns.join(",")
-        )
-    } else {
-        format!(
-            "say --columns {}, where FIELD is one of {}; --print-reading writes a draft. \
-             If no field has that, {CONVERT}",
-            columns.join(","),
-            unused_fields.join(", ")
-        )
-    })
+    if unused_fields.is_empty() {
+        return format!("no field is left for --columns {columns}, so {CONVERT}");
+    }
+    format!(
+        "say --columns {columns}, where FIELD is one of {}; --print-reading writes a draft. \
+         If no field has that, {CONVERT}",
+        unused_fields.join(", ")
+    )
 }
 
 /// Names the parts of an operation, such as its key, for which `error` shows that no field is
 /// known. The list is empty if a field has a malformed value. Returns `None` if the error is not
 /// about fields.
 fn parts_without_field(error: &CompactError, draft: &DraftReading) -> Option<Vec<&'static str>> {
-    let lacking_in_draft: Vec<&str> = draft.lacking.iter().map(|part| part.name()).collect();
-    let lacking = match error {
+    match error {
         CompactError::History(error) => match error.problem {
-            HistoryProblem::MissingArgument { .. } => vec!["argument"],
-            HistoryProblem::MissingKey { .. } => vec!["key"],
-            _ => return None,
+            HistoryProblem::MissingArgument { .. } => Some(vec!["argument"]),
+            HistoryProblem::MissingKey { .. } => Some(vec!["key"]),
+            _ => None,
         },
-        CompactError::Read(error) => match &error.problem {
-            ReadProblem::LacksColumns(_) | ReadProblem::NoRecord
-                if !lacking_in_draft.is_empty() =>
-            {
-                lacking_in_draft
-            }
-            ReadProblem::MissingPart(part) => {
-                let missing = match *part {
-                    "f" => Part::F.name(),
-                    "process" => Part::Process.name(),
-                    other => other,
-                };
+        CompactError::Read(error) => parts_missed_by_parser(&error.problem, draft),
+        _ => None,
+    }
+}
+
+/// Does the work of [`parts_without_field`] for a problem that arose while parsing the records.
+fn parts_missed_by_parser(
+    problem: &ReadProblem,
+    draft: &DraftReading,
+) -> Option<Vec<&'static str>> {
+    let missing_in_draft: Vec<&str> = draft.lacking.iter().map(|part| part.name()).collect();
+    match problem {
+        ReadProblem::LacksColumns(_) | ReadProblem::NoRecord if !missing_in_draft.is_empty() => {
+            Some(missing_in_draft)
+        }
+        ReadProblem::MissingPart(part) => {
+            let missing = column_name(part);
+            if missing_in_draft.contains(&missing) {
+                Some(missing_in_draft)
+            } else {
                 // A draft that has this part has mistaken the shape of the records.
-                if lacking_in_draft.contains(&missing) {
-                    lacking_in_draft
-                } else {
-                    vec![missing]
-                }
+                Some(vec![missing])
             }
-            ReadProblem::HoldersOverlap if !draft.reading.settles(&NO_CLIENT) => vec!["client"],
-            ReadProblem::Expected { .. } | ReadProblem::WrongType { .. } => Vec::new(),
-            _ => return None,
-        },
-        _ => return None,
-    };
-    Some(lacking)
+        }
+        ReadProblem::HoldersOverlap if !draft.reading.settles(&NO_CLIENT) => Some(vec!["client"]),
+        ReadProblem::Expected { .. } | ReadProblem::WrongType { .. } => Some(Vec::new()),
+        _ => None,
+    }
+}
+
+/// Translates the parser's name for a part of an operation into the one that `--columns` takes.
+fn column_name(part: &'static str) -> &'static str {
+    match part {
+        "f" => Part::F.name(),
+        "process" => Part::Process.name(),
+        other => other,
+    }
 }
 
 /// Turns the error of a file that cannot be read into a failure, with a hint based only on that

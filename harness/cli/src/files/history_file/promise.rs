@@ -76,33 +76,32 @@ impl HistoryFile {
     ) -> Result<(), Failure> {
         // A set is inferred only from calls of `broadcast`, which promises only eventual
         // consistency.
-        let header = &mut self.recording.header;
-        if self.history.model() == Model::Set
-            && model_from == ModelFrom::Functions
-            && header.get("promise").is_none()
-        {
-            header.set_promise(Promise::Eventual(None));
+        let is_broadcast = self.history.model() == Model::Set && model_from == ModelFrom::Functions;
+        if is_broadcast && self.recording.header.get("promise").is_none() {
+            self.recording.header.set_promise(Promise::Eventual(None));
         }
 
-        let usage_error = |problem: &str| Failure::usage(anyhow!("{}: {problem}", self.name));
-        let weaker_than_linearizable = reading
-            .weaker_promise(&self.recording.header, self.model())
-            .map_err(|problem| usage_error(&problem))?;
-        if weaker_than_linearizable.is_some() && self.beginning == Beginning::Any {
-            return Err(usage_error(
-                "a promise needs a known initial value: give it with --initial",
-            ));
-        }
-        let is_lease = matches!(weaker_than_linearizable, Some(Promise::Lease(_)));
-        if !is_lease && self.history.calls(Action::Renew) {
-            return Err(usage_error(
-                "only a lease can be renewed: give its duration, as in --promise \"lease 10s\"",
-            ));
-        }
-
-        if let Some(promise) = weaker_than_linearizable.or(reading.promised) {
+        let weaker_promise = self
+            .validated_weaker_promise(reading)
+            .map_err(|problem| Failure::usage(anyhow!("{}: {problem}", self.name)))?;
+        if let Some(promise) = weaker_promise.or(reading.promised) {
             self.recording.header.set_promise(promise);
         }
         Ok(())
+    }
+
+    /// The promise, if it is weaker than linearizability. Fails if it does not suit this history.
+    fn validated_weaker_promise(&self, reading: &Reading) -> Result<Option<Promise>, String> {
+        let promise = reading.weaker_promise(&self.recording.header, self.model())?;
+        if promise.is_some() && self.beginning == Beginning::Any {
+            return Err("a promise needs a known initial value: give it with --initial".to_owned());
+        }
+        let is_lease = matches!(promise, Some(Promise::Lease(_)));
+        if !is_lease && self.history.calls(Action::Renew) {
+            let why =
+                "only a lease can be renewed: give its duration, as in --promise \"lease 10s\"";
+            return Err(why.to_owned());
+        }
+        Ok(promise)
     }
 }

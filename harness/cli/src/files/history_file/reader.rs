@@ -58,30 +58,36 @@ pub(super) fn read(
         threads: limits::cores(),
         ..CompactOptions::default()
     };
-
-    let open = || {
-        source.open().map(|bytes| Metered {
-            bytes,
-            unchecked: 0,
-            limit: reading.memory,
-        })
-    };
-    let mut intake = match read_compact_by(open, &options, &settings.conventions) {
-        Ok(intake) => intake,
+    let open = || open_with_memory_limit(source, reading.memory);
+    let mut parsed = match read_compact_by(open, &options, &settings.conventions) {
+        Ok(parsed) => parsed,
         Err(error) if is_out_of_memory(&error) => return Ok(None),
         Err(error) => return Err(hints::explained(name, error, source, settings)),
     };
+    complete_warnings(&mut parsed);
+    Ok(Some(parsed))
+}
 
+/// Opens `source` so that reading fails once the process uses more than `limit` bytes.
+fn open_with_memory_limit(source: &Source, limit: Option<u64>) -> io::Result<Metered> {
+    Ok(Metered {
+        bytes: source.open()?,
+        unchecked: 0,
+        limit,
+    })
+}
+
+/// Adds the warnings about how the fields were interpreted, and those about the header.
+fn complete_warnings(parsed: &mut Intake) {
     let CompactRecording {
         header, warnings, ..
-    } = &mut intake.recording;
-    if let Some(account) = &intake.account {
+    } = &mut parsed.recording;
+    if let Some(account) = &parsed.account {
         account.complete(warnings);
     }
     let misspelt_keys = misspelt::keys(header);
     warnings.extend(misspelt_keys.map(|(found, known)| Warning::MisspeltKey { found, known }));
     warnings.extend(header.not_judged().into_iter().map(Warning::NotJudged));
-    Ok(Some(intake))
 }
 
 /// An empty placeholder for a history that could not be read within the memory limit.

@@ -32,50 +32,61 @@ impl HistoryFile {
         let name = self.name.clone();
         let usage_error = |problem: String| Failure::usage(anyhow!("{name}: {problem}"));
         let model = self.model();
-        let header = &mut self.recording.header;
         if model != Model::Txn {
-            return reading.refuse_level(header, model).map_err(usage_error);
+            return reading
+                .refuse_level(&self.recording.header, model)
+                .map_err(usage_error);
         }
 
-        header.model = Some(Model::Txn);
-        header.initial = self.initial.clone();
-        let mut levels = reading.promise(header).map_err(usage_error)?;
-        if reading.as_text && header.first_values().is_ok_and(|values| !values.is_empty()) {
-            let why = "--as-text does not apply to first values; spell them as the reads do";
-            return Err(usage_error(why.to_owned()));
-        }
+        self.database = Some(self.build_database(scanned, reading).map_err(usage_error)?);
 
+        // From here on only the database holds the operations.
+        let no_operations = self.history.select(&[]);
+        self.history = CompactHistory::of(Model::Txn, &no_operations);
+        Ok(())
+    }
+
+    /// Collects the transactions, and the isolation levels to check them against.
+    fn build_database(
+        &mut self,
+        scanned: Option<Transactions>,
+        reading: &Reading,
+    ) -> Result<Database, String> {
+        let mut levels = self.complete_transaction_header(reading)?;
         let transactions = match scanned {
             Some(transactions) => transactions,
-            None => self.convert_to_transactions().map_err(usage_error)?,
+            None => self.convert_to_transactions()?,
         };
-        let header = &mut self.recording.header;
+        let header = &self.recording.header;
         if header.is_excerpt() {
             let earlier = transactions.stand_ins() as u64;
             self.recording.warnings.push(Warning::Excerpt { earlier });
         }
 
         // Choose a default level, except for a bank, which is judged by its reads of all balances.
-        if reading.defaults_to_strict
-            && header.get("level").is_none()
-            && transactions.audits().is_none()
-        {
-            levels.push(if header.has_real_time() {
-                Level::StrictSerializable
-            } else {
-                Level::StrongSessionSerializable
-            });
+        let wants_default = reading.defaults_to_strict && header.get("level").is_none();
+        if wants_default && transactions.audits().is_none() {
+            levels.push(strictest_checkable_level(header));
         }
-        let question = Question::new(header, &levels).map_err(usage_error)?;
-
-        // From here on only the database holds the operations.
-        self.database = Some(Database {
+        let question = Question::new(header, &levels)?;
+        Ok(Database {
             transactions,
             question,
-        });
-        let no_operations = self.history.select(&[]);
-        self.history = CompactHistory::of(Model::Txn, &no_operations);
-        Ok(())
+        })
+    }
+
+    /// Writes the model, the initial value and the user's options into the header. Returns the
+    /// requested isolation levels.
+    fn complete_transaction_header(&mut self, reading: &Reading) -> Result<Vec<Level>, String> {
+        let header = &mut self.recording.header;
+        header.model = Some(Model::Txn);
+        header.initial = self.initial.clone();
+        let levels = reading.promise(header)?;
+        if reading.as_text && header.first_values().is_ok_and(|values| !values.is_empty()) {
+            let why = "--as-text does not apply to first values; spell them as the reads do";
+            return Err(why.to_owned());
+        }
+        Ok(levels)
     }
 
     fn convert_to_transactions(&self) -> Result<Transactions, String> {
@@ -97,6 +108,15 @@ impl HistoryFile {
                 .unwrap_or(error)
                 .to_string()
         })
+    }
+}
+
+/// The strictest isolation level that can be checked, given whether the real-time order is known.
+fn strictest_checkable_level(header: &Header) -> Level {
+    if header.has_real_time() {
+        Level::StrictSerializable
+    } else {
+        Level::StrongSessionSerializable
     }
 }
 

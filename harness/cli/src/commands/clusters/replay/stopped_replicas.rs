@@ -3,15 +3,15 @@
 use std::fs;
 
 use anyhow::anyhow;
-use testimony_engine::finding::FindingKind;
-use testimony_engine::{Nanos, ProcessId, RunSpec};
+use testimony_engine::finding::{Finding, FindingKind};
+use testimony_engine::{Nanos, NodeName, ProcessId, RunSpec};
 use testimony_sim::{Breakpoint, Simulator, Standstill, StoppedReplica};
 
 use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::running::simulation;
-use crate::running::stopping::{self, Occasion, When};
+use crate::running::stopping::{self, Occasion, RecordedAnswer, When};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -54,69 +54,88 @@ pub(super) fn show(
 fn stop(
     occasion: Occasion,
     plan: &RunSpec,
-    length: Nanos,
+    run_length: Nanos,
 ) -> Result<(Standstill, String), Failure> {
-    let run_to = |breakpoint| {
-        testimony_sim::run_to(breakpoint, plan).map_err(|error| Failure::Broken(error.into()))
-    };
-    let at = |time| run_to(Breakpoint::Time(time))?.ok_or_else(|| stopping::beyond(time, length));
-
-    Ok(match occasion {
-        Occasion::Time(time, words) => (at(time)?, words),
-        Occasion::Answer(answer) => {
-            let process = ProcessId(answer.operation.process);
-            let span = [Nanos(answer.operation.called), answer.returned];
-            match run_to(Breakpoint::Answer(process, span))? {
-                Some(standstill) => (standstill, answer.before_sending()),
-                None => (at(answer.returned)?, answer.at_return()),
-            }
-        }
-        Occasion::Log(node, text) => {
-            let Some(found) = run_to(Breakpoint::Log(node.clone(), text.clone()))? else {
-                return Err(stopping::never_logged(node.as_ref(), &text));
-            };
-            let node = found.node.as_ref().map_or("a node", |node| node.as_str());
-            let words = format!("before {node} logs {text:?}");
-            (found, words)
-        }
-        Occasion::Hold(_) => return Err(stopping::no_hold()),
-        // Stop before a crash, which destroys the node's state. Any other finding shows in the
-        // state after its event, or in the last state if it was made after the run's end.
-        Occasion::Found(finding) if finding.kind == FindingKind::Crash => (
-            at(finding.time)?,
-            format!("before the crash: {}", finding.text),
-        ),
-        Occasion::Found(finding) => (
-            at(Nanos(finding.time.min(length).0 + 1))?,
-            stopping::at_finding(&finding),
-        ),
-    })
+    match occasion {
+        Occasion::Time(time, description) => Ok((state_at(time, plan, run_length)?, description)),
+        Occasion::Answer(answer) => stop_at_answer(&answer, plan, run_length),
+        Occasion::Log(node, text) => stop_before_log(node.as_ref(), &text, plan),
+        Occasion::Found(finding) => stop_at_finding(&finding, plan, run_length),
+        Occasion::Hold(_) => Err(stopping::no_hold()),
+    }
 }
 
-/// Prints the state of a stopped replica. A long disk is usually shown only with `--verbose`.
-fn print(replica: &StoppedReplica) -> Result<(), Failure> {
-    let state = match replica.view {
-        None => " is down",
-        Some(_) if replica.is_paused => " is paused",
-        Some(_) => "",
+/// Stops just before a node sends `answer`, or else when the client receives it.
+fn stop_at_answer(
+    answer: &RecordedAnswer,
+    plan: &RunSpec,
+    run_length: Nanos,
+) -> Result<(Standstill, String), Failure> {
+    let process = ProcessId(answer.operation.process);
+    let span = [Nanos(answer.operation.called), answer.returned];
+    if let Some(state) = simulate_until(Breakpoint::Answer(process, span), plan)? {
+        return Ok((state, answer.before_sending()));
+    }
+    let state = state_at(answer.returned, plan, run_length)?;
+    Ok((state, answer.at_return()))
+}
+
+/// Stops just before `text` is logged by `node`, or by any node if none is given.
+fn stop_before_log(
+    node: Option<&NodeName>,
+    text: &str,
+    plan: &RunSpec,
+) -> Result<(Standstill, String), Failure> {
+    let breakpoint = Breakpoint::Log(node.cloned(), text.to_owned());
+    let Some(state) = simulate_until(breakpoint, plan)? else {
+        return Err(stopping::never_logged(node, text));
     };
+    let name = state.node.as_ref().map_or("a node", |node| node.as_str());
+    let description = format!("before {name} logs {text:?}");
+    Ok((state, description))
+}
+
+/// Stops where the replicas' states best show `finding`.
+fn stop_at_finding(
+    finding: &Finding,
+    plan: &RunSpec,
+    run_length: Nanos,
+) -> Result<(Standstill, String), Failure> {
+    // Stop before a crash, which destroys the node's state.
+    if finding.kind == FindingKind::Crash {
+        let state = state_at(finding.time, plan, run_length)?;
+        return Ok((state, format!("before the crash: {}", finding.text)));
+    }
+
+    // Any other finding shows in the state after its event, or in the last state if it was made
+    // after the run's end.
+    let just_after = Nanos(finding.time.min(run_length).0 + 1);
+    let state = state_at(just_after, plan, run_length)?;
+    Ok((state, stopping::at_finding(finding)))
+}
+
+/// Simulates the plan up to `time`. Fails if the run ends first.
+fn state_at(time: Nanos, plan: &RunSpec, run_length: Nanos) -> Result<Standstill, Failure> {
+    simulate_until(Breakpoint::Time(time), plan)?.ok_or_else(|| stopping::beyond(time, run_length))
+}
+
+/// Simulates the plan up to `breakpoint`. Returns `None` if the run never reaches it.
+fn simulate_until(breakpoint: Breakpoint, plan: &RunSpec) -> Result<Option<Standstill>, Failure> {
+    testimony_sim::run_to(breakpoint, plan).map_err(|error| Failure::Broken(error.into()))
+}
+
+/// Prints a stopped replica's role and progress (its view), its state machine and its disk.
+fn print(replica: &StoppedReplica) -> Result<(), Failure> {
     let view = replica
         .view
         .and_then(|view| serde_json::to_string(&view).ok());
-
-    // Always print the disk of a live replica without a state machine, such as a register's, since
-    // only the disk shows its values.
-    let may_omit_disk = replica.store.is_some() || replica.view.is_none();
-    let long_disk = replica
-        .disk
-        .as_ref()
-        .filter(|disk| may_omit_disk && disk.len() > DISK_BYTES);
+    let long_disk = disk_too_long_to_print(replica);
     let disk = match long_disk {
         Some(disk) => Some(format!("{} bytes, which --verbose shows", disk.len())),
         None => replica.disk.clone(),
     };
 
-    let mut text = format!("\n{}{state}\n", replica.node);
+    let mut text = heading(replica);
     for (label, content) in [("view", &view), ("store", &replica.store), ("disk", &disk)] {
         if let Some(content) = content {
             text += &format!("  {label:<6} {content}\n");
@@ -127,4 +146,27 @@ fn print(replica: &StoppedReplica) -> Result<(), Failure> {
         console::detail(disk);
     }
     Ok(())
+}
+
+/// The line above a replica's state, such as "n1 is paused".
+fn heading(replica: &StoppedReplica) -> String {
+    let status = match replica.view {
+        None => " is down",
+        Some(_) if replica.is_paused => " is paused",
+        Some(_) => "",
+    };
+    format!("\n{}{status}\n", replica.node)
+}
+
+/// The contents of the replica's disk, if only `--verbose` should show them.
+fn disk_too_long_to_print(replica: &StoppedReplica) -> Option<&str> {
+    // Always print the disk of a live replica without a state machine, such as a register's, since
+    // only the disk shows its values.
+    if replica.view.is_some() && replica.store.is_none() {
+        return None;
+    }
+    replica
+        .disk
+        .as_deref()
+        .filter(|disk| disk.len() > DISK_BYTES)
 }
