@@ -47,7 +47,7 @@ use final_reads::FinalReads;
 use final_reads::readers::PastReads;
 use injections::Injections;
 use pace::Pace;
-use pace::focus::{Focus, Occasion};
+use pace::focus::{Focus, FocusEvent};
 use processes::{Caller, OpenCall, Processes, Purpose};
 use real_time::RealTime;
 use recovery::load::LoadLimit;
@@ -316,7 +316,7 @@ impl Conductor {
     fn on_fault_injected(&mut self, injection: u64) {
         let was_awaited = self.injections.injected(injection, self.now);
         if was_awaited {
-            self.focus_on(Occasion::Fault);
+            self.focus_on(FocusEvent::Fault);
             self.workload.look_back(self.now);
         }
     }
@@ -325,7 +325,7 @@ impl Conductor {
     fn on_fault_healed(&mut self, injection: u64) {
         let was_awaited = self.injections.healed(injection);
         if was_awaited {
-            self.focus_on(Occasion::Heal);
+            self.focus_on(FocusEvent::Heal);
             self.workload.look_back(self.now);
         }
     }
@@ -335,7 +335,7 @@ impl Conductor {
             self.phase = Phase::WarmUp;
             self.started_at = self.now;
             self.deadline = self.now + self.plan.warm_up;
-            self.focus_on(Occasion::Start);
+            self.focus_on(FocusEvent::Start);
         }
     }
 
@@ -348,7 +348,7 @@ impl Conductor {
         if leader.is_some() && leader != self.leader {
             if self.leader.is_some() {
                 self.summary.leader_changes += 1;
-                self.focus_on(Occasion::Election);
+                self.focus_on(FocusEvent::Election);
                 self.workload.look_back(self.now);
             }
             self.leader = leader;

@@ -9,7 +9,7 @@ use crate::units::nanos::Nanos;
 
 /// A moment after which calls are likely to see a bug.
 #[derive(Clone, Copy)]
-pub(in crate::conductor) enum Occasion {
+pub(in crate::conductor) enum FocusEvent {
     /// The first calls show that the cluster serves, and give the first fault some data to lose.
     Start,
     /// A fault has to meet updates that are under way, or were just acknowledged.
@@ -22,14 +22,14 @@ pub(in crate::conductor) enum Occasion {
     Election,
 }
 
-impl Occasion {
+impl FocusEvent {
     /// How many calls are made at the full rate.
     fn calls(self) -> u32 {
         match self {
-            Occasion::Fault => 3,
-            Occasion::BeforeFault | Occasion::Heal => 5,
-            Occasion::Election => 10,
-            Occasion::Start => 20,
+            FocusEvent::Fault => 3,
+            FocusEvent::BeforeFault | FocusEvent::Heal => 5,
+            FocusEvent::Election => 10,
+            FocusEvent::Start => 20,
         }
     }
 }
@@ -42,7 +42,7 @@ pub(in crate::conductor) struct Focus {
     lead: Duration,
     /// How many more calls are made at the full rate.
     calls_left: u32,
-    /// How many calls all occasions have earned.
+    /// How many calls all events have earned.
     calls_earned: u64,
     /// The latest injection whose calls have begun before it.
     announced: Option<u64>,
@@ -57,7 +57,7 @@ impl Focus {
         }
         Some(Focus {
             calm_rate,
-            lead: Duration::from_secs(1) * Occasion::BeforeFault.calls() / spec.rate / 2,
+            lead: Duration::from_secs(1) * FocusEvent::BeforeFault.calls() / spec.rate / 2,
             calls_left: 0,
             calls_earned: 0,
             announced: None,
@@ -70,9 +70,9 @@ impl Focus {
 }
 
 impl Conductor {
-    /// Has the next few calls made at once and at the full rate. Occasions that come together share
+    /// Has the next few calls made at once and at the full rate. Events that come together share
     /// their calls.
-    pub(in crate::conductor) fn focus_on(&mut self, occasion: Occasion) {
+    pub(in crate::conductor) fn focus_on(&mut self, event: FocusEvent) {
         let Some(focus) = &mut self.focus else {
             return;
         };
@@ -80,7 +80,7 @@ impl Conductor {
             self.pace.resume_at(self.now);
         }
 
-        let earned = occasion.calls().saturating_sub(focus.calls_left);
+        let earned = event.calls().saturating_sub(focus.calls_left);
         focus.calls_left += earned;
         focus.calls_earned += u64::from(earned);
     }
@@ -104,7 +104,7 @@ impl Conductor {
             let next = self.injections.next_start(self.now);
             focus.announced = next.map(|next| next.injection);
         }
-        self.focus_on(Occasion::BeforeFault);
+        self.focus_on(FocusEvent::BeforeFault);
     }
 
     /// The plan's `calm_rate`, if that holds now. A cluster that has to show that it serves gets

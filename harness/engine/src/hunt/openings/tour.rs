@@ -35,6 +35,9 @@ const PLAIN_KINDS: [FaultKind; 8] = [
 const PLAIN_KINDS_MAX: usize = 4;
 /// How often a tour goes through its kinds at most.
 const LAPS_MAX: u64 = 50;
+/// A slow system completes hardly a call between two faults of a tour. So it gets further laps only
+/// up to this many faults, and the rest of the run for its calls.
+const SLOW_FAULTS: usize = 3;
 /// The time for a series of faults, such as a rolling restart.
 const SERIES_TIME: Duration = Duration::from_millis(1_500);
 /// The longest time for a tour, if its scenario asks for long faults or gaps.
@@ -97,8 +100,13 @@ fn injections(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
 /// Goes through the kinds of faults. On real servers further laps follow while time is left.
 fn faults_in_turn(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
     let kinds = kinds_in_order(run, share);
-    let has_one_lap = run.hunt.is_simulated() || waits_for_failovers(run, share);
-    let laps = if has_one_lap { 1 } else { LAPS_MAX };
+    let laps = if run.hunt.is_simulated() || waits_for_failovers(run, share) {
+        1
+    } else if run.hunt.pace().is_some() {
+        SLOW_FAULTS.div_ceil(kinds.len().max(1)) as u64
+    } else {
+        LAPS_MAX
+    };
 
     let mut tour = Vec::new();
     for lap in 0..laps {
