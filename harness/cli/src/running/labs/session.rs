@@ -48,8 +48,8 @@ impl Session {
     }
 }
 
-/// Runs a test in real time and records it in `folder`. If it fails midway, the folder keeps what
-/// was recorded until then.
+/// Runs a test of real programs and records it in `folder`. If it fails midway, the folder keeps
+/// what was recorded until then.
 pub(crate) fn run(
     plan: &RunSpec,
     session: Session,
