@@ -470,7 +470,8 @@ pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> RunSpec {
     }
 }
 
-#[cfg(all(test, feature = "cli"))]
+#[cfg(test)]
+#[cfg(feature = "cli")]
 mod tests {
     use testimony_engine::{Draft, Plan};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use testimony_engine::scenario::Setup;
-use testimony_engine::{Plan, RunSpec, RunSummary};
+use testimony_engine::{Plan, RunSpec};
 use testimony_lab::{Ended, LabError, LabOptions, Launcher};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
