@@ -247,7 +247,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
             let placeholder = Verdict::Undecided(not_concluded(&key, stuck_at));
             let budget = budget.clone();
             Decision::illegal(with_statistics(placeholder), move |log| {
-                shrink::find(&*checker, history, None, &key, stuck_at, &budget, log)
+                shrink::find_counterexample(&*checker, history, None, &key, stuck_at, &budget, log)
             })
         }
     }

@@ -30,11 +30,11 @@ const SHOWN_STATES: usize = 10_000;
 /// to read, double-checks it, and explains it in words.
 ///
 /// `stuck_at` is the operation at which the check failed, if known. If `history` has already been
-/// simplified, pass the `recorded` one too, so that the explanation quotes what really happened.
-pub(crate) fn find<I: Clone + Eq, O: Clone + Eq>(
+/// simplified, pass the `unsimplified` one too, so that the explanation quotes the real events.
+pub(crate) fn find_counterexample<I: Clone + Eq, O: Clone + Eq>(
     checker: &dyn Judge<I, O>,
     history: &History<I, O>,
-    recorded: Option<History<I, O>>,
+    unsimplified: Option<History<I, O>>,
     key: &Option<Value>,
     stuck_at: Option<u32>,
     budget: &Budget,
@@ -42,22 +42,24 @@ pub(crate) fn find<I: Clone + Eq, O: Clone + Eq>(
 ) -> Verdict<I, O> {
     // Keys are independent, so only the operations on this one matter.
     let on_key = select_key(checker, history, key);
-    let operations = with_client_ids(on_key, recorded.as_ref().unwrap_or(history));
-    let original = history_to_quote(recorded, &operations);
+
+    // Processes were renumbered for the check, so restore the ids that the user knows.
+    let to_shrink = with_client_ids(on_key, unsimplified.as_ref().unwrap_or(history));
+    let to_quote = history_to_quote(unsimplified, &to_shrink);
 
     // Remove operations for as long as the remaining ones still show the violation.
     let failure_time = stuck_at.and_then(|op| history.operations()[op as usize].returned);
     let shrunk = shrink(
         checker,
-        operations,
-        &original,
+        to_shrink,
+        &to_quote,
         failure_time,
         budget,
         diagnostics.as_deref_mut(),
     );
 
     // If the double check fails, the bug is ours, and we must not blame the system under test.
-    match confirm_and_explain(checker, key, shrunk, &original, budget, diagnostics) {
+    match confirm_and_explain(checker, key, shrunk, &to_quote, budget, diagnostics) {
         Ok(counterexample) => Verdict::Illegal(Box::new(counterexample)),
         Err(problem) => Verdict::Undecided(evidence_failed(key, problem)),
     }

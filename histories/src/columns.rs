@@ -31,6 +31,7 @@ use crate::parse::jsonl::{below_zero, header, is_blank, placed};
 use crate::parse::{self, detection};
 use crate::reading::options::{Format, ReadOptions};
 use blocks::Blocks;
+use foreign::{pair as pair_events, read as parse_any_format};
 pub use foreign::{read_account, read_events};
 use pairing::{Closed, ColumnPairing};
 use row::Batch;
@@ -223,6 +224,8 @@ enum Attempt {
 /// Makes one attempt to read a history file into columns. The attempt may instead find that the
 /// file needs another model, which the caller passes as `suggested` to the next attempt.
 ///
+/// `options` say how to read (format, threads), and `conventions` what the file's fields mean.
+///
 /// This function is not generic, so that it is compiled in this crate, for speed.
 fn read_once<'a>(
     open: &mut dyn FnMut() -> io::Result<Box<dyn Read + Send + 'a>>,
@@ -237,11 +240,11 @@ fn read_once<'a>(
     if is_plain_json_lines(&start, options, conventions)?
         && allows_scanning(options, conventions, suggested)
     {
-        let lines = read_header(&start, source, options, conventions)?;
-        match lines.read(options, suggested) {
+        let reader = open_json_lines(&start, source, options, conventions)?;
+        match reader.read(options, suggested) {
             // Negative times are shifted by the file's first time, which a block does not know. So
             // start again and read the file as a whole.
-            Err(CompactError::Read(error)) if below_zero(&error.problem).is_some() => {
+            Err(CompactError::Read(error)) if is_negative_time(&error) => {
                 source = open()?;
                 start = beginning(&mut source)?;
             }
@@ -249,11 +252,17 @@ fn read_once<'a>(
         }
     }
 
-    // Any other file is parsed to its end before its events are paired.
+    // The general parser reads any format, but must reach the end before it can pair calls with
+    // their completions.
     let conventions = conventions_for_columns(conventions, options);
-    let parsed = foreign::read(start, source, open, &options.read, &conventions)?;
-    let intake = foreign::pair(parsed, options, conventions.takes_transactions)?;
-    Ok(Attempt::Read(Box::new(intake)))
+    let events = parse_any_format(start, source, open, &options.read, &conventions)?;
+    let history = pair_events(events, options, conventions.takes_transactions)?;
+    Ok(Attempt::Read(Box::new(history)))
+}
+
+/// Whether `error` is about a timestamp below zero.
+fn is_negative_time(error: &ReadError) -> bool {
+    below_zero(&error.problem).is_some()
 }
 
 /// Whether a file that begins with `start` is JSON lines in plain text. Fails for plain text of no
@@ -286,7 +295,7 @@ fn allows_scanning(
 }
 
 /// Reads the header of the JSON lines in `start` and `rest`, and applies the user's clock error.
-fn read_header<'a, R: Read + Send>(
+fn open_json_lines<'a, R: Read + Send>(
     start: &'a [u8],
     rest: R,
     options: &CompactOptions,
@@ -330,10 +339,9 @@ fn explicit_model(header: &Header, options: &CompactOptions) -> Option<(Model, M
 /// A file of JSON lines behind its header.
 struct JsonLines<R> {
     header: Header,
-    /// The line of the header.
-    line: u32,
+    header_line_number: u32,
     /// Whether the header has no newline, and nothing follows.
-    lacks_final_newline: bool,
+    header_lacks_newline: bool,
     /// The bytes after the header in its block.
     rest_of_first_block: Vec<u8>,
     blocks: Blocks<R>,
@@ -357,8 +365,8 @@ impl<R: Read + Send> JsonLines<R> {
                 let header = header(text, &mut Strings::default());
                 return Ok(JsonLines {
                     header: header.map_err(|error| placed(line, error))?,
-                    line,
-                    lacks_final_newline: newline.is_none(),
+                    header_line_number: line,
+                    header_lacks_newline: newline.is_none(),
                     rest_of_first_block: block.split_off(at.min(block.len())),
                     blocks,
                 });
@@ -380,29 +388,34 @@ impl<R: Read + Send> JsonLines<R> {
         options: &CompactOptions,
         suggested: Option<Model>,
     ) -> Result<Attempt, CompactError> {
-        let stated_model = explicit_model(&self.header, options);
-        if let Some((Model::Own, _)) = stated_model {
-            // A user-defined model needs the general parser, which the next attempt will use.
-            return Ok(Attempt::Suggests(Model::Own));
+        // The options or the header may state the model. The result records which of them did.
+        let (stated_model, stated_in) = explicit_model(&self.header, options).unzip();
+
+        // A user-defined model needs the general parser, which the next attempt will use.
+        let user_defined = Model::Own;
+        if stated_model == Some(user_defined) {
+            return Ok(Attempt::Suggests(user_defined));
         }
 
         // If no model is stated, guess it from the functions that the first lines call.
         let first_batch = Scanner::default().scan(self.rest_of_first_block);
-        let model = match stated_model {
-            Some((model, _)) => model,
-            None => suggested.unwrap_or_else(|| guess_model(&first_batch)),
-        };
+        let model = stated_model
+            .or(suggested)
+            .unwrap_or_else(|| guess_model(&first_batch));
 
-        let pairing = ColumnPairing::new(model, self.header.initial.clone(), self.line)
-            .with_clock_error(self.header.clock_error());
+        let pairing =
+            ColumnPairing::new(model, self.header.initial.clone(), self.header_line_number)
+                .with_clock_error(self.header.clock_error());
         let mut paired = pair_all_lines(pairing, first_batch, self.blocks, options.threads)?;
-        if self.lacks_final_newline {
-            let warning = Warning::NoFinalNewline { line: self.line };
+        if self.header_lacks_newline {
+            let warning = Warning::NoFinalNewline {
+                line: self.header_line_number,
+            };
             paired.warnings.insert(0, warning);
         }
 
-        if let Some((_, model_from)) = stated_model {
-            return finish_attempt(self.header, paired, model_from);
+        if let Some(model_source) = stated_in {
+            return finish_attempt(self.header, paired, model_source);
         }
 
         // Later lines may call other functions, so check the guess against the whole file.

@@ -189,7 +189,10 @@ impl<'a> ColumnCheck<'a> {
     ) -> Verdict {
         let model = self.history.model();
         for_object!(model, B => match RecordedJudge::<B>::new(model, self.initial.as_ref()) {
-            Ok(judge) => shrink::find(&judge, history, recorded, key, furthest, &self.budget, log),
+            Ok(judge) => {
+                let budget = &self.budget;
+                shrink::find_counterexample(&judge, history, recorded, key, furthest, budget, log)
+            }
             Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
         })
     }

@@ -27,7 +27,7 @@ use crate::spec::verdict::Reason;
 use choices::{Clause, ClauseStep, ViewChoices};
 use graph::{ViewEdge, ViewGraph};
 use rules::{PromiseRules, spans_keys};
-use sight::{Repair, Sight};
+use sight::{OperationView, Repair};
 
 /// An answer with more possible sources than this hardly ever forces an edge, and is costly to try.
 const FEW_SOURCES: usize = 8;
@@ -315,12 +315,12 @@ impl ViewSearch<'_> {
     fn find_repairs(&mut self, mut op: u32) -> ViewRepairs {
         let mut fallback = Clause::default();
         loop {
-            let view = Sight::of(&self.rules, &mut self.graph, op);
+            let view = OperationView::of(&self.rules, &mut self.graph, op);
             let comparison = compare_with_answer(&self.rules, &self.replay, &view, op);
 
             // If the answer relies on a compare-and-set of unknown outcome, that must have matched,
             // so examine it next. Should it be beyond repair, `op` can still stop seeing it.
-            if comparison.mismatches.is_empty()
+            if comparison.repair_options.is_empty()
                 && let Some(write) = comparison.source_write
                 && is_unanswered_cas(&self.rules.all[write as usize])
             {
@@ -343,10 +343,15 @@ impl ViewSearch<'_> {
             self.graph.attempt.may_go_on()?;
             let recorded = &self.rules.all[op as usize];
             let gives =
-                |sight: Sight<'_>| (self.replay)(&sight.seen_updates(), sight.is_whole(), op);
+                |view: OperationView<'_>| (self.replay)(&view.seen_updates(), view.is_whole(), op);
             if answer(recorded).is_some_and(|answer| *answer != Answer::default())
-                && !gives(Sight::of(&self.rules, &mut self.graph, op))
-                && !gives(Sight::starting_at(&self.rules, &mut self.graph, op, 0))
+                && !gives(OperationView::of(&self.rules, &mut self.graph, op))
+                && !gives(OperationView::starting_at(
+                    &self.rules,
+                    &mut self.graph,
+                    op,
+                    0,
+                ))
             {
                 let index = recorded.call.index;
                 return Err(Reason::EvidenceFailed(format!(
@@ -362,41 +367,44 @@ impl ViewSearch<'_> {
 #[derive(Default)]
 struct ViewComparison {
     /// For each mismatch, the alternative ways to repair it.
-    mismatches: Vec<Vec<Repair>>,
+    repair_options: Vec<Vec<Repair>>,
     /// For a wrong sum, the edges that are likely to make it right at once.
-    likely_edges: Vec<ViewEdge>,
+    likely_constraints: Vec<ViewEdge>,
     /// The write that the answer is based on.
     source_write: Option<u32>,
 }
 
 impl ViewComparison {
     /// Turns each mismatch into a choice of edges, which ends with those of `fallback`.
-    fn into_repairs(self, view: &Sight<'_>, fallback: &Clause) -> ViewRepairs {
+    fn into_repairs(self, view: &OperationView<'_>, fallback: &Clause) -> ViewRepairs {
         let clauses = self
-            .mismatches
+            .repair_options
             .into_iter()
             .map(|repairs| view.clause(repairs, fallback))
             .collect();
         ViewRepairs {
             clauses,
-            likely_edges: self.likely_edges,
+            likely_edges: self.likely_constraints,
         }
     }
 }
 
-/// Checks whether the updates that `op` sees (its `view`) produce its recorded answer, and collects
-/// the possible repairs for each mismatch.
+/// Checks whether the updates that `op` sees (its `view`) produce its recorded answer. For each
+/// mismatch it lists the possible repairs: ways to make `op` see other updates, or another order.
+///
+/// It also finds the write that the answer came from, which the caller may have to check next.
 fn compare_with_answer(
     rules: &PromiseRules<'_>,
-    replay: &ViewReplay<'_>,
-    view: &Sight<'_>,
+    replay_gives_answer: &ViewReplay<'_>,
+    view: &OperationView<'_>,
     op: u32,
 ) -> ViewComparison {
+    let operations = rules.all;
     let mut result = ViewComparison::default();
 
     // A value that can only grow must not be smaller than an earlier operation found it.
     if let Some(repairs) = view.repairs_for_shrunk_value() {
-        result.mismatches.push(repairs);
+        result.repair_options.push(repairs);
         return result;
     }
 
@@ -404,24 +412,27 @@ fn compare_with_answer(
         match &**requirement {
             // The answer tells which updates came last, as a read of a register does.
             Need::Ending(ending) => {
-                result.mismatches.extend(view.repairs_for_ending(ending));
-                result.source_write = view.last_seen_base(ending);
+                result
+                    .repair_options
+                    .extend(view.repairs_for_ending(ending));
+                result.source_write = view.last_seen_source_write(ending);
             }
             // The answer tells what the updates add up to, as a read of a counter does.
             Need::Sum(sum) => {
                 if let Some(repairs) = view.repairs_for_sum(sum) {
-                    result.likely_edges = view.likely_edges_for_sum(sum);
-                    result.mismatches.push(repairs);
+                    // Suggest the ordering constraints that most likely correct the sum.
+                    result.likely_constraints = view.likely_edges_for_sum(sum);
+                    result.repair_options.push(repairs);
                 }
             }
             // There is no shortcut, so run the updates and compare the outcome.
             Need::Replay => {
                 let updates = view.seen_updates();
-                let is_whole_view = true;
-                if !replay(&updates, is_whole_view, op) {
-                    result.mismatches.push(view.all_repairs());
+                let from_initial_state = true;
+                if !replay_gives_answer(&updates, from_initial_state, op) {
+                    result.repair_options.push(view.all_repairs());
                 }
-                result.source_write = last_write(rules.all, &updates);
+                result.source_write = last_write(operations, &updates);
             }
         }
     }

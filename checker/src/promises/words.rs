@@ -118,43 +118,44 @@ fn only_key(operations: &[Recorded]) -> Option<Value> {
 /// Explains a consistency violation to the user: a headline, what each process did, and the rule
 /// that this breaks.
 fn explain_violation(
-    attempt: &Attempt<'_>,
+    check: &Attempt<'_>,
     promise: Promise,
     shrunk: &BrokenPromise,
     original: &RecordedHistory,
 ) -> Explanation {
     let operations = shrunk.history.operations();
-    let suspects = &shrunk.suspects;
+    let violating_ops = &shrunk.core;
+    let missed_update = shrunk.suspects.missed;
+    let known_cause = &shrunk.suspects.headline;
 
     // Look for a dependency cycle to blame, unless the checker has already named the cause.
-    let dependencies = all_dependencies(attempt, operations);
-    let cycle = match suspects.headline {
+    let dependencies = all_dependencies(check, operations);
+    let cycle = match known_cause {
         Some(_) => None,
         None => cycle::shortest(promise, operations, &dependencies),
     };
     let cycle_edges = cycle.as_deref().unwrap_or_default();
-    let mentioned = operations_to_name(operations, &shrunk.core, suspects.missed, cycle_edges);
+    let mentioned = operations_to_name(operations, violating_ops, missed_update, cycle_edges);
 
     // Quote the operations from the original history, because shrinking strips answers.
-    let words = words_for_model(attempt, &shrunk.history, original);
+    let describer = words_for_model(check, &shrunk.history, original);
 
     // An impossible compare-and-set is a bug under any promise, so it has a rule of its own.
-    let impossible_swap = impossible_swap_headline(attempt, &words, &dependencies, &mentioned);
+    let impossible_swap = impossible_swap_headline(check, &describer, &dependencies, &mentioned);
     let broken_rule = match impossible_swap {
         Some(_) => "No promise allows an answer that no update can have caused.".to_owned(),
         None => meaning(promise),
     };
 
     // Take the most specific headline that applies.
-    let headline = suspects
-        .headline
+    let headline = known_cause
         .clone()
         .or(impossible_swap)
-        .or_else(|| lease_headline(promise, &words, &mentioned))
-        .or_else(|| cycle_headline(cycle.as_deref()?, operations, &words))
-        .unwrap_or_else(|| fallback_headline(promise, &words, &mentioned, suspects.missed));
+        .or_else(|| lease_headline(promise, &describer, &mentioned))
+        .or_else(|| cycle_headline(cycle.as_deref()?, operations, &describer))
+        .unwrap_or_else(|| fallback_headline(promise, &describer, &mentioned, missed_update));
 
-    let mut sentences = sentences_by_process(operations, &words, &mentioned);
+    let mut sentences = sentences_by_process(operations, &describer, &mentioned);
     sentences.push(broken_rule);
     let highlighted = mentioned.iter().map(|&op| operations[op].call.index);
     Explanation {
@@ -358,13 +359,13 @@ fn takeover_headline(
     old_grant: usize,
     new_grant: usize,
 ) -> Option<String> {
-    let takeover = analyze_takeover(lease, words, shown, old_grant, new_grant)?;
+    let takeover = find_takeover(lease, words, shown, old_grant, new_grant)?;
     let taker = words.process(new_grant);
     let lock = words.it(new_grant);
     let holder = words.process(old_grant);
-    let takeover_time = words.moment(&takeover.completed);
+    let takeover_time = words.moment(&takeover.taken_at);
 
-    if !takeover.was_released && takeover.completed.time < takeover.old_expiry.time {
+    if !takeover.was_released && takeover.taken_at.time < takeover.old_expiry.time {
         let expiry = words.moment(&takeover.old_expiry);
         return Some(format!(
             "{taker} had {lock} by {takeover_time}, but the lease of {holder} lasted until \
@@ -383,7 +384,7 @@ fn takeover_headline(
 /// How a leased lock passed from one process to another.
 struct LockTakeover {
     /// When the new holder learned that it had the lock.
-    completed: Origin,
+    taken_at: Origin,
     /// When the lease of the old holder could expire.
     old_expiry: Origin,
     /// Whether the old holder had called a release before the takeover completed.
@@ -392,9 +393,8 @@ struct LockTakeover {
     late_renewal: Option<Origin>,
 }
 
-/// Works out what the previous holder of a lock did around the moment at which it was granted to
-/// another process. Returns `None` if a time that this needs was not recorded.
-fn analyze_takeover(
+/// Looks up two grants of a lock and the old holder's `shown` operations, and analyzes them.
+fn find_takeover(
     lease: Duration,
     words: &Words<'_>,
     shown: &[usize],
@@ -403,26 +403,44 @@ fn analyze_takeover(
 ) -> Option<LockTakeover> {
     let old = words.relaxed(old_grant);
     let new = words.relaxed(new_grant);
-    let taken_at = new.returned?;
-    let release = next_release(words, shown, old_grant);
-
-    // The lease runs from the holder's last renewal before the takeover, or from its acquire.
     let renewals = successful_renewals(words, shown, old.process);
-    let timely_renewal = renewals.iter().rfind(|op| op.called <= taken_at);
-    let lease_start = timely_renewal.map_or(old.call, |op| op.call);
+    let release = next_release(words, shown, old_grant);
+    analyze_takeover(lease, old, new, &renewals, release)
+}
+
+/// Compares the `renewals` and the `release` of a lock's old holder with the moment at which
+/// another process was granted the lock. Returns `None` if a needed time was not recorded.
+fn analyze_takeover(
+    lease: Duration,
+    old_grant: &Recorded,
+    new_grant: &Recorded,
+    renewals: &[&Recorded],
+    release: Option<&Recorded>,
+) -> Option<LockTakeover> {
+    // `called` and `returned` are positions in the order of events. The timestamps of the same two
+    // events are in `call` and `end`.
+    let takeover_position = new_grant.returned?;
+    let began_before_takeover = |op: &Recorded| op.called <= takeover_position;
+
+    // The lease runs from the holder's last renewal before the takeover, or from its grant.
+    let timely_renewal = renewals.iter().rfind(|op| began_before_takeover(op));
+    let lease_start = timely_renewal.map_or(old_grant.call, |op| op.call);
 
     // If the grants overlap, either may have come last, so a later renewal proves nothing.
-    let grants_overlap = old.returned.is_some_and(|returned| returned >= new.called);
-    let later_renewal = renewals.iter().find(|op| op.called > taken_at);
+    let grants_overlap = old_grant
+        .returned
+        .is_some_and(|returned| returned >= new_grant.called);
+    let late_renewal = if grants_overlap {
+        None
+    } else {
+        renewals.iter().find(|op| !began_before_takeover(op))
+    };
 
     Some(LockTakeover {
-        completed: new.end?,
+        taken_at: new_grant.end?,
         old_expiry: delayed_by(lease_start, lease)?,
-        was_released: release.is_some_and(|op| op.called <= taken_at),
-        late_renewal: match later_renewal {
-            Some(renewal) if !grants_overlap => Some(renewal.call),
-            _ => None,
-        },
+        was_released: release.is_some_and(began_before_takeover),
+        late_renewal: late_renewal.map(|op| op.call),
     })
 }
 

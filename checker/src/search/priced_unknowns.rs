@@ -25,7 +25,7 @@ use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Reason;
 use prices::Prices;
-use walk::{MOST_OPEN, Walk, WalkEnd};
+use walk::{MOST_OPEN, PathResult, PathSearch};
 
 /// Proves that the operations have no order from any of the states `starts`, or gives up. It suits
 /// models in which repeated operations lead to few states. Only the prunings `eager` and `alike`
@@ -60,6 +60,8 @@ fn refute_by_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>
 ///
 /// A legal order uses each such operation at most once, so it costs at most the sum of their
 /// prices. If even the cheapest path through the history costs more, no legal order exists.
+///
+/// Takes the `history` as indexed for searching, and returns the answer with the work that it took.
 fn raise_prices(
     history: &Window,
     model: &mut Automaton<'_>,
@@ -68,12 +70,15 @@ fn raise_prices(
     limits: Limits<'_>,
 ) -> Found {
     let mut prices = Prices::equal(history);
-    let mut result = Found::gave_up(None, Reason::Steps);
+
+    // Until there is a proof, the result is "out of steps", with no operation to blame.
+    let blocking_op = None;
+    let mut result = Found::gave_up(blocking_op, Reason::Steps);
 
     loop {
         // Find the cheapest path at the current prices, with the steps that are left.
         let steps = limits.steps.saturating_sub(result.work.steps);
-        let search = Walk::new(
+        let search = PathSearch::new(
             history,
             model,
             &prices,
@@ -85,18 +90,19 @@ fn raise_prices(
 
         match cheapest_path {
             // An affordable path proves nothing, so make what it overused dearer and try again.
-            WalkEnd::Paid(use_counts) => {
+            PathResult::Affordable(use_counts) => {
                 let is_worth_retrying = prices.adapt(use_counts);
                 if !is_worth_retrying {
                     return result;
                 }
             }
-            WalkEnd::TooExpensive(blocking_op) => {
+            // This is the proof, unless the model was caught misreporting what an operation does.
+            PathResult::TooExpensive(blocking_op) => {
                 result.furthest = Some(blocking_op);
                 result.answer = unless_model_is_faulty(model, SearchAnswer::NoOrder);
                 return result;
             }
-            WalkEnd::GaveUp(reason) => {
+            PathResult::GaveUp(reason) => {
                 result.answer = SearchAnswer::GaveUp(reason);
                 return result;
             }

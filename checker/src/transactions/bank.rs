@@ -20,12 +20,15 @@ pub(super) fn assess(
     operation_count: usize,
     question: &Question,
 ) -> (Verdict, Assessment) {
-    // Balances repeat, so correct ones prove no level. Every level therefore starts as undecided.
+    // A balance does not reveal which transfers produced it, so this test can refute a level but
+    // never prove one. Every level therefore starts as undecided.
     let mut assessment = Assessment {
         asked: question.levels.first().copied(),
         levels: undecided_levels(question),
         ..Assessment::default()
     };
+
+    // All checks share one verdict type, whose variant for a pass is `Linearizable`.
     let passed = Verdict::Linearizable(Witness::default());
 
     let Some(violation) = find_violation(audits, operation_count, question) else {
@@ -35,7 +38,10 @@ pub(super) fn assess(
     // Weak levels allow wrong balances, so the test passes if the user asked only for those.
     let mut asked_levels = question.levels.iter().copied();
     let violated_level = asked_levels.find(|&level| forbids_wrong_balances(level));
-    let verdict = if violated_level.is_some() || question.levels.is_empty() {
+    // If the user named no level, any wrong balance fails the test.
+    let names_no_level = question.levels.is_empty();
+    let verdict = if violated_level.is_some() || names_no_level {
+        // The report names only one of the asked levels, so make that the violated one.
         assessment.asked = violated_level;
         Verdict::Illegal(Box::new(violation.evidence.clone()))
     } else {

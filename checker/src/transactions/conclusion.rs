@@ -4,7 +4,7 @@ use testimony_core::{Level, Rule, Transaction};
 
 use super::assessment::{Assessment, Contradiction};
 use super::decide::meter::Setback;
-use super::ladder::Ladder;
+use super::ladder::LevelResults;
 use super::{explain, oracle};
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Exhausted, PartitionWitness, Reason, Standing, Verdict, Witness};
@@ -18,9 +18,10 @@ pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
 
 /// Combines the `results` of checking each isolation level into one verdict, with a proof if a
 /// level was violated. With `covers_all_levels`, it also proves violations of other levels than
-/// the one that the user asked about.
+/// the one that the user asked about. Extra proofs that cannot change the verdict run
+/// through the callback `after_verdict`, which gives them their budget.
 pub(super) fn conclude(
-    results: &Ladder<'_>,
+    results: &LevelResults<'_>,
     covers_all_levels: bool,
     budget: &Budget,
     after_verdict: AfterVerdict<'_>,
@@ -42,6 +43,7 @@ pub(super) fn conclude(
         }
     };
 
+    // A violated level always has a proof, which comes before the extra ones.
     let verdict = if let Some(level) = violated_level
         && let Some(main_proof) = proofs.first()
     {
@@ -55,13 +57,14 @@ pub(super) fn conclude(
         verdict_without_violation(results, &mut assessment)
     };
 
+    // Each proof is a set of transactions that contradict each other. Report them all.
     assessment.anomalies = anomalies(results, &proofs);
     assessment.contradictions = proofs;
     (verdict, assessment)
 }
 
 /// Lists which levels hold and which are broken, without any evidence yet.
-fn summarize_levels(results: &Ladder<'_>) -> Assessment {
+fn summarize_levels(results: &LevelResults<'_>) -> Assessment {
     Assessment {
         asked: worst_asked_level(results),
         levels: results
@@ -77,25 +80,25 @@ fn summarize_levels(results: &Ladder<'_>) -> Assessment {
 
 /// Returns the `asked` level if it is broken. If no level was asked for, only the weakest one can
 /// fail the history.
-fn level_that_fails_the_check(results: &Ladder<'_>, asked: Option<Level>) -> Option<Level> {
+fn level_that_fails_the_check(results: &LevelResults<'_>, asked: Option<Level>) -> Option<Level> {
     let required = asked.unwrap_or(Level::ReadUncommitted);
     (results.standing(required) == Standing::Broken).then_some(required)
 }
 
 /// Picks the level that the verdict is about: of those asked for, the first that is broken, or else
 /// undecided, or else holds.
-fn worst_asked_level(ladder: &Ladder<'_>) -> Option<Level> {
+fn worst_asked_level(results: &LevelResults<'_>) -> Option<Level> {
     [Standing::Broken, Standing::Undecided, Standing::Holds]
         .into_iter()
         .find_map(|standing| {
-            let mut asked = ladder.question.levels.iter().copied();
-            asked.find(|&level| ladder.standing(level) == standing)
+            let mut asked = results.question.levels.iter().copied();
+            asked.find(|&level| results.standing(level) == standing)
         })
 }
 
 /// Finds the contradictions that prove isolation levels broken.
 struct LevelExplainer<'a, 'h> {
-    results: &'a Ladder<'h>,
+    results: &'a LevelResults<'h>,
     /// Whether each of the weakest broken levels gets a contradiction.
     covers_all_levels: bool,
     budget: &'a Budget,
@@ -160,9 +163,13 @@ fn undecided(reason: Reason) -> Verdict {
 }
 
 /// Why a contradiction proves nothing about the levels that were asked for, if it does not.
-fn doubt_about_deletes(ladder: &Ladder<'_>, asked: Level, found: &Contradiction) -> Option<Reason> {
-    let levels = ladder.question.levels.iter();
-    let mut broken = levels.filter(|level| ladder.standing(**level) == Standing::Broken);
+fn doubt_about_deletes(
+    results: &LevelResults<'_>,
+    asked: Level,
+    found: &Contradiction,
+) -> Option<Reason> {
+    let levels = results.question.levels.iter();
+    let mut broken = levels.filter(|level| results.standing(**level) == Standing::Broken);
     (found.rests_on_deletes && broken.all(|level| oracle::minds_deletes(*level))).then(|| {
         Reason::Reading(format!(
             "{asked} is violated ({}) if each delete conflicts with all other writes of its key. In \
@@ -184,20 +191,20 @@ fn undecided_without_evidence(reason: Reason, asked: Option<Level>) -> (Verdict,
 
 /// The verdict if no level that was asked for is broken: a witness, or the reason why there is
 /// none.
-fn verdict_without_violation(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
+fn verdict_without_violation(results: &LevelResults<'_>, assessment: &mut Assessment) -> Verdict {
     let level = assessment.asked.unwrap_or(Level::StrictSerializable);
     if let (Standing::Holds, Some((found_for, order))) =
-        (ladder.standing(level), ladder.witness(level))
+        (results.standing(level), results.witness(level))
     {
         assessment.witnessed = Some(found_for);
         let order = order
             .iter()
-            .map(|&transaction| ladder.decider.history.index(transaction))
+            .map(|&transaction| results.decider.history.index(transaction))
             .collect();
         let partitions = vec![PartitionWitness { key: None, order }];
         return Verdict::Linearizable(Witness { partitions });
     }
-    let gave_up = |level| match ladder.result(level) {
+    let gave_up = |level| match results.result(level) {
         Some(Err(Setback::Undecided(reason))) => Some(reason.clone()),
         _ => None,
     };
@@ -222,7 +229,7 @@ struct ExplainedLevel {
 /// Adds a contradiction for a broken level to `explained`, unless brute force finds that an earlier
 /// one breaks that level too.
 fn explain_level(
-    ladder: &Ladder<'_>,
+    results: &LevelResults<'_>,
     level: Level,
     budget: &Budget,
     explained: &mut Vec<ExplainedLevel>,
@@ -239,9 +246,9 @@ fn explain_level(
             return Ok(());
         }
     }
-    if let Some(suspects) = ladder.refutation(level) {
+    if let Some(suspects) = results.refutation(level) {
         let (contradiction, part) =
-            explain::contradiction(&ladder.decider, level, suspects, budget)?;
+            explain::contradiction(&results.decider, level, suspects, budget)?;
         explained.push(ExplainedLevel {
             contradiction,
             part,
@@ -250,12 +257,12 @@ fn explain_level(
     Ok(())
 }
 
-fn anomalies(ladder: &Ladder<'_>, contradictions: &[Contradiction]) -> Vec<String> {
+fn anomalies(results: &LevelResults<'_>, contradictions: &[Contradiction]) -> Vec<String> {
     let mut anomalies: Vec<String> = Vec::new();
     if contradictions.is_empty() {
         return anomalies;
     }
-    let flaws = ladder
+    let flaws = results
         .decider
         .versions(Rule::Serializable)
         .flaws

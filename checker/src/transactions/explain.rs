@@ -25,19 +25,24 @@ const SQL_DELETES_WARNING: &str = "This takes each delete for a write that confl
                                    other writes of its key. In SQL that need not be so.";
 
 /// Builds the failure report for a violated isolation `level`. Returns it together with the few
-/// transactions that show the violation.
+/// transactions that show the violation. The search for those starts from `suspect_groups`, each
+/// of which lists the ids of transactions that probably violate the level together.
 ///
 /// # Errors
 /// Fails if those transactions turn out to show no violation, which is a bug in the checker.
 pub(super) fn contradiction(
     decider: &LevelDecider<'_>,
     level: Level,
-    suspects: &[Vec<u32>],
+    suspect_groups: &[Vec<u32>],
     budget: &Budget,
 ) -> Result<(Contradiction, Vec<Transaction>), String> {
-    // Shrink the history, so that it is small enough for a person to read.
-    let versions = decider.versions(level.rule());
-    let (transactions, initial_values) = shrink::shrink(versions, level, suspects, budget);
+    let original_transaction_count = decider.history.spans().len();
+
+    // Shrink the history, so that it is small enough for a person to read. That needs to know
+    // which transaction wrote each version of a key.
+    let key_versions = decider.versions(level.rule());
+    let (transactions, initial_values) =
+        shrink::shrink(key_versions, level, suspect_groups, budget);
 
     // Check the result independently, so that a bug of ours is not blamed on the database.
     let confirmed_by = confirm_by_brute_force(&initial_values, &transactions, level)?;
@@ -46,7 +51,8 @@ pub(super) fn contradiction(
     let small_history = Transactions::starting_as(&initial_values, &transactions)
         .map_err(|error| error.to_string())?;
     let mut text = describe_violation(&small_history, level);
-    text.sentences.extend(words::circumstances(&small_history));
+    text.sentences
+        .extend(words::describe_assumptions(&small_history));
 
     // We treat each delete as a write, but in SQL it may write nothing. Warn if that matters here.
     let rests_on_deletes = is_legal_with_sql_deletes(&initial_values, &transactions, level);
@@ -60,7 +66,7 @@ pub(super) fn contradiction(
         notes: Vec::new(),
         confirmed_by,
         explanation: build_explanation(&text, &transactions, &small_history),
-        original_operations: decider.history.spans().len(),
+        original_operations: original_transaction_count,
     };
     let report = Contradiction {
         levels: vec![level],

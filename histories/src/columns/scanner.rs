@@ -225,7 +225,7 @@ impl Scanner {
     ) -> Option<u16> {
         Some(match key {
             b"process" => {
-                row.process = RowProcess::Client(cursor.natural()?);
+                row.process = RowProcess::Client(cursor.parse_u64()?);
                 PROCESS
             }
             b"type" => {
@@ -233,15 +233,16 @@ impl Scanner {
                 TYPE
             }
             b"f" => {
-                row.word = Word::from_text(cursor.string()?);
+                let function_name = cursor.string()?;
+                row.word = Word::from_text(function_name);
                 F
             }
             b"index" => {
-                row.index = Some(cursor.natural()?);
+                row.index = Some(cursor.parse_u64()?);
                 INDEX
             }
             b"time" => {
-                row.time = Some(cursor.natural()?);
+                row.time = Some(cursor.parse_u64()?);
                 TIME
             }
             b"key" => {
@@ -261,9 +262,10 @@ impl Scanner {
                 ACTUAL
             }
             b"swapped" => {
-                row.swapped = Some(cursor.truth()?);
+                row.swapped = Some(cursor.parse_bool()?);
                 SWAPPED
             }
+            // The verdict depends on neither the node nor the error text, so skip both.
             b"node" => {
                 cursor.string()?;
                 NODE
@@ -328,12 +330,12 @@ impl Scanner {
             }
             b'-' => {
                 cursor.at += 1;
-                let natural = i64::try_from(cursor.natural()?).ok()?;
+                let natural = i64::try_from(cursor.parse_u64()?).ok()?;
                 Some(Datum::Int(-natural))
             }
-            b'0'..=b'9' => Some(Datum::Int(i64::try_from(cursor.natural()?).ok()?)),
+            b'0'..=b'9' => Some(Datum::Int(i64::try_from(cursor.parse_u64()?).ok()?)),
             b'n' => cursor.word(b"null").map(|()| Datum::Null),
-            _ => cursor.truth().map(Datum::Truth),
+            _ => cursor.parse_bool().map(Datum::Truth),
         }
     }
 }
@@ -405,7 +407,7 @@ impl<'a> LineCursor<'a> {
         found.then_some(())
     }
 
-    fn truth(&mut self) -> Option<bool> {
+    fn parse_bool(&mut self) -> Option<bool> {
         let truth = self.peek()? == b't';
         self.word(if truth { b"true" } else { b"false" })?;
         Some(truth)
@@ -421,7 +423,7 @@ impl<'a> LineCursor<'a> {
     }
 
     /// A number of at most 18 digits, without a leading zero.
-    fn natural(&mut self) -> Option<u64> {
+    fn parse_u64(&mut self) -> Option<u64> {
         let start = self.at;
         let mut number = 0;
         while let Some(byte @ b'0'..=b'9') = self.peek() {

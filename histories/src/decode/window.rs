@@ -26,7 +26,7 @@ pub(crate) struct Window<'a> {
     source: Option<&'a mut dyn Read>,
     /// The bytes of a last, possibly incomplete UTF-8 character, kept for the next refill.
     incomplete_char: Vec<u8>,
-    lines: LineCounter,
+    line_counter: LineCounter,
     /// Up to which byte of the whole text [`Window::read_in_parts`] reads nothing.
     sequential_until: usize,
 }
@@ -52,7 +52,7 @@ struct PartRange {
 
 /// How to guess where a record starts, without reading those before it.
 #[derive(Clone, Copy)]
-pub(crate) enum Starts {
+pub(crate) enum RecordStart {
     /// At the start of a line.
     Line,
     /// With the bytes that the first record has up to the end of its first key.
@@ -73,7 +73,7 @@ impl<'a> Window<'a> {
             text: Cow::Borrowed(text),
             source: None,
             incomplete_char: Vec::new(),
-            lines: LineCounter::default(),
+            line_counter: LineCounter::default(),
             sequential_until: 0,
         }
     }
@@ -96,10 +96,10 @@ impl<'a> Window<'a> {
 
     /// Goes back to the beginning of the text, and gives up if that has been dropped.
     pub(crate) fn rewind(&mut self) -> Result<(), ReadError> {
-        if self.lines.dropped > 0 || self.source.is_some() {
+        if self.line_counter.dropped > 0 || self.source.is_some() {
             return Err(fall_back_error());
         }
-        self.lines = LineCounter::default();
+        self.line_counter = LineCounter::default();
         self.sequential_until = 0;
         Ok(())
     }
@@ -134,8 +134,8 @@ impl<'a> Window<'a> {
     fn take_bytes_from(&mut self, at: usize) -> Vec<u8> {
         // Count the lines up to `at` before their bytes are dropped.
         self.place(at);
-        self.lines.dropped += at;
-        self.lines.counted = 0;
+        self.line_counter.dropped += at;
+        self.line_counter.counted = 0;
 
         // Reuse the text's own buffer, since no other thread works meanwhile.
         let mut bytes = std::mem::take(&mut self.text).into_owned().into_bytes();
@@ -181,12 +181,12 @@ impl<'a> Window<'a> {
 
     /// The place of a byte. O(1), amortised, if the bytes asked for rise.
     pub(crate) fn place(&mut self, at: usize) -> Place {
-        self.lines.place(self.text.as_bytes(), at)
+        self.line_counter.place(self.text.as_bytes(), at)
     }
 
     /// Whether [`Window::read_in_parts`] may read anything from `at` on.
     pub(crate) fn has_parts(&self, at: usize, size: usize) -> bool {
-        self.lines.dropped + at >= self.sequential_until && self.text.len() - at > 2 * size
+        self.line_counter.dropped + at >= self.sequential_until && self.text.len() - at > 2 * size
     }
 
     /// Parses the records from the offset `start` on in parallel, and calls `consume` on each
@@ -195,30 +195,29 @@ impl<'a> Window<'a> {
         &mut self,
         start: usize,
         part_size: usize,
-        record_starts: Starts,
+        record_starts: RecordStart,
         scanners: &mut [S],
         mut consume: impl FnMut(&mut S) -> Result<(), ReadError> + Send,
     ) -> Result<usize, ReadError> {
         // Split the text where records seem to start. A guess can be wrong, as inside a string.
         let text = &*self.text;
-        let parts = split_into_parts(text, start, part_size, record_starts, self.lines);
+        let parts = split_into_parts(text, start, part_size, record_starts, self.line_counter);
 
-        // To make a wrong guess harmless, stop after the first part that does not end as guessed.
+        // Track what is left unparsed of the latest part. At first that is one whole part.
         let mut progress = PartRange {
             at: start,
             end: start + part_size,
-            lines: self.lines,
+            lines: self.line_counter,
         };
-        let outcome = relay::run(
-            scanners,
-            parts,
-            |scanner, part| scan_part(scanner, text, &part),
-            |scanner, rest_of_part| {
-                consume(scanner).map_err(PartStop::Failed)?;
-                progress.advance_to(&rest_of_part);
-                progress.check_at_end_of_part()
-            },
-        );
+
+        // To make a wrong guess harmless, stop after the first part that does not end as guessed.
+        let parse_in_parallel = |scanner: &mut S, part: PartRange| scan_part(scanner, text, &part);
+        let consume_in_order = |scanner: &mut S, left_unparsed: PartRange| {
+            consume(scanner).map_err(PartStop::Failed)?;
+            progress.advance_to(&left_unparsed);
+            progress.check_at_end_of_part()
+        };
+        let outcome = relay::run(scanners, parts, parse_in_parallel, consume_in_order);
         self.save_progress(&progress);
 
         match outcome {
@@ -230,7 +229,7 @@ impl<'a> Window<'a> {
     /// Adopts the line count of a parallel scan, and leaves the rest of its last part to the
     /// sequential reader.
     fn save_progress(&mut self, progress: &PartRange) {
-        self.lines = progress.lines;
+        self.line_counter = progress.lines;
         // Starting again after each unusual record would scan the following parts many times.
         self.sequential_until = progress.lines.dropped + progress.end;
     }
@@ -280,7 +279,7 @@ impl PartRange {
 fn scan_part(scanner: &mut impl PartScanner, text: &str, part: &PartRange) -> PartRange {
     let PartRange { mut at, end, lines } = *part;
     let mut window = Window {
-        lines,
+        line_counter: lines,
         ..Window::whole(text)
     };
     while at < end
@@ -291,7 +290,7 @@ fn scan_part(scanner: &mut impl PartScanner, text: &str, part: &PartRange) -> Pa
     PartRange {
         at,
         end,
-        lines: window.lines,
+        lines: window.line_counter,
     }
 }
 
@@ -320,10 +319,10 @@ impl LineCounter {
     }
 }
 
-impl Starts {
+impl RecordStart {
     /// The bytes to look for, and how far behind their start a record starts.
     fn mark(self, first: &[u8]) -> (&[u8], usize) {
-        let Starts::FirstKey = self else {
+        let RecordStart::FirstKey = self else {
             return (b"\n", 1);
         };
         let first = &first[..first.len().min(64)];
@@ -354,7 +353,7 @@ fn split_into_parts(
     text: &str,
     at: usize,
     size: usize,
-    starts: Starts,
+    starts: RecordStart,
     mut lines: LineCounter,
 ) -> impl Iterator<Item = PartRange> + Send {
     let mut start = at;

@@ -54,7 +54,7 @@ fn only_source(facts: &OperationFacts) -> Option<u32> {
 }
 
 /// The updates that one operation sees in the current graph.
-pub(super) struct Sight<'a> {
+pub(super) struct OperationView<'a> {
     rules: &'a PromiseRules<'a>,
     graph: &'a ViewGraph<'a>,
     facts: &'a OperationFacts,
@@ -63,7 +63,7 @@ pub(super) struct Sight<'a> {
     min_position: u32,
 }
 
-impl<'a> Sight<'a> {
+impl<'a> OperationView<'a> {
     /// The updates that `op` sees, from the earliest one on which its answer can depend.
     pub(super) fn of(rules: &'a PromiseRules<'a>, graph: &'a mut ViewGraph<'_>, op: u32) -> Self {
         let min_position = match &rules.facts[op as usize].needs[..] {
@@ -78,7 +78,7 @@ impl<'a> Sight<'a> {
             }
             _ => 0,
         };
-        Sight::starting_at(rules, graph, op, min_position)
+        OperationView::starting_at(rules, graph, op, min_position)
     }
 
     /// Finds the updates that `op` sees in the graph as it is now. Those before `min_position` in
@@ -99,7 +99,7 @@ impl<'a> Sight<'a> {
             graph.mark_ancestors(rules.view_node(op), limit, WalkGoal::FindVisible);
         }
 
-        Sight {
+        OperationView {
             rules,
             graph,
             facts,
@@ -170,7 +170,7 @@ impl<'a> Sight<'a> {
     }
 
     /// Of the writes on which the answer may be based, the last one that the operation sees.
-    pub(super) fn last_seen_base(&self, need: &Ending) -> Option<u32> {
+    pub(super) fn last_seen_source_write(&self, need: &Ending) -> Option<u32> {
         let seen = need.bases.iter().copied().filter(|&base| self.sees(base));
         seen.max_by_key(|&base| self.position(base))
     }
@@ -212,7 +212,7 @@ impl<'a> Sight<'a> {
     /// The ways to make the tail directly follow a base write, or the initial state if the answer
     /// allows that. Returns `None` if it already does.
     fn repairs_for_base(&self, need: &Ending, seen: &[u32]) -> Option<Vec<Repair>> {
-        let current_base = self.last_seen_base(need);
+        let current_base = self.last_seen_source_write(need);
         let has_base = need.from_start || current_base.is_some();
         let intruder = self.first_intruder(need, seen, current_base);
         if has_base && intruder.is_none() {

@@ -78,7 +78,7 @@ pub(super) fn describe_empty_read(history: &Transactions, reader: u32, read: Ste
 
 /// The closing sentences of a counterexample: what its keys held at first, and why each of its
 /// transactions of unknown outcome is taken into account.
-pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
+pub(super) fn describe_assumptions(history: &Transactions) -> Vec<String> {
     let mut sentences = Vec::from_iter(describe_initial_values(history));
     for transaction in history.numbers() {
         if history.fate(transaction) == Fate::Unknown {

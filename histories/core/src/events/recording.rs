@@ -462,11 +462,13 @@ impl Warning {
             Warning::NoUpdateCompleted => {
                 f.write_str("no update completed, so only reads were tested")
             }
+            // The reader had to make up process numbers, which appear nowhere in the file.
             Warning::NoClients => {
                 f.write_str("no field names the client, so the processes are not the file's")
             }
             Warning::NotJudged(what) => write!(f, "not judged: {what}"),
-            Warning::IdleEntry(entry) => write!(f, "`{entry}` applies to no record"),
+            // One of the user's settings for reading the file had no effect.
+            Warning::IdleEntry(setting) => write!(f, "`{setting}` applies to no record"),
             Warning::Example {
                 written,
                 understood,
@@ -481,16 +483,16 @@ impl Warning {
                 "line {line}: the model gives this function no such answer, so the answer is not \
                  judged ({times} such completions); leave it out, or judge it with --model-program"
             ),
+            // Some operations did not complete, as in "3 failed: timeout (first on line 7)".
             Warning::Records {
                 counted,
                 reason,
                 line,
                 times,
-            } => write!(
-                f,
-                "{times} {}: {reason} (first on line {line})",
-                counted.name()
-            ),
+            } => {
+                let outcome = counted.name();
+                write!(f, "{times} {outcome}: {reason} (first on line {line})")
+            }
             other => write!(f, "{other:?}"),
         }
     }

@@ -70,7 +70,7 @@ pub enum Paired {
 struct LiveProcess {
     /// The process's number in the output. It is `None` after an unknown outcome, until the next
     /// call.
-    number: Option<u64>,
+    output_process: Option<u64>,
     open: Option<Open>,
     /// The operations that the process completed at the timestamp that is being paired.
     completed_at_same_time: Vec<u64>,
@@ -184,7 +184,7 @@ impl OnlinePairing {
     fn leave_ties(&mut self, process: u64) {
         if let Some(client) = self.clients.get_mut(&process) {
             client.completed_at_same_time.clear();
-            if client.number.is_none() {
+            if client.output_process.is_none() {
                 self.clients.remove(&process);
             }
         }
@@ -216,45 +216,46 @@ impl OnlinePairing {
         })
     }
 
-    /// Finishes the call that the client `process` has in progress, with the response in `placed`.
-    /// Fails if there is no such call, or if the response does not fit it.
+    /// Finishes the call that a client has in progress. `event_in_file` is the response, with its
+    /// line for error messages. Fails if there is no such call, or if the response does not fit it.
     fn end(
         &mut self,
-        placed: &PlacedEvent,
-        process: u64,
-        shares_timestamp: bool,
+        event_in_file: &PlacedEvent,
+        client_id: u64,
+        other_events_share_timestamp: bool,
     ) -> Result<Paired, HistoryError> {
-        let response = &placed.event;
-        let with_location = |complaint| error(placed, complaint);
+        let response = &event_in_file.event;
+        let with_location = |complaint| error(event_in_file, complaint);
 
         // Find the call that this response belongs to.
-        let Some(client) = self.clients.get_mut(&process) else {
-            return Err(with_location(return_without_call(process)));
+        let Some(client) = self.clients.get_mut(&client_id) else {
+            return Err(with_location(return_without_call(client_id)));
         };
         let Some(pending) = client.open.take() else {
-            return Err(with_location(return_without_call(process)));
+            return Err(with_location(return_without_call(client_id)));
         };
         pending
-            .check_response(self.model, response, process)
+            .check_response(self.model, response, client_id)
             .map_err(with_location)?;
 
         // The client's next call may have this same timestamp, so record that this one came first.
-        if shares_timestamp && response.kind == Kind::Ok {
+        // Only a success counts, because no other call is known to have taken effect by now.
+        if other_events_share_timestamp && response.kind == Kind::Ok {
             client.completed_at_same_time.push(pending.operation);
         }
 
-        // A call of unknown outcome may still be running, so release the client's process number.
-        // Its next call is then numbered like that of a new client.
+        // A call of unknown outcome may still be running, and a process makes one call at a time.
+        // So the client's next call counts as that of a new process in the output.
         let outcome = parse_outcome(self.model, &pending.call, response).map_err(with_location)?;
         if outcome == Outcome::Unknown {
-            client.number = None;
+            client.output_process = None;
         }
 
         Ok(Paired::End {
             operation: pending.operation,
             call: pending.call,
             outcome,
-            origin: origin(placed),
+            origin: origin(event_in_file),
         })
     }
 }
@@ -263,7 +264,7 @@ impl LiveProcess {
     /// Returns the process's number in the output. It gets a new one at its first call, and after
     /// an unknown outcome. With a mutex or transactions it keeps the file's number.
     fn assign_number(&mut self, model: Model, number_in_file: u64, process_count: &mut u64) -> u64 {
-        let number = match self.number {
+        let number = match self.output_process {
             Some(number) => number,
             None if are_lasting(model) => number_in_file,
             None => {
@@ -271,7 +272,7 @@ impl LiveProcess {
                 *process_count
             }
         };
-        self.number = Some(number);
+        self.output_process = Some(number);
         number
     }
 }

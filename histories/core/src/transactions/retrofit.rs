@@ -24,34 +24,47 @@ use crate::value::Value;
 /// Returns `None` for an unusual or invalid history, which the general reader then has to read.
 #[doc(hidden)]
 pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
-    let mut keys = find_deleted_keys(&builder.history);
+    let mut keys = corrections_for_all_keys(&builder.history);
     let has_deletes = keys.iter().any(|key| key.is_deleted);
-    if !has_deletes && !header.starts_by_key() {
+    let is_excerpt_or_has_first_values = header.starts_by_key();
+    let needs_correction = has_deletes || is_excerpt_or_has_first_values;
+    if !needs_correction {
         return builder.finish(&FirstValues::new()).ok();
     }
 
+    // A key that starts as null is empty, just as the scanner assumed, so leave it out.
     let mut first_values = first_values_in_header(&builder, header)?;
     first_values.retain(|_, value| *value != Value::Null);
     note_first_values(&mut keys, &first_values, &builder)?;
 
-    // A delete from before an excerpt could explain any read of null.
-    let null_reads = if header.is_excerpt() && has_deletes {
-        NullReads::Drop
+    // A delete from before an excerpt could explain any read of null, so those prove nothing.
+    let null_policy = if header.is_excerpt() && has_deletes {
+        NullReadPolicy::Drop
     } else {
-        NullReads::Keep
+        NullReadPolicy::Keep
     };
-    builder.absent = correct_reads(&mut builder.history, &keys, null_reads)?;
-    if header.is_excerpt() {
-        add_earlier_writers(&mut builder.history)?;
+    let unresolved_null_reads = correct_reads(&mut builder.history, &keys, null_policy)?;
+    // The builder will work out why each of these reads found its key absent.
+    builder.absent = unresolved_null_reads;
 
-        // Each earlier writer has put one step in front of the recorded ones.
-        let inserted_steps = builder.history.stand_ins;
-        for read in &mut builder.absent {
-            read.step += inserted_steps;
-        }
+    // An excerpt may read values that were written before it began, so make up their writers.
+    if header.is_excerpt() {
+        prepend_missing_writers(&mut builder)?;
     }
 
     builder.finish(&first_values).ok()
+}
+
+/// Calls [`add_earlier_writers`], and keeps the unresolved reads of null pointing at their steps.
+fn prepend_missing_writers(builder: &mut ColumnBuilder) -> Option<()> {
+    add_earlier_writers(&mut builder.history)?;
+
+    // Each earlier writer has put one step in front of the recorded ones.
+    let inserted_steps = builder.history.stand_ins;
+    for read in &mut builder.absent {
+        read.step += inserted_steps;
+    }
+    Some(())
 }
 
 /// What the scanner did not know about a key.
@@ -64,7 +77,7 @@ struct KeyCorrection {
 }
 
 /// Returns a correction for each key, which so far says only whether the key is deleted.
-fn find_deleted_keys(history: &Transactions) -> Vec<KeyCorrection> {
+fn corrections_for_all_keys(history: &Transactions) -> Vec<KeyCorrection> {
     let unchanged = KeyCorrection {
         is_deleted: false,
         has_first_value: false,
@@ -134,12 +147,12 @@ fn first_values_in_header(builder: &ColumnBuilder, header: &Header) -> Option<Fi
 /// Corrects reads that the fast parser recorded on the assumption that every key starts as null
 /// and is never deleted. Also sorts the steps (reads and writes) by transaction.
 ///
-/// Returns the reads of null whose cause is still to be found, or `None` if the caller must fall
-/// back to the general parser.
+/// Returns a `PendingAbsence` for each read that found its key absent for a reason that is not yet
+/// known, or `None` if the caller must fall back to the general parser.
 fn correct_reads(
     history: &mut Transactions,
     corrections: &[KeyCorrection],
-    null_reads: NullReads,
+    null_policy: NullReadPolicy,
 ) -> Option<Vec<PendingAbsence>> {
     let mut new_steps = Vec::with_capacity(history.steps.len());
     let mut unresolved_reads = Vec::new();
@@ -148,7 +161,7 @@ fn correct_reads(
         let first_step = new_steps.len();
         for mut step in history.steps(transaction).iter().copied() {
             let key = history.keys[step.key()];
-            match choose_fix(step, key, corrections[step.key()], null_reads) {
+            match choose_fix(step, key, corrections[step.key()], null_policy) {
                 StepFix::Keep => {}
                 StepFix::ReadInitialVersion => step.version = key.initial,
                 StepFix::ResolveLater => unresolved_reads.push(null_read_at(new_steps.len())),
@@ -159,9 +172,10 @@ fn correct_reads(
         }
 
         // The transaction's steps have moved, so point it at their new range.
+        let step_count = new_steps.len() - first_step;
         let span = &mut history.spans[transaction as usize];
         span.first_step = index32(first_step);
-        span.steps = index32(new_steps.len() - first_step);
+        span.steps = index32(step_count);
     }
 
     history.steps = new_steps;
@@ -170,7 +184,7 @@ fn correct_reads(
 
 /// Whether reads of null stay in the history.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum NullReads {
+enum NullReadPolicy {
     Keep,
     Drop,
 }
@@ -188,7 +202,12 @@ enum StepFix {
 }
 
 /// Decides how to correct a step that was scanned as if its key's initial version were null.
-fn choose_fix(step: Step, key: Key, correction: KeyCorrection, null_reads: NullReads) -> StepFix {
+fn choose_fix(
+    step: Step,
+    key: Key,
+    correction: KeyCorrection,
+    null_policy: NullReadPolicy,
+) -> StepFix {
     if step.version == correction.first_value_version {
         // Writing the first value again is a mistake, which the general reader handles.
         return if step.reads() {
@@ -203,12 +222,12 @@ fn choose_fix(step: Step, key: Key, correction: KeyCorrection, null_reads: NullR
         return StepFix::Keep;
     }
     let may_be_other_version = correction.has_first_value || correction.is_deleted;
-    match null_reads {
+    match null_policy {
         // A read of an empty list must be kept, but here it looks like a read of null.
-        NullReads::Drop if key.is_list => StepFix::Unsupported,
-        NullReads::Drop => StepFix::Drop,
-        NullReads::Keep if may_be_other_version => StepFix::ResolveLater,
-        NullReads::Keep => StepFix::Keep,
+        NullReadPolicy::Drop if key.is_list => StepFix::Unsupported,
+        NullReadPolicy::Drop => StepFix::Drop,
+        NullReadPolicy::Keep if may_be_other_version => StepFix::ResolveLater,
+        NullReadPolicy::Keep => StepFix::Keep,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Decodes unambiguous rows directly, so that they need not be read again as whole events.
 
 use testimony_core::Kind;
-use testimony_core::compact::{self, Action, Fate, Placement, ValueId, Values};
+use testimony_core::compact::{self, Action, Fate, Placement as DecodedCall, ValueId, Values};
 use testimony_core::models::row::{Shape, Takes, Tells};
 use testimony_core::models::word::Word;
 use testimony_core::pairing::answers::denies;
@@ -12,15 +12,17 @@ use crate::columns::batch::NumberedBatch;
 use crate::columns::row::{Datum, EventRow};
 
 impl ColumnPairing {
-    /// Decodes a call on the fast path: checks its key and argument against what the model's
-    /// function takes, and interns them. Returns `None` if the row may be invalid and needs the
-    /// general rules.
+    /// Decodes a call such as `write(key, 5)` on the fast path, into its action and the interned
+    /// ids of its key and arguments. `batch` holds the parsed values that `row` refers to.
+    ///
+    /// Returns `None` if the call may not fit the function's signature, and needs the slow path.
     pub(super) fn decode_call_fast(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
-    ) -> Option<Placement> {
-        let (action, takes) = self.rules.calls[row.word as usize]?;
+    ) -> Option<DecodedCall> {
+        let function = row.word;
+        let (action, signature) = self.rules.calls[function as usize]?;
         let values = &mut self.history.values;
         let key = match row.key.non_null() {
             Some(key) => batch.intern(key, values),
@@ -31,15 +33,16 @@ impl ColumnPairing {
         // Only a compare-and-set has a replacement: its value is the pair `[old, new]`.
         let mut replacement = ValueId::ABSENT;
         let argument;
-        if matches!(takes, Takes::Needed(Shape::Pair)) {
+        let requires_pair = matches!(signature, Takes::Needed(Shape::Pair));
+        if requires_pair {
             let [old, new] = batch.pair(row.value)?;
             argument = batch.intern(old, values);
             replacement = batch.intern(new, values);
         } else {
-            argument = intern_argument(row.value, takes, batch, values)?;
+            argument = intern_argument(row.value, signature, batch, values)?;
         }
 
-        Some(Placement {
+        Some(DecodedCall {
             action,
             key,
             argument,

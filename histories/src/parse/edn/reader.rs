@@ -10,7 +10,7 @@ use super::events::{self, Draft, Keys, Offsets};
 use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError};
 use super::{EQUAL_TIMES, HEADER, plain};
 use crate::decode::relay;
-use crate::decode::window::{PartScanner, Starts, Window};
+use crate::decode::window::{PartScanner, RecordStart, Window};
 use crate::interpret::packed::Placed;
 use crate::interpret::{KeyedValueHint, Raw, RecordShape, is_transaction};
 use crate::parse::jsonl;
@@ -188,7 +188,7 @@ impl<'a, 'w> Maps<'a, 'w> {
             self.at = self.text.read_in_parts(
                 start,
                 size,
-                Starts::FirstKey,
+                RecordStart::FirstKey,
                 &mut self.scanners,
                 |scanner| {
                     raw.note_keyed_value_hint(scanner.pairs);

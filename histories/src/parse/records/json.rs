@@ -11,7 +11,7 @@ use super::layout::{Field, Layout};
 use super::part::{Parser, RecordScanner};
 use super::record::{Cell, Record};
 use super::usual::{CellToken, FastReader, FastRecord};
-use crate::decode::window::{Starts, Window};
+use crate::decode::window::{RecordStart, Window};
 use crate::reading::fields::Part;
 
 /// Under which names an object keeps the records of a run.
@@ -205,7 +205,7 @@ impl Objects<'_, '_, '_, '_> {
         let at = self.collector.read_in_parts(
             self.text,
             self.at,
-            Starts::FirstKey,
+            RecordStart::FirstKey,
             &mut self.scanners,
         )?;
         self.at = self.text.advance(at)?;

@@ -11,7 +11,7 @@ use super::layout::Layout;
 use super::record::Record;
 use super::usual::{FastReader, FastRecord};
 use crate::decode::relay;
-use crate::decode::window::{PartScanner, Starts, Window};
+use crate::decode::window::{PartScanner, RecordStart, Window};
 use crate::interpret::RecordShape;
 
 /// A file with more fields than this is not read in parallel. Its field names come from the user's
@@ -186,13 +186,13 @@ impl RecordCollector<'_, '_> {
         &mut self,
         text: &mut Window<'_>,
         at: usize,
-        starts: Starts,
+        starts: RecordStart,
         scanners: &mut [RecordScanner<P>],
     ) -> Result<usize, ReadError> {
         // Halve the chunks of a table, because its many short rows would outgrow the cache.
         let chunk_bytes = match starts {
-            Starts::Line => self.raw.block_bytes().div_ceil(2),
-            Starts::FirstKey => self.raw.block_bytes(),
+            RecordStart::Line => self.raw.block_bytes().div_ceil(2),
+            RecordStart::FirstKey => self.raw.block_bytes(),
         };
         let has_stable_layout =
             self.first_operation_place.is_some() && self.layout.fields.len() <= FIELDS_MAX;

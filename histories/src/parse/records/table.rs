@@ -17,7 +17,7 @@ use super::layout::{Layout, lacking};
 use super::part::Parser;
 use super::record::{self, Record};
 use super::usual::{CellToken, FastReader, FastRecord};
-use crate::decode::window::{Starts, Window};
+use crate::decode::window::{RecordStart, Window};
 use crate::interpret::Conventions;
 use crate::parse::records::table::writer::{COLUMNS, unmarked};
 use crate::reading::fields::{Named, Part};
@@ -71,7 +71,7 @@ fn read_rows(
     let mut offset = parser.heading.end;
     loop {
         // Parse ordinary rows in parallel. The rest of the loop handles the line where that stops.
-        offset = collector.read_in_parts(input, offset, Starts::Line, &mut workers)?;
+        offset = collector.read_in_parts(input, offset, RecordStart::Line, &mut workers)?;
         offset = input.advance(offset)?;
         if offset == input.text().len() {
             // Make sure that this is the end of the file, and not just that of the buffer.
