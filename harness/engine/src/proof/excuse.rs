@@ -129,7 +129,7 @@ pub enum Sign {
 }
 
 /// What an excuse holds responsible, and which symptoms that can cause.
-struct ExcuseRow {
+struct ExcuseScope {
     blame: Blame,
     explains: &'static [Sign],
 }
@@ -137,25 +137,27 @@ struct ExcuseRow {
 impl Excuse {
     /// Looks up what this excuse blames in place of the system, and which symptoms it can explain.
     /// A full disk, for example, blames the machine, and explains an exit but no segfault.
-    fn row(self) -> ExcuseRow {
+    fn scope(self) -> ExcuseScope {
         use Blame::{Declared, Lab, Machine, Test, Unknown};
         use Sign::{
-            Abort, Divergence, Exit, ForbiddenLine, Killed, Panic, Program, Segfault, Silence,
-            TwoLeaders, WrongAnswer,
+            Abort, Divergence, Exit, ForbiddenLine, Killed, Panic, Program as UserProgramFailure,
+            Segfault, Silence, TwoLeaders, WrongAnswer,
         };
-        let row = |blame, explains| ExcuseRow { blame, explains };
+        let scope = |blame, explains| ExcuseScope { blame, explains };
         match self {
+            // The user, or the definition of a fault, has declared that this may happen.
             Excuse::ExpectedExit | Excuse::RunOver => {
-                row(Declared, &[Exit, Killed, Abort, Segfault])
+                scope(Declared, &[Exit, Killed, Abort, Segfault])
             }
             Excuse::ExitingFault | Excuse::DamagedData => {
-                row(Declared, &[Exit, Killed, Abort, Segfault, Panic])
+                scope(Declared, &[Exit, Killed, Abort, Segfault, Panic])
             }
-            Excuse::FailedDisk => row(Declared, &[Exit, Killed, Abort, Panic]),
-            Excuse::RestartedWithDisk => row(Declared, &[Silence]),
-            Excuse::ForgottenVote => row(Declared, &[TwoLeaders]),
-            Excuse::Removed => row(Declared, &[Exit, Killed]),
-            Excuse::ExcusingFault => row(
+            Excuse::FailedDisk => scope(Declared, &[Exit, Killed, Abort, Panic]),
+            Excuse::RestartedWithDisk => scope(Declared, &[Silence]),
+            Excuse::ForgottenVote => scope(Declared, &[TwoLeaders]),
+            Excuse::Removed => scope(Declared, &[Exit, Killed]),
+            // A fault that the user lists in `findings.excuses` was active.
+            Excuse::ExcusingFault => scope(
                 Declared,
                 &[
                     Exit,
@@ -171,44 +173,50 @@ impl Excuse {
                 ],
             ),
 
-            Excuse::OutOfMemory => row(Machine, &[Exit, Killed, Abort]),
-            Excuse::DiskFull => row(Machine, &[Exit, Abort]),
-            Excuse::Starved => row(Machine, &[Silence, Divergence, Program]),
+            // The machine was short of a resource.
+            Excuse::OutOfMemory => scope(Machine, &[Exit, Killed, Abort]),
+            Excuse::DiskFull => scope(Machine, &[Exit, Abort]),
+            Excuse::Starved => scope(Machine, &[Silence, Divergence, UserProgramFailure]),
 
-            Excuse::LabDiffered => row(Lab, &[Exit, Killed, Abort, Segfault, Panic, Silence]),
+            // The test environment (the lab) behaved unlike real Linux.
+            Excuse::LabDiffered => scope(Lab, &[Exit, Killed, Abort, Segfault, Panic, Silence]),
 
-            Excuse::EndedFromOutside => row(Unknown, &[Exit, Killed]),
-            Excuse::CutOff => row(Unknown, &[Exit]),
+            // The cause is unknown, and may still be the system.
+            Excuse::EndedFromOutside => scope(Unknown, &[Exit, Killed]),
+            Excuse::CutOff => scope(Unknown, &[Exit]),
+            // A node never served, the wait was cut short, or only a lighter load was served.
             Excuse::NeverServed | Excuse::NotAwaited | Excuse::LowerLoad => {
-                row(Unknown, &[Silence])
+                scope(Unknown, &[Silence])
             }
-            Excuse::Restless | Excuse::Unread => row(Unknown, &[Divergence]),
-            Excuse::UnlistedExit | Excuse::Timeout => row(Unknown, &[Program]),
+            // The replicas kept changing, or one could not be read.
+            Excuse::Restless | Excuse::Unread => scope(Unknown, &[Divergence]),
+            Excuse::UnlistedExit | Excuse::Timeout => scope(Unknown, &[UserProgramFailure]),
 
-            Excuse::SwitchedOff => row(Test, &[Exit, Killed, Abort, Segfault, Silence]),
-            Excuse::Interrupted => row(Test, &[Exit, Silence]),
+            // The test itself did not do its part.
+            Excuse::SwitchedOff => scope(Test, &[Exit, Killed, Abort, Segfault, Silence]),
+            Excuse::Interrupted => scope(Test, &[Exit, Silence]),
             // Two processes that share their data can do anything to each other.
-            Excuse::FailedKill => row(Test, &[Exit, Killed, Abort, Segfault]),
+            Excuse::FailedKill => scope(Test, &[Exit, Killed, Abort, Segfault]),
             Excuse::Unhealed
             | Excuse::NoProcess
             | Excuse::OutOfReach
             | Excuse::AfterDamage
             | Excuse::Overloaded
-            | Excuse::SilentService => row(Test, &[Silence]),
-            Excuse::NoMember => row(Test, &[Silence, Divergence]),
-            Excuse::NeverWorked | Excuse::UnderFault => row(Test, &[Program]),
+            | Excuse::SilentService => scope(Test, &[Silence]),
+            Excuse::NoMember => scope(Test, &[Silence, Divergence]),
+            Excuse::NeverWorked | Excuse::UnderFault => scope(Test, &[UserProgramFailure]),
         }
     }
 
     /// The party that this excuse holds responsible for the symptom.
     pub fn blame(self) -> Blame {
-        self.row().blame
+        self.scope().blame
     }
 
     /// Whether this can be the cause of such a symptom.
     #[doc(hidden)]
     pub fn explains(self, sign: Sign) -> bool {
-        self.row().explains.contains(&sign)
+        self.scope().explains.contains(&sign)
     }
 
     /// Whether the excused symptom is a wait that timed out, which a starved machine can cause.
@@ -226,8 +234,12 @@ impl Excuse {
     }
 }
 
-/// The sentence that follows the symptom in a report.
 impl fmt::Display for Excuse {
+    /// Writes the explanation or advice that a report prints after a symptom, as in "n1 exited.
+    /// That is no crash, because the scenario expects this exit."
+    ///
+    /// "That" is the symptom, and "it" is the node or program that showed it. Words in backticks
+    /// are settings of the user's scenario file.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Excuse::ExpectedExit => "That is no crash, because the scenario expects this exit.",
@@ -258,10 +270,12 @@ impl fmt::Display for Excuse {
                 "A fault had cut it off. If it exits on purpose then, add that exit to \
                  `findings.expected_exits`."
             }
+            // `elsewhere` lists the answers by which a node sends clients on to the next node.
             Excuse::NeverServed => {
                 "The run never saw all nodes serve, so the scenario may lack `elsewhere`, or a \
                  role with `clients = false`."
             }
+            // The symptom is that the workload program has reported no completed operation.
             Excuse::NotAwaited => {
                 "Its output was buffered, so the run could not wait for one: let it flush each \
                  line, or increase `recovery`."
@@ -303,9 +317,11 @@ impl fmt::Display for Excuse {
                 "A fault was in effect, so let it go on after a call that fails. If that code means \
                  that the system is wrong, add it to its `finding_codes`."
             }
+            // The symptom is a node that stopped answering after a disk fault.
             Excuse::RestartedWithDisk => "The heal of that fault restarts such a node.",
             Excuse::ForgottenVote => "A fault had damaged data, so a node may have voted twice.",
             Excuse::RunOver => "That is no crash, because the run was over and had sent SIGTERM.",
+            // The cluster served only a lighter load after a fault, so it may still be recovering.
             Excuse::LowerLoad => "If it needs longer to recover, raise `findings.patience`.",
             Excuse::Overloaded => {
                 "The cluster had not kept up with this load: lower `rate`, or raise `call_timeout`."

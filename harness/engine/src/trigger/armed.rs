@@ -34,7 +34,7 @@ const SPAN_MIN: Duration = Duration::from_micros(10);
 
 /// A fault that a trigger has chosen to inject, with its nodes and times.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Decision {
+pub(crate) struct TriggeredFault {
     pub(crate) kind: FaultKind,
     pub(crate) fault: Fault,
     pub(crate) after: Duration,
@@ -112,7 +112,7 @@ struct Armed {
 
 #[derive(Clone, Debug)]
 struct Deferred {
-    decision: Decision,
+    decision: TriggeredFault,
     /// A sample of the kind of event that the deferred fault waits for; `None` for any event.
     awaited: Option<NodeEvent>,
     events_to_skip: u64,
@@ -134,7 +134,7 @@ struct StrikeTargets {
     /// The other end, if the fault cuts a single link.
     peer: usize,
     /// The node that a fault for a follower hits if the victim leads.
-    any_other: usize,
+    fallback_victim: usize,
 }
 
 impl ArmedTriggers {
@@ -212,7 +212,7 @@ impl ArmedTriggers {
         node: usize,
         event: &NodeEvent,
         calm: Duration,
-    ) -> Vec<Decision> {
+    ) -> Vec<TriggeredFault> {
         if node >= self.nodes.len() {
             return Vec::new();
         }
@@ -227,19 +227,20 @@ impl ArmedTriggers {
                 self.fire(index, now, node, event).into_iter().collect()
             }
             NodeEvent::MemberChange { .. } => self.decide_at_member_change(now, node, event),
-            _ => self.decide_at_ordinary_event(now, node, event, calm),
+            _ => self.offer_to_all_triggers(now, node, event, calm),
         }
     }
 
     /// Returns the faults to inject in response to an event, such as a node sending a message.
-    fn decide_at_ordinary_event(
+    fn offer_to_all_triggers(
         &mut self,
         now: Nanos,
         node: usize,
         event: &NodeEvent,
         time_without_faults: Duration,
-    ) -> Vec<Decision> {
-        self.note_send(node, event);
+    ) -> Vec<TriggeredFault> {
+        // A fault may hit a sender together with its receivers, so keep track of them.
+        self.remember_receivers_if_send(node, event);
 
         // A fault that was deferred earlier may be waiting for this event.
         let mut faults = Vec::from_iter(self.take_deferred(now, node, event));
@@ -262,7 +263,7 @@ impl ArmedTriggers {
             }
         }
 
-        self.record_coverage(rare_event, any_fired);
+        self.record_rare_event_outcome(rare_event, any_fired);
         faults
     }
 
@@ -277,7 +278,7 @@ impl ArmedTriggers {
     }
 
     /// Records whether a rare event fired a trigger, for [`Self::coverage`].
-    fn record_coverage(&mut self, rare_event: Option<RareEvent>, any_fired: bool) {
+    fn record_rare_event_outcome(&mut self, rare_event: Option<RareEvent>, any_fired: bool) {
         if let Some(rarity) = &mut self.rarity
             && let Some(rare_event) = rare_event
         {
@@ -321,7 +322,7 @@ impl ArmedTriggers {
         now: Nanos,
         node: usize,
         event: &NodeEvent,
-    ) -> Vec<Decision> {
+    ) -> Vec<TriggeredFault> {
         let mut decisions = Vec::new();
         for index in 0..self.triggers.len() {
             let armed = &mut self.triggers[index];
@@ -381,7 +382,7 @@ impl ArmedTriggers {
     }
 
     /// Sends of one size in a row, each to another node, are taken for one message.
-    fn note_send(&mut self, node: usize, event: &NodeEvent) {
+    fn remember_receivers_if_send(&mut self, node: usize, event: &NodeEvent) {
         if let NodeEvent::Send { to, bytes, .. } = *event
             && to < self.nodes.len()
             && to != node
@@ -396,7 +397,12 @@ impl ArmedTriggers {
 
     /// Takes the deferred fault that waits for this event of `node`, unless it has expired or has
     /// more events to skip.
-    fn take_deferred(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Option<Decision> {
+    fn take_deferred(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+    ) -> Option<TriggeredFault> {
         let is_alike = |other: &NodeEvent| discriminant(other) == discriminant(event);
         let is_output = matches!(
             event,
@@ -425,7 +431,7 @@ impl ArmedTriggers {
         now: Nanos,
         node: usize,
         event: &NodeEvent,
-    ) -> Option<Decision> {
+    ) -> Option<TriggeredFault> {
         self.record_firing(index, now);
 
         let receiver = event
@@ -457,7 +463,7 @@ impl ArmedTriggers {
 
     /// If the fault makes a node fall behind, lets only that node's disk calls fire the group's
     /// triggers, which the busy nodes would otherwise use up.
-    fn focus_on_lagging_node(&mut self, decision: &Decision) {
+    fn focus_on_lagging_node(&mut self, decision: &TriggeredFault) {
         if let Some(goal) = decision.until {
             for armed in group(&mut self.triggers, decision.chain) {
                 armed.lagging = Some(goal.node);
@@ -467,7 +473,13 @@ impl ArmedTriggers {
 
     /// Makes a fault wait for a later event of a randomly chosen kind. The fault expires at
     /// `until`.
-    fn defer(&mut self, decision: Decision, node: usize, receiver: Option<usize>, until: Nanos) {
+    fn defer(
+        &mut self,
+        decision: TriggeredFault,
+        node: usize,
+        receiver: Option<usize>,
+        until: Nanos,
+    ) {
         // After a send, the fault may also wait for the receiver's next event, which shows that the
         // message has arrived. An index past the end of `awaitable` stands for that choice.
         let choices = self.awaitable.len() + usize::from(receiver.is_some());
@@ -503,7 +515,7 @@ impl ArmedTriggers {
     /// is a send, `receiver` gets the message.
     ///
     /// Seeded runs depend on every random draw here and on their order, also on the unused ones.
-    fn draw(&mut self, index: usize, node: usize, receiver: Option<usize>) -> Decision {
+    fn draw(&mut self, index: usize, node: usize, receiver: Option<usize>) -> TriggeredFault {
         let allowed = &self.triggers[index].trigger.strike;
         let strike = allowed[self.chance.index(allowed.len())];
 
@@ -513,7 +525,7 @@ impl ArmedTriggers {
             .unwrap_or_else(|| vec![targets.victim]);
 
         let chance = &mut self.chance;
-        let duration = span(chance, self.triggers[index].trigger.duration);
+        let duration = draw_duration(chance, self.triggers[index].trigger.duration);
         let fault = strike
             .fault(&self.nodes, &victims, targets.peer, duration, chance)
             .unwrap_or_else(|| self.draw_dependent_fault(index, strike, &targets));
@@ -526,42 +538,47 @@ impl ArmedTriggers {
         self.draw_options(index, strike.kind(), fault, targets.victim, duration)
     }
 
-    /// Chooses the nodes that a fault involves, at an event of `node`.
+    /// Randomly chooses the nodes to hit, after an event of `node` has fired a trigger. If the
+    /// event is the sending of a message, `receiver` is its destination.
     fn draw_targets(
         &mut self,
-        index: usize,
+        trigger_index: usize,
         node: usize,
         receiver: Option<usize>,
     ) -> StrikeTargets {
-        let trigger = &self.triggers[index].trigger;
+        let trigger = &self.triggers[trigger_index].trigger;
+        let hit_receiver_percent = trigger.peer;
+        let lasts_until_victim_lags = trigger.until.is_some();
         let chance = &mut self.chance;
         let node_count = self.nodes.len();
 
-        let hits_receiver = chance.percent(trigger.peer);
+        let hits_receiver = chance.percent(hit_receiver_percent);
         let mut victim = match receiver {
             Some(receiver) if hits_receiver => receiver,
             _ => node,
         };
 
-        // Spare the leader if the fault lasts until its victim has missed some updates. Updates
-        // need a leader, and some systems never replace theirs.
-        let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
+        // The victim can only lag while a leader makes updates, and some systems never replace
+        // their leader. So spare it.
+        let spares_leader = lasts_until_victim_lags && self.leader == Some(victim);
         if spares_leader {
             victim = (victim + 1) % node_count;
         }
 
+        // A fault that is meant for a follower needs another node in case the victim leads.
+        let fallback_victim = draw_node_except(victim, node_count, chance);
+
         // A fault of a single link needs a second node. If the victim has just sent a message,
         // take its receiver half of the time.
-        let any_other = draw_node_except(victim, node_count, chance);
         let victim_is_sender = !spares_leader && !hits_receiver;
         let peer = match receiver {
             Some(receiver) if victim_is_sender && chance.percent(50) => receiver,
-            _ => any_other,
+            _ => fallback_victim,
         };
         StrikeTargets {
             victim,
             peer,
-            any_other,
+            fallback_victim,
         }
     }
 
@@ -582,35 +599,50 @@ impl ArmedTriggers {
             .then_some(group)
     }
 
-    /// Completes a fault with the options of its trigger, some of which apply only by chance.
+    /// Decides when a fault starts and ends and how it interacts with other faults, by drawing from
+    /// the ranges and percentages that its trigger configures.
     fn draw_options(
         &mut self,
-        index: usize,
+        trigger_index: usize,
         kind: FaultKind,
         fault: Fault,
         victim: usize,
         duration: Duration,
-    ) -> Decision {
-        let trigger = &self.triggers[index].trigger;
+    ) -> TriggeredFault {
+        let trigger = &self.triggers[trigger_index].trigger;
         let chance = &mut self.chance;
 
+        // Stored runs replay only with the same sequence of random numbers. So keep this order,
+        // and keep `draw_if_enabled`, which unlike `percent` uses up no number at 0%.
         let cuts_links = matches!(fault, Fault::Partition { .. } | Fault::OneWay { .. });
         let resets_connections = cuts_links && draw_if_enabled(chance, trigger.resets);
-        Decision {
+        let start_delay = draw_duration(chance, trigger.after);
+        let ends_earlier_faults = chance.percent(trigger.moves);
+        let stays_until_majority_recovers = draw_if_enabled(chance, trigger.holds);
+
+        // Some faults end once the victim has missed a given number of updates.
+        let updates_to_miss = trigger.until.map(|backlog| BacklogGoal {
+            backlog,
+            node: victim,
+        });
+        let is_from_generated_trigger = trigger.chain;
+
+        TriggeredFault {
             kind,
             fault,
             resets: resets_connections.then_some(victim),
-            until: trigger.until.map(|backlog| BacklogGoal {
-                backlog,
-                node: victim,
-            }),
-            after: span(chance, trigger.after),
+
+            // When it starts and ends.
+            after: start_delay,
             duration,
-            moves: chance.percent(trigger.moves),
-            chain: trigger.chain,
+            until: updates_to_miss,
+            holds: stays_until_majority_recovers,
+
+            // How it interacts with other faults.
+            moves: ends_earlier_faults,
+            chain: is_from_generated_trigger,
             max_down: trigger.max_down,
             max_removed: trigger.max_removed,
-            holds: draw_if_enabled(chance, trigger.holds),
             spacing: trigger.spacing(),
         }
     }
@@ -648,7 +680,7 @@ impl ArmedTriggers {
             // Without a known leader this selector resolves to no node, and the fault is dropped.
             None => return Selector::Leader,
             Some(leader) if aim == Aim::Leader => leader,
-            Some(leader) if leader == targets.victim => targets.any_other,
+            Some(leader) if leader == targets.victim => targets.fallback_victim,
             Some(_) => targets.victim,
         };
         Selector::Node(self.nodes[node].clone())
@@ -730,7 +762,7 @@ fn is_met(condition: &EventPattern, event: &NodeEvent) -> bool {
 }
 
 /// Draws a span from the range, uniformly on a logarithmic scale.
-fn span(chance: &mut Chance, range: SpanRange) -> Duration {
+fn draw_duration(chance: &mut Chance, range: SpanRange) -> Duration {
     let micros = |span: Duration| u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
     let drawn = chance.log_uniform(micros(range.min.max(SPAN_MIN)), micros(range.max));
     Duration::from_micros(drawn).clamp(range.min, range.max)

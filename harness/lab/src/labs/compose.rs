@@ -120,8 +120,21 @@ async fn provide_images(
     program: &Path,
 ) -> Result<(), String> {
     let project = &mut file.project;
-    images::provide(commands, project, &file.nodes, file.upgrade.as_deref()).await?;
-    images::provide_for_sidecars(commands, project, &file.linked, &file.sidecar, program).await
+    images::provide(
+        commands,
+        project,
+        &file.nodes,
+        file.upgrade_image.as_deref(),
+    )
+    .await?;
+    images::provide_for_sidecars(
+        commands,
+        project,
+        &file.services_with_sidecar,
+        &file.sidecar_source,
+        program,
+    )
+    .await
 }
 
 /// The parts of a compose lab that exist before the run has its folder and its clock.
@@ -140,7 +153,8 @@ impl ComposeLabBuilder {
         })
     }
 
-    /// Assembles the test environment for a Docker Compose project. No container is started yet.
+    /// Assembles the test environment (the lab) for a Docker Compose project, and returns it with
+    /// the shell for the user's commands. No container is started yet.
     fn build(
         self,
         plan: &RunSpec,
@@ -155,21 +169,25 @@ impl ComposeLabBuilder {
             .clone()
             .with_variable("COMPOSE_PROJECT_NAME", &project.name);
         let fatal_errors = channels.fatal_errors.clone();
-        let host = LabHost::attach(&host_plan, &*self.target, launcher, folder, fatal_errors)?;
-        let shell = Arc::clone(&host.shell);
+        let command_host =
+            LabHost::attach(&host_plan, &*self.target, launcher, folder, fatal_errors)?;
+        let shell = Arc::clone(&command_host.shell);
 
-        // Describe the containers in which the system under test will run.
+        // Describe the containers of the system under test. This reserves their ports, so a failure
+        // counts as a network error.
         let context = shared_container_context(plan, self.commands, channels);
         let mut containers = ContainerCluster::new(plan, self.target, project, context, folder)
             .map_err(LabError::Network)?;
-        containers.upgrade = self.file.upgrade;
+        containers.upgrade_image = self.file.upgrade_image;
 
+        // Network faults alone test nothing if the nodes never talk to each other, so such a run
+        // must see traffic between them.
         let has_only_network_faults = plan.fault_kinds().all(FaultKind::is_of_links);
         let lab = ComposeLab {
             containers: Arc::new(containers),
-            host,
+            host: command_host,
             deadline: self.deadline,
-            hits_only_links: has_only_network_faults,
+            requires_link_traffic: has_only_network_faults,
         };
         Ok(BuiltLab {
             lab: Arc::new(lab),
@@ -211,7 +229,7 @@ struct ComposeLab {
     host: Arc<LabHost>,
     /// How long each step of the start may take.
     deadline: Duration,
-    hits_only_links: bool,
+    requires_link_traffic: bool,
 }
 
 impl Lab for ComposeLab {
@@ -258,7 +276,7 @@ impl Lab for ComposeLab {
     fn prepare(self: Arc<Self>, _id: u64, action: &Action) -> Result<Prepared, String> {
         let links = self.containers.context.links.get();
         Ok(match (faults::prepare(&self.containers, action)?, links) {
-            (Prepared::Lasting(fault), Some(links)) if self.hits_only_links => {
+            (Prepared::Lasting(fault), Some(links)) if self.requires_link_traffic => {
                 Prepared::lasting(faults::OnlyOnUsedLinks {
                     fault,
                     links: Arc::clone(links),

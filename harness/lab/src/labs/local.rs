@@ -51,7 +51,7 @@ pub async fn run(
     perform(plan, build, options).await
 }
 
-/// Assembles a test environment whose nodes are local processes. No node is started yet.
+/// Assembles a test environment (a lab) whose nodes are local processes. No node is started yet.
 async fn build_lab(
     plan: &RunSpec,
     target: Arc<dyn Target>,
@@ -59,33 +59,40 @@ async fn build_lab(
     folder: &Folder,
     channels: RunChannels,
 ) -> Result<BuiltLab, LabError> {
-    // A user-defined system brings its own commands and client programs, so it needs a host to run
-    // them. A built-in system does not.
+    let RunChannels {
+        clock,
+        deaths: unexpected_exits,
+        fatal_errors,
+    } = channels;
+
+    // A user-defined system brings its own commands and client programs, so set up this machine to
+    // run them. A built-in system has none.
     let is_user_defined = plan.system.is_some();
-    let host = if is_user_defined {
+    let command_host = if is_user_defined {
         Some(LabHost::attach(
             plan,
             &*target,
             launcher.clone(),
             folder,
-            channels.fatal_errors,
+            fatal_errors,
         )?)
     } else {
         None
     };
 
     // Create the nodes and their network, and let the host run commands inside that network.
-    let clock = channels.clock;
     let cluster =
-        LocalCluster::build(plan, target, launcher, folder, channels.deaths, clock).await?;
-    if let Some(host) = &host {
+        LocalCluster::build(plan, target, launcher, folder, unexpected_exits, clock).await?;
+    if let Some(host) = &command_host {
         share_network_namespaces(&cluster, host);
     }
 
-    let shell = host.as_ref().map(|host| Arc::clone(&host.shell));
+    let shell = command_host.as_ref().map(|host| Arc::clone(&host.shell));
     let mut lab = LocalLab::new(Arc::new(cluster), plan, folder, clock);
-    lab.host = host;
-    lab.scheduled_ids = scheduled_fault_ids(plan);
+    lab.host = command_host;
+    // A network cut that reacts to an event must begin at once, so the lab has to tell it from the
+    // faults that were scheduled in advance.
+    lab.scheduled_fault_ids = scheduled_fault_ids(plan);
     Ok(BuiltLab {
         lab: Arc::new(lab),
         shell,
@@ -123,7 +130,7 @@ pub(crate) struct LocalLab {
     host: Option<Arc<LabHost>>,
     /// The ids of the scheduled injections, if the plan has triggers. An injection with any other
     /// id comes from a trigger.
-    scheduled_ids: Option<BTreeSet<u64>>,
+    scheduled_fault_ids: Option<BTreeSet<u64>>,
 }
 
 impl LocalLab {
@@ -137,7 +144,7 @@ impl LocalLab {
             power: Arc::new(Power::new(Arc::clone(&local), plan, folder, clock)),
             local,
             host: None,
-            scheduled_ids: None,
+            scheduled_fault_ids: None,
         }
     }
 }
@@ -201,9 +208,9 @@ impl Lab for LocalLab {
 
     fn prepare(self: Arc<Self>, id: u64, action: &Action) -> Result<Prepared, String> {
         let is_strike = self
-            .scheduled_ids
+            .scheduled_fault_ids
             .as_ref()
-            .is_some_and(|scheduled_ids| !scheduled_ids.contains(&id));
+            .is_some_and(|scheduled_fault_ids| !scheduled_fault_ids.contains(&id));
         if is_strike && matches!(action, Action::Cut { .. }) {
             return Ok(Arc::clone(&self.local.network).cut_at_once(LinkFault::of(action)));
         }

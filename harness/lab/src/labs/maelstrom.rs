@@ -38,11 +38,8 @@ use settings::RouterSettings;
 /// The name of both this lab and its target in plans.
 pub const LAB: &str = LabKind::Maelstrom.name();
 
-/// The faults for a program that speaks the protocol. The defaults are those that Maelstrom's own
-/// network also has (`src/maelstrom/net.clj`): links that are cut in one direction or both, lose
-/// messages or deliver them late, and nodes that are paused.
-///
-/// A Maelstrom program need not persist anything, so nodes are killed only on request.
+/// Describes the test target for programs written for Jepsen's Maelstrom, which exchange JSON
+/// messages on stdin and stdout: the workloads, faults and default settings that it supports.
 pub fn info() -> TargetInfo {
     use FaultKind::{
         Bridge, CutSite, DropConnections, Flapping, Halves, KillAll, KillMinority, KillOne,
@@ -61,30 +58,38 @@ pub fn info() -> TargetInfo {
         ..WorkloadDraft::default()
     };
 
+    // By default, inject only what Maelstrom itself can (`src/maelstrom/net.clj`): cut, lossy or
+    // slow links, and paused nodes.
+    let default_faults = [
+        Halves,
+        MajoritiesRing,
+        Bridge,
+        OneWay,
+        Flapping,
+        CutSite,
+        SlowLinks,
+        Throttle,
+        LossyLinks,
+        DropConnections,
+        PauseOne,
+    ];
+    // A Maelstrom program need not persist anything, so kill nodes only on request.
+    let opt_in_faults = [KillOne, KillMinority, KillAll, KillSite, RollingRestart];
+
+    // The target has the name of the only test environment (lab) in which it runs.
+    let lab_name = LAB;
+    let consistency_models = workloads::models();
     TargetInfo {
-        name: LAB.to_owned(),
+        name: lab_name.to_owned(),
         summary: "any program that speaks Maelstrom's protocol: `--lab maelstrom -- ./node`"
             .to_owned(),
-        labs: vec![LAB.to_owned()],
+        labs: vec![lab_name.to_owned()],
         leaderless: true,
-        models: workloads::models(),
+        models: consistency_models,
         workloads: workloads::KINDS.into(),
         settings: RouterSettings::defaults(),
-        faults: [
-            Halves,
-            MajoritiesRing,
-            Bridge,
-            OneWay,
-            Flapping,
-            CutSite,
-            SlowLinks,
-            Throttle,
-            LossyLinks,
-            DropConnections,
-            PauseOne,
-        ]
-        .into(),
-        beyond: [KillOne, KillMinority, KillAll, KillSite, RollingRestart].into(),
+        faults: default_faults.into(),
+        beyond: opt_in_faults.into(),
         profile: RunProfile {
             workload,
             rate: Some(100),

@@ -17,7 +17,7 @@ use crate::finding::Restarts;
 use crate::labs::Capability;
 use crate::plan::RunSpec;
 use crate::recording::summary::{InjectionTrouble, Trouble};
-use crate::trigger::{ArmedTriggers, Calm, Decision, NodeEvent, Spacing, StrikeLog};
+use crate::trigger::{ArmedTriggers, Calm, NodeEvent, Spacing, StrikeLog, TriggeredFault};
 use crate::units::nanos::Nanos;
 
 /// The shortest duration. In a simulation a triggered fault comes at least this long after its
@@ -379,7 +379,7 @@ impl Injections {
             && !self.closing
         {
             let nodes = vec![Selector::Node(self.nodes[node].clone())];
-            let reset = Decision {
+            let reset = TriggeredFault {
                 kind: FaultKind::DropConnections,
                 fault: Fault::Reset { nodes },
                 after: Duration::ZERO,
@@ -437,7 +437,7 @@ impl Injections {
 
     /// Queues the fault that a trigger has chosen as an injection, to begin after the trigger's
     /// delay.
-    fn schedule_strike(&mut self, decision: Decision, held: Option<HeldCall>, now: Nanos) {
+    fn schedule_strike(&mut self, decision: TriggeredFault, held: Option<HeldCall>, now: Nanos) {
         let start = now + self.achievable_delay(decision.after);
         let trigger_state = Struck::from_decision(&decision, held);
         let planned = PlannedInjection {
@@ -496,7 +496,7 @@ impl Injections {
 
 impl Struck {
     /// The initial state of the fault that a trigger has chosen.
-    fn from_decision(decision: &Decision, held: Option<HeldCall>) -> Self {
+    fn from_decision(decision: &TriggeredFault, held: Option<HeldCall>) -> Self {
         Struck {
             moves: decision.moves,
             chain: decision.chain,

@@ -139,38 +139,48 @@ impl Behaviours {
         Behaviours::of_box(Revision::LATEST, true)
     }
 
-    /// Returns the feature flags of the sandbox in a given `revision`. A feature is on from the
-    /// revision that introduced it, so that runs recorded before that still replay exactly.
+    /// Returns the feature flags of the deterministic sandbox (the "box") in a given `revision`. A
+    /// feature is on from the revision that introduced it, so that older runs still replay exactly.
     ///
     /// With `is_lean`, the sandbox skips work that tests nothing, such as Go's idle polls.
     pub fn of_box(revision: Revision, is_lean: bool) -> Self {
         let since_second = revision >= Revision::Second;
         let since_third = revision >= Revision::Third;
         Behaviours {
+            revision,
+            is_lean,
+
+            // What is recorded.
             reads_assertions: true,
             records_exits: true,
-            unbuffers: true,
-            has_whole_ending: true,
-            is_lean,
-            revision,
+            unbuffers: true,               // Programs flush each line of output.
+            names_asked_node: since_third, // A timeout names the node that was asked last.
+            records_everything: since_third,
+
+            // How a run is driven and ended.
+            has_whole_ending: true, // Failed final reads are retried, and `ending.json` is written.
             closes_assertions_first: since_second,
             awaits_final_reads: since_second,
+            examines_stalls: since_third,
+            fills_backlog_cheaply: since_third,
+
+            // How threads are scheduled.
             holds_threads: since_second,
             finds_loops: since_second,
+            splits_updates: since_third, // A thread can be held between a load and its store.
+
+            // How closely sockets and timers imitate Linux.
             has_tcp_states: since_second,
             has_udp_states: since_second,
             has_address_rules: since_second,
             lists_listeners: since_second,
-            clears_sender: since_second,
+            clears_sender: since_second, // The end of a stream has no sender address.
             has_read_only_descriptors: since_second,
             follows_itimer: since_second,
+
+            // Which sources of nondeterminism are removed.
             seeds_random_device: since_second,
             hides_jvm_counters: since_second,
-            names_asked_node: since_third,
-            records_everything: since_third,
-            examines_stalls: since_third,
-            splits_updates: since_third,
-            fills_backlog_cheaply: since_third,
         }
     }
 }

@@ -22,7 +22,9 @@ pub enum Difference {
 }
 
 impl Difference {
-    /// The sentence that stands for the difference in plans and in JSON. It must never change.
+    /// Describes this difference between the deterministic sandbox (the "box") and real Linux.
+    ///
+    /// Plans and JSON results store the sentence as an identifier, so it must never change.
     pub fn stored(self) -> &'static str {
         match self {
             Difference::AnonymousChild => {

@@ -352,38 +352,47 @@ fn check_recovery_and_final_reads(summary: &RunSummary) -> Vec<Shortcoming> {
 }
 
 impl fmt::Display for Shortcoming {
+    /// Tells the user why the run tested too little, in the form "problem: advice".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Shortcoming::Unfinished => f.write_str(UNFINISHED),
             Shortcoming::Interrupted {
-                worked,
-                left_out,
-                faults,
-            } => f.write_str(&interrupted(*worked, *left_out, *faults)),
-            Shortcoming::NothingCompleted { invoked, worked } => {
-                f.write_str(&nothing_completed(*invoked, *worked))
-            }
+                worked: elapsed,
+                left_out: remaining,
+                faults: faults_not_begun,
+            } => f.write_str(&describe_interrupted(
+                *elapsed,
+                *remaining,
+                *faults_not_begun,
+            )),
+            Shortcoming::NothingCompleted {
+                invoked,
+                worked: elapsed,
+            } => f.write_str(&describe_nothing_completed(*invoked, *elapsed)),
             Shortcoming::FewCommitted {
-                shape,
+                shape: transaction_kind,
                 count,
                 needed,
-            } => f.write_str(&few_committed(shape, *count, *needed)),
-            Shortcoming::Misread { function, first } => write!(
+            } => f.write_str(&describe_few_committed(transaction_kind, *count, *needed)),
+            Shortcoming::Misread {
+                function,
+                first: first_error,
+            } => write!(
                 f,
-                "answers to `{function}` were not understood ({first}): fix the pointer in \
+                "answers to `{function}` were not understood ({first_error}): fix the pointer in \
                  [system.http.{function}], or list such an answer there"
             ),
             Shortcoming::FewCompleted { completed, needed } => write!(
                 f,
                 "only {} completed before the final reads, at least {needed} are needed: give the \
                  run more `time` or `clients`, or check the nodes' output for errors",
-                were(*completed, "operation")
+                count_with_was_or_were(*completed, "operation")
             ),
             Shortcoming::FewListedCompleted {
-                listed,
+                listed: scripted,
                 completed,
                 needed,
-            } => f.write_str(&few_listed(*listed, *completed, *needed)),
+            } => f.write_str(&describe_few_scripted_calls(*scripted, *completed, *needed)),
             Shortcoming::FunctionMissing { function, expected } => write!(
                 f,
                 "no `{function}` completed, about {expected} were expected: check the errors in \
@@ -395,12 +404,9 @@ impl fmt::Display for Shortcoming {
                  that the client reports `actual`, or use more keys"
             ),
             Shortcoming::NothingDuringFaults => f.write_str(NOTHING_DURING_FAULTS),
-            Shortcoming::NoFaultTookEffect { planned } => write!(
-                f,
-                "{} verified: injections.jsonl gives the reasons; to run without faults, set \
-                 `nemesis` to none",
-                none_was(*planned)
-            ),
+            Shortcoming::NoFaultTookEffect { planned } => {
+                f.write_str(&describe_no_verified_fault(*planned))
+            }
             Shortcoming::FewFaultsTookEffect { planned, verified } => write!(
                 f,
                 "only {verified} of {planned} planned faults were verified, at least half are \
@@ -408,12 +414,12 @@ impl fmt::Display for Shortcoming {
                  `nemesis`"
             ),
             Shortcoming::FaultsOutOfTime { count, reason } => {
-                f.write_str(&out_of_time(*count, reason))
+                f.write_str(&describe_out_of_time(*count, reason))
             }
-            Shortcoming::HealFailed { count } => f.write_str(&not_healed(*count)),
-            Shortcoming::NotRecovered { silent } => f.write_str(&not_recovered(silent)),
+            Shortcoming::HealFailed { count } => f.write_str(&describe_not_healed(*count)),
+            Shortcoming::NotRecovered { silent } => f.write_str(&describe_not_recovered(silent)),
             Shortcoming::FinalReadsMissing { keys, missing } => {
-                f.write_str(&unread(*keys, missing))
+                f.write_str(&describe_unread_keys(*keys, missing))
             }
         }
     }
@@ -425,24 +431,24 @@ const UNFINISHED: &str = "the run did not finish, so its final reads are missing
 const NOTHING_DURING_FAULTS: &str = "no operation completed while faults were active: use milder \
      faults (`nemesis`), longer gaps between them, or a longer `time`";
 
-fn not_healed(faults: u64) -> String {
+fn describe_not_healed(faults: u64) -> String {
     format!(
         "{} not verified as healed, so the end of the run was not fault-free: check \
          injections.jsonl and the nodes' output, or increase `verify_timeout` if a node only needs \
          longer to restart",
-        were(faults, "fault")
+        count_with_was_or_were(faults, "fault")
     )
 }
 
-fn out_of_time(faults: u64, reason: &str) -> String {
+fn describe_out_of_time(faults: u64, reason: &str) -> String {
     format!(
         "{} never injected, because {reason}: increase `verify_timeout` if the nodes or the \
          machine are slow, or check the nodes' output",
-        were(faults, "planned fault")
+        count_with_was_or_were(faults, "planned fault")
     )
 }
 
-fn not_recovered(silent: &[String]) -> String {
+fn describe_not_recovered(silent: &[String]) -> String {
     format!(
         "after the last heal no update completed through {}, and reads alone do not show that a \
          node serves: check the nodes' output, or increase `recovery` in the plan",
@@ -450,7 +456,7 @@ fn not_recovered(silent: &[String]) -> String {
     )
 }
 
-fn unread(keys: u64, missing: &[String]) -> String {
+fn describe_unread_keys(keys: u64, missing: &[String]) -> String {
     let verb = if missing.len() == 1 { "was" } else { "were" };
     let advice = if (missing.len() as u64) < keys {
         "other keys could be read, so check the errors of these reads in history.jsonl"
@@ -467,7 +473,7 @@ fn unread(keys: u64, missing: &[String]) -> String {
     )
 }
 
-fn few_listed(listed: u64, completed: u64, needed: u64) -> String {
+fn describe_few_scripted_calls(listed: u64, completed: u64, needed: u64) -> String {
     if listed == 0 {
         return "the plan lists neither a call nor a fault: add some, or remove [script]"
             .to_owned();
@@ -479,14 +485,14 @@ fn few_listed(listed: u64, completed: u64, needed: u64) -> String {
     )
 }
 
-fn few_committed(shape: &str, committed: u64, needed: u64) -> String {
+fn describe_few_committed(shape: &str, committed: u64, needed: u64) -> String {
     format!(
         "only {committed} of the {shape} calls committed, at least {needed} are needed to test \
          isolation: check their errors, or use more keys or a longer `time`"
     )
 }
 
-fn nothing_completed(invoked: u64, worked: Duration) -> String {
+fn describe_nothing_completed(invoked: u64, worked: Duration) -> String {
     format!(
         "none of {} completed in {} without faults, so the run stopped: fix the errors, or \
          increase `warm_up` if the cluster starts slowly",
@@ -496,12 +502,12 @@ fn nothing_completed(invoked: u64, worked: Duration) -> String {
 }
 
 /// A count with its verb: `1 fault was`, or `2 faults were`.
-fn were(number: u64, noun: &str) -> String {
+fn count_with_was_or_were(number: u64, noun: &str) -> String {
     let verb = if number == 1 { "was" } else { "were" };
     format!("{} {verb}", counted(number, noun))
 }
 
-fn interrupted(worked: Duration, left_out: Duration, faults: u64) -> String {
+fn describe_interrupted(worked: Duration, left_out: Duration, faults: u64) -> String {
     let not_begun = match faults {
         0 => String::new(),
         _ => format!(", and {} had not begun", counted(faults, "planned fault")),
@@ -514,11 +520,15 @@ fn interrupted(worked: Duration, left_out: Duration, faults: u64) -> String {
     )
 }
 
-fn none_was(planned: u64) -> String {
-    match planned {
-        1 => "the planned fault was not".to_owned(),
-        _ => format!("none of the {planned} planned faults was"),
-    }
+fn describe_no_verified_fault(planned: u64) -> String {
+    let problem = match planned {
+        1 => "the planned fault was not verified".to_owned(),
+        _ => format!("none of the {planned} planned faults was verified"),
+    };
+    format!(
+        "{problem}: injections.jsonl gives the reasons; to run without faults, set `nemesis` to \
+         none"
+    )
 }
 
 /// Formats a span, rounded up to a tenth of a second.

@@ -73,8 +73,9 @@ struct HereDocument {
 impl Reader<'_> {
     /// Scans an unfinished shell script to learn how a value must be quoted when appended to it.
     ///
-    /// Returns `Break` with the quoted value at the end of the script. With `in_parentheses`, it
-    /// returns `Continue` if the closing parenthesis comes first.
+    /// Whichever scanner reaches the end of the script returns `Break(quoted_value)`, and `?`
+    /// passes that up. With `in_parentheses`, this returns `Continue` if the closing `)` comes
+    /// first.
     fn scan_commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
         let mut command = SimpleCommand::default();
         let mut pending_here_documents = Vec::new();
@@ -92,8 +93,10 @@ impl Reader<'_> {
                 ')' if in_parentheses && case_depth <= 0 => return Continue(()),
 
                 // The body of a here-document (`<<EOF`) begins on the next line, so scan it there.
+                // The command decides whether that body is itself a script, as in `sh <<EOF`.
                 '<' if self.eat_here_document_operator() => {
-                    pending_here_documents.push(self.scan_delimiter(&command));
+                    let document = self.scan_here_document_header(&command);
+                    pending_here_documents.push(document);
                 }
                 '\n' => {
                     command = SimpleCommand::default();
@@ -109,8 +112,9 @@ impl Reader<'_> {
             }
         }
 
-        // The script has ended outside all quotes, so the value needs quotes of its own.
-        Break(command.quote(self.value))
+        // The script has ended outside all quotes, so the value needs quotes of its own: two layers
+        // if the command parses its argument again, as `sh -c` does.
+        Break(command.quote_argument(self.value))
     }
 
     /// Consumes the rest of `<<` or `<<<` after the first `<`. Returns whether it was `<<`.
@@ -136,13 +140,13 @@ impl Reader<'_> {
                 Some('\n') => {}
                 Some(escaped) => command.word.push(escaped),
                 // A trailing backslash would escape the opening quote, so a newline consumes it.
-                None => return Break(format!("\n{}", command.quote(self.value))),
+                None => return Break(format!("\n{}", command.quote_argument(self.value))),
             },
             '\'' => {
                 let (text, is_closed) = self.until("'");
                 command.word += &text;
                 if !is_closed {
-                    return Break(format!("'{}'", command.quote(self.value)));
+                    return Break(format!("'{}'", command.quote_argument(self.value)));
                 }
             }
             '"' => self.scan_double_quotes(command)?,
@@ -160,7 +164,7 @@ impl Reader<'_> {
                 '\\' => match self.next() {
                     Some(escaped @ ('"' | '\\' | '$' | '`')) => command.word.push(escaped),
                     Some(other) => command.word.extend(['\\', other]),
-                    None => return Break(format!("\n\"{}\"", command.quote(self.value))),
+                    None => return Break(format!("\n\"{}\"", command.quote_argument(self.value))),
                 },
                 '`' => self.scan_backquotes("\\`$\"")?,
                 '$' => self.scan_expansion()?,
@@ -204,7 +208,7 @@ impl Reader<'_> {
     }
 
     /// Reads the delimiter of a here-document, after its `<<`.
-    fn scan_delimiter(&mut self, command: &SimpleCommand) -> HereDocument {
+    fn scan_here_document_header(&mut self, command: &SimpleCommand) -> HereDocument {
         self.eat("-");
         let rest = self.rest.trim_start_matches([' ', '\t']);
         let end = rest.find(|letter| WORD_SEPARATORS.contains(letter));
@@ -285,7 +289,7 @@ impl SimpleCommand {
     }
 
     /// The value as the continuation of the current word, outside quotes.
-    fn quote(&self, value: &str) -> String {
+    fn quote_argument(&self, value: &str) -> String {
         format!("'{}'", self.for_next_reader(value).replace('\'', r"'\''"))
     }
 

@@ -35,9 +35,9 @@ pub(super) struct ContainerCluster {
     /// The nodes in their order, and then the other services.
     containers: Vec<Arc<Container>>,
     /// The image of `[system.upgrade]`.
-    pub(super) upgrade: Option<String>,
+    pub(super) upgrade_image: Option<String>,
     /// The nodes whose next start is with the upgrade's image.
-    upgrading: Mutex<BTreeSet<NodeName>>,
+    nodes_to_upgrade: Mutex<BTreeSet<NodeName>>,
     seed: u64,
     pub(super) sightings: Sightings,
 }
@@ -63,7 +63,7 @@ impl ContainerCluster {
             containers.push(Arc::new(container));
         }
 
-        configure_output(&mut project, &containers, &context)?;
+        configure_stdout_and_assertion_files(&mut project, &containers, &context)?;
 
         Ok(ContainerCluster {
             cluster: Cluster { nodes },
@@ -71,9 +71,10 @@ impl ContainerCluster {
             context,
             project,
             containers,
-            upgrade: None,
-            upgrading: Mutex::default(),
+            upgrade_image: None,
+            nodes_to_upgrade: Mutex::default(),
             seed: plan.seed,
+            // This collects the symptoms that the lab observes during the run.
             sightings: Sightings::default(),
         })
     }
@@ -131,10 +132,10 @@ impl ContainerCluster {
     async fn compose_up(&self) -> Result<(), String> {
         let (project, restarting) = &self.project.with_early_restarts();
         let commands = &self.context.commands;
-        if !project.copies.is_empty() {
+        if !project.folders_to_copy.is_empty() {
             commands.compose(project, &["create", "--no-build"]).await?;
         }
-        for copy in &project.copies {
+        for copy in &project.folders_to_copy {
             let container = project.container(&copy.service, 1);
             commands
                 .copy_folder(&copy.source, &container, &copy.target)
@@ -204,7 +205,7 @@ impl ContainerCluster {
     pub(super) fn plan_upgrade(&self, node: &NodeName) -> Result<(), String> {
         let image = |container: &Container| self.project.image(&container.service.name);
         if image(&*self.container(node)?) == image(&self.containers[0]) {
-            self.upgrading().insert(node.clone());
+            self.nodes_to_upgrade().insert(node.clone());
         }
         Ok(())
     }
@@ -212,8 +213,8 @@ impl ContainerCluster {
     /// Starts the node unless it runs, and waits until it answers.
     pub(super) async fn restart(&self, node: &NodeName) -> Result<(), String> {
         let container = self.container(node)?;
-        let is_upgrading = self.upgrading().contains(node);
-        let started = match &self.upgrade {
+        let is_upgrading = self.nodes_to_upgrade().contains(node);
+        let started = match &self.upgrade_image {
             Some(image) if is_upgrading => {
                 let mut project = self.project.clone();
                 project.service(&container.service.name)["image"] = escaped(image);
@@ -222,7 +223,7 @@ impl ContainerCluster {
             _ => container.start().await,
         };
         started.map_err(prefix_error(node))?;
-        self.upgrading().remove(node);
+        self.nodes_to_upgrade().remove(node);
         self.answers(node).await
     }
 
@@ -237,9 +238,9 @@ impl ContainerCluster {
         Ok(())
     }
 
-    fn upgrading(&self) -> MutexGuard<'_, BTreeSet<NodeName>> {
-        let upgrading = self.upgrading.lock();
-        upgrading.unwrap_or_else(PoisonError::into_inner)
+    fn nodes_to_upgrade(&self) -> MutexGuard<'_, BTreeSet<NodeName>> {
+        let nodes_to_upgrade = self.nodes_to_upgrade.lock();
+        nodes_to_upgrade.unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -315,7 +316,7 @@ fn cluster_node(name: &NodeName, address: SocketAddr, folder: &Folder) -> Cluste
 
 /// Has the nodes write line by line if the run searches their output, and mounts the files for the
 /// containers' assertions.
-fn configure_output(
+fn configure_stdout_and_assertion_files(
     project: &mut Project,
     containers: &[Arc<Container>],
     context: &ContainerContext,

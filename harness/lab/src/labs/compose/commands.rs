@@ -29,7 +29,7 @@ pub(super) struct Commands {
     /// How many commands are still running or were killed, so that the container engine may still
     /// create something for them.
     unfinished: AtomicUsize,
-    is_over: AtomicBool,
+    is_shutting_down: AtomicBool,
     cleaner: Cleaner,
 }
 
@@ -47,7 +47,7 @@ impl Commands {
             log: folder.join(LOG),
             children: Mutex::default(),
             unfinished: AtomicUsize::new(0),
-            is_over: AtomicBool::new(false),
+            is_shutting_down: AtomicBool::new(false),
             cleaner: Cleaner::start(project)?,
         })
     }
@@ -67,11 +67,11 @@ impl Commands {
     pub(super) async fn run(&self, command: &[&str], input: &[u8]) -> Result<(), String> {
         let broken = |error: io::Error| format!("`{}` cannot be run: {error}", command[0]);
         let from = self.note(command).map_err(broken)?;
-        // With `talk`, stdout is a pipe and stderr the log. Redirect stdout to the log too.
+        // With `spawn_piped`, stdout is a pipe and stderr the log. Redirect stdout to the log too.
         let words = ["-c", "exec \"$@\" >&2", "sh"].iter().chain(command);
         let words = Vec::from_iter(words.map(|word| (*word).to_owned()));
         self.unfinished.fetch_add(1, Ordering::SeqCst);
-        let (child, pipes) = self.talk("sh", &words).await.map_err(broken)?;
+        let (child, pipes) = self.spawn_piped("sh", &words).await.map_err(broken)?;
         let mut stdin = pipe::Sender::from_owned_fd(pipes.stdin).map_err(broken)?;
         // Ignore a failed write: a command that stops reading reports its own error when it exits.
         let _ = stdin.write_all(input).await;
@@ -132,7 +132,7 @@ impl Commands {
     }
 
     /// Starts a program whose standard input and output are pipes to the lab.
-    pub(super) async fn talk(
+    pub(super) async fn spawn_piped(
         &self,
         program: &str,
         words: &[String],
@@ -158,13 +158,13 @@ impl Commands {
     }
 
     /// Whether the clean-up has begun, after which containers are expected to exit.
-    pub(super) fn is_over(&self) -> bool {
-        self.is_over.load(Ordering::SeqCst)
+    pub(super) fn is_shutting_down(&self) -> bool {
+        self.is_shutting_down.load(Ordering::SeqCst)
     }
 
     /// Ends the commands, and removes all that the run has made. It blocks.
     pub(super) fn clean(&self) -> Result<(), String> {
-        self.is_over.store(true, Ordering::SeqCst);
+        self.is_shutting_down.store(true, Ordering::SeqCst);
         let children = std::mem::take(&mut *self.children());
         let children = children.iter().filter_map(Weak::upgrade);
         children.for_each(|child| child.destroy());
@@ -179,7 +179,7 @@ impl Commands {
         let pipes = started.pipes.take();
         let child = Arc::new(Child::new(started)?);
         let mut children = self.children();
-        if self.is_over() {
+        if self.is_shutting_down() {
             return Err(io::Error::other("the run is over"));
         }
         children.retain(|child| child.strong_count() > 0);

@@ -309,7 +309,7 @@ impl Container {
             log_follower.destroy();
             let was_requested = self.publish_exit(code);
 
-            if !was_requested && !self.context.commands.is_over() {
+            if !was_requested && !self.context.commands.is_shutting_down() {
                 self.handle_unexpected_exit(code).await;
             }
         })
@@ -464,7 +464,7 @@ impl Container {
 
     /// Aborts the run with this error, unless the clean-up has begun.
     fn abort_run(&self, why: String) {
-        if !self.context.commands.is_over() {
+        if !self.context.commands.is_shutting_down() {
             let _ = self
                 .context
                 .channels

@@ -69,13 +69,15 @@ pub(super) async fn provide(
     let services = service_names(project);
     let mut images = FetchedImages::default();
     for service in &services {
-        let declared_volumes = images.fetch_once(commands, project, service).await?;
+        let declared_volumes = images
+            .fetch_and_list_volumes(commands, project, service)
+            .await?;
 
         // An upgrade replaces a node's container, so keep its data in named volumes.
         if nodes.contains(service) {
-            let has_volume = project.name_volumes(service, declared_volumes);
-            if upgrade_image.is_some() && !has_volume {
-                check_exempt_from_upgrade(project, service, nodes)?;
+            project.name_volumes(service, declared_volumes);
+            if upgrade_image.is_some() && !project.has_writable_volume(service) {
+                refuse_upgrade_without_volume(project, service, nodes)?;
             }
         }
     }
@@ -117,7 +119,7 @@ fn service_names(project: &Project) -> Vec<String> {
 }
 
 /// Fails if an upgrade would replace the container of `node`, which has no volume for its data.
-fn check_exempt_from_upgrade(
+fn refuse_upgrade_without_volume(
     project: &Project,
     node: &str,
     nodes: &[String],
@@ -140,7 +142,7 @@ struct FetchedImages {
 
 impl FetchedImages {
     /// Fetches a service's image unless that was done before. Returns the volumes that it declares.
-    async fn fetch_once(
+    async fn fetch_and_list_volumes(
         &mut self,
         commands: &Commands,
         project: &mut Project,

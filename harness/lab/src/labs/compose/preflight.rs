@@ -30,13 +30,13 @@ pub enum PreflightError {
 #[derive(Clone)]
 pub struct ResolvedFile {
     pub(super) compose: ComposeProgram,
-    pub(super) sidecar: SidecarSource,
+    pub(super) sidecar_source: SidecarSource,
     pub(super) project: Project,
     pub(super) nodes: Vec<String>,
     /// The nodes and the services of `[compose]`, each of which has a sidecar.
-    pub(super) linked: Vec<String>,
+    pub(super) services_with_sidecar: Vec<String>,
     /// The image of `[system.upgrade]`.
-    pub(super) upgrade: Option<String>,
+    pub(super) upgrade_image: Option<String>,
 }
 
 impl ResolvedFile {
@@ -46,8 +46,8 @@ impl ResolvedFile {
     /// If the engine or Compose is missing, or the file cannot run apart from the machine's other
     /// containers and files.
     pub fn of(plan: &RunSpec) -> Result<Self, PreflightError> {
-        let settings = plan.keys().compose.as_ref().ok_or_else(missing_section)?;
-        let system = plan.description().ok_or_else(missing_section)?;
+        let compose_section = plan.keys().compose.as_ref().ok_or_else(missing_section)?;
+        let system_section = plan.description().ok_or_else(missing_section)?;
         let secrets = secrets_of(plan).map_err(|error| PreflightError::File(error.to_string()))?;
         let variables = plan.variables_with(&secrets);
 
@@ -56,28 +56,32 @@ impl ResolvedFile {
 
         // Let Compose substitute the variables. Redact errors, because they may quote a secret.
         let compose_json = compose
-            .resolve(&settings.file, &variables)
+            .resolve(&compose_section.file, &variables)
             .map_err(|why| redacted_error(&why, &secrets))?;
 
         // Rewrite the file under a random name, so that it cannot clash with other containers.
         let nodes = plan.node_names();
-        let serves_clients =
-            |index: usize| index < nodes.len() && system.serves_clients(&nodes[index]);
+        let serves_clients = |node_index: usize| match nodes.get(node_index) {
+            Some(node) => system_section.serves_clients(node),
+            None => false,
+        };
         let project = Project::new(
             &random_project_name(),
             compose_json,
-            settings,
+            compose_section,
             serves_clients,
         )
-        .map_err(|problems| redacted_error(&refusal(&settings.file, &problems), &secrets))?;
+        .map_err(|problems| redacted_error(&refusal(&compose_section.file, &problems), &secrets))?;
 
         Ok(ResolvedFile {
             compose,
-            sidecar: SidecarSource::choose(&engine).map_err(PreflightError::Machine)?,
+            // Sidecars are helper containers that inject network faults. They run either this
+            // executable or a prebuilt image.
+            sidecar_source: SidecarSource::choose(&engine).map_err(PreflightError::Machine)?,
             project,
-            nodes: settings.nodes.clone(),
-            linked: settings.linked(),
-            upgrade: upgrade_image(plan, &variables),
+            nodes: compose_section.nodes.clone(),
+            services_with_sidecar: compose_section.linked(),
+            upgrade_image: upgrade_image(plan, &variables),
         })
     }
 

@@ -47,9 +47,9 @@ pub(super) struct Project {
     pub(super) folder: PathBuf,
     /// The services that are nodes, in node order, and then the other services.
     pub(super) services: Vec<Service>,
-    pub(super) copies: Vec<FolderCopy>,
+    pub(super) folders_to_copy: Vec<FolderCopy>,
     /// The files of this machine that containers may write to, and so get a copy of.
-    copied_files: BTreeSet<PathBuf>,
+    files_to_copy: BTreeSet<PathBuf>,
     /// The differences from `docker compose up` that may surprise a user.
     pub(super) notes: Vec<String>,
 }
@@ -118,8 +118,8 @@ impl Project {
             services,
             folder: file.parent().map(PathBuf::from).unwrap_or_default(),
             model,
-            copies: Vec::new(),
-            copied_files: BTreeSet::new(),
+            folders_to_copy: Vec::new(),
+            files_to_copy: BTreeSet::new(),
             notes: Vec::new(),
         }
     }

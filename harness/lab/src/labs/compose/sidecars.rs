@@ -29,23 +29,25 @@ use crate::namespaces::sidecar::protocol::{
 /// How long to wait for a probe before another is sent.
 const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 
-type Answer = oneshot::Sender<Result<Outcome, String>>;
+type ReplySender = oneshot::Sender<Result<Outcome, String>>;
+/// An order for a sidecar, and the channel for its reply.
+type SidecarRequest = (Order, ReplySender);
 
 /// The sidecars of all nodes, and of the services that faults may hit.
 pub(super) struct Sidecars {
     by_node: BTreeMap<NodeName, SidecarHandle>,
     /// How many probes were sent, and so the number of the last.
-    probes: AtomicU64,
+    probes_sent: AtomicU64,
     /// The names that belong to nodes, and not to services.
     nodes: BTreeSet<NodeName>,
     /// How many of the probes were sent from one node to another.
-    probes_of_nodes: AtomicU64,
+    probes_sent_between_nodes: AtomicU64,
     listener: Arc<ReportListener>,
 }
 
 /// The lab's end of one sidecar.
 struct SidecarHandle {
-    orders: mpsc::UnboundedSender<(Order, Answer)>,
+    request_sender: mpsc::UnboundedSender<SidecarRequest>,
     /// The sidecar's interfaces, by the name of their network.
     interfaces: BTreeMap<String, Interface>,
     published: Option<SocketAddr>,
@@ -75,12 +77,12 @@ impl Sidecars {
         let inspections = try_join_all(containers.iter().map(|(_, container)| inspect(container)))
             .await
             .map_err(io::Error::other)?;
-        let listener = Arc::new(report_listener(containers, &inspections));
+        let listener = Arc::new(new_report_listener(containers, &inspections));
 
         let mut handles = BTreeMap::new();
         for ((name, container), inspection) in containers.iter().zip(&inspections) {
-            let orders = attach(commands, name, container, &listener, fatal_errors).await?;
-            handles.insert(name.clone(), SidecarHandle::new(orders, inspection));
+            let request_sender = attach(commands, name, container, &listener, fatal_errors).await?;
+            handles.insert(name.clone(), SidecarHandle::new(request_sender, inspection));
         }
 
         let node_names = containers[..node_count]
@@ -91,8 +93,9 @@ impl Sidecars {
             by_node: handles,
             nodes: node_names,
             listener,
-            probes: AtomicU64::new(0),
-            probes_of_nodes: AtomicU64::new(0),
+            // Probes are test packets that show whether a fault has taken effect.
+            probes_sent: AtomicU64::new(0),
+            probes_sent_between_nodes: AtomicU64::new(0),
         };
 
         // Tell each sidecar about the others, so that it can forward packets to them.
@@ -148,7 +151,7 @@ impl Sidecars {
     /// Whether faults of links between nodes were injected although no packet except their probes
     /// used such a link.
     pub(super) async fn carried_only_probes(&self) -> bool {
-        let probes = self.probes_of_nodes.load(Ordering::Relaxed);
+        let probes = self.probes_sent_between_nodes.load(Ordering::Relaxed);
         let mut links = self.links();
         links.retain(|link| self.joins_nodes(link));
         let counts = try_join_all(links.iter().map(|link| self.treated(link))).await;
@@ -220,7 +223,7 @@ impl Sidecars {
         order: Order,
     ) -> io::Result<oneshot::Receiver<Result<Outcome, String>>> {
         let (answer, answered) = oneshot::channel();
-        let sent = self.end(node)?.orders.send((order, answer));
+        let sent = self.end(node)?.request_sender.send((order, answer));
         sent.map_err(|_| io::Error::other(format!("the sidecar of {node} has ended")))?;
         Ok(answered)
     }
@@ -233,9 +236,9 @@ impl Sidecars {
 
 impl SidecarHandle {
     /// A handle for a sidecar that has yet to report its probe port.
-    fn new(orders: mpsc::UnboundedSender<(Order, Answer)>, inspection: &Inspection) -> Self {
+    fn new(request_sender: mpsc::UnboundedSender<SidecarRequest>, inspection: &Inspection) -> Self {
         SidecarHandle {
-            orders,
+            request_sender,
             interfaces: interfaces(inspection),
             published: published(inspection),
             probe_port: 0,
@@ -244,7 +247,7 @@ impl SidecarHandle {
 }
 
 /// Creates a listener that knows to which node each of the sidecars' IP addresses belongs.
-fn report_listener(
+fn new_report_listener(
     containers: &[(NodeName, String)],
     inspections: &[Inspection],
 ) -> ReportListener {
@@ -289,9 +292,10 @@ impl PacketNetwork for Sidecars {
         let address = self.addresses(link)?.first().copied();
         let address = address.ok_or(io::ErrorKind::NetworkUnreachable)?;
         let to = (address, self.end(&link.to)?.probe_port).into();
-        let number = self.probes.fetch_add(1, Ordering::Relaxed) + 1;
+        let number = self.probes_sent.fetch_add(1, Ordering::Relaxed) + 1;
         if self.joins_nodes(link) {
-            self.probes_of_nodes.fetch_add(1, Ordering::Relaxed);
+            self.probes_sent_between_nodes
+                .fetch_add(1, Ordering::Relaxed);
         }
         self.send(&link.from, Order::Probe(to, number))?;
         Ok(number)
@@ -354,7 +358,7 @@ impl ReportListener {
         &self,
         node: &NodeName,
         lines: pipe::Receiver,
-        waiting: &Mutex<VecDeque<Answer>>,
+        waiting: &Mutex<VecDeque<ReplySender>>,
     ) -> Option<()> {
         let mut lines = BufReader::new(lines).lines();
         loop {
@@ -381,9 +385,9 @@ async fn attach(
     container: &str,
     listener: &Arc<ReportListener>,
     fatal_errors: &mpsc::UnboundedSender<LabError>,
-) -> io::Result<mpsc::UnboundedSender<(Order, Answer)>> {
+) -> io::Result<mpsc::UnboundedSender<SidecarRequest>> {
     let args = ["attach", "--sig-proxy=false", container].map(str::to_owned);
-    let (attach_process, pipes) = commands.talk(DOCKER, &args).await?;
+    let (attach_process, pipes) = commands.spawn_piped(DOCKER, &args).await?;
     let mut stdin = pipe::Sender::from_owned_fd(pipes.stdin)?;
     let stdout = pipe::Receiver::from_owned_fd(pipes.stdout)?;
     let (request_sender, mut requests) = mpsc::unbounded_channel();
@@ -403,7 +407,7 @@ async fn attach(
         drop(attach_process);
 
         // The test cannot go on without the sidecar, so abort it unless it has finished anyway.
-        if !commands.is_over() {
+        if !commands.is_shutting_down() {
             let why = format!("the sidecar of {node} has ended, or the engine has; see {LOG}");
             let _ = fatal_errors.send(LabError::Containers(why));
         }
@@ -414,9 +418,9 @@ async fn attach(
 /// Writes each request to a sidecar as a line of JSON, and queues the channel for its answer.
 /// Returns `None` once the pipe or `requests` is closed.
 async fn write_requests(
-    requests: &mut mpsc::UnboundedReceiver<(Order, Answer)>,
+    requests: &mut mpsc::UnboundedReceiver<SidecarRequest>,
     stdin: &mut pipe::Sender,
-    pending_answers: &Mutex<VecDeque<Answer>>,
+    pending_answers: &Mutex<VecDeque<ReplySender>>,
 ) -> Option<()> {
     loop {
         let (order, answer) = requests.recv().await?;

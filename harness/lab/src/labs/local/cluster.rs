@@ -71,7 +71,7 @@ impl LocalCluster {
     ) -> Result<LocalCluster, LabError> {
         // Build the network first, because all command lines depend on its addresses.
         let names = plan.node_names();
-        let Wiring {
+        let ClusterNetwork {
             nodes: mut endpoints,
             network,
             mut ports,
@@ -86,30 +86,34 @@ impl LocalCluster {
         let cluster = Cluster { nodes: endpoints };
 
         // Set up what disk faults need now, because it cannot be added to a running node.
-        let equipment = Equipment::set_up(plan, folder).map_err(LabError::Equipment)?;
+        let disk_fault_support = Equipment::set_up(plan, folder).map_err(LabError::Equipment)?;
 
         // Ask the system under test how to launch each node.
         let mut launch_specs = BTreeMap::new();
         for name in &names {
-            let environment = node_environment(name, folder, &*network, &equipment);
+            let environment = node_environment(name, folder, &*network, &disk_fault_support);
+            // Some systems listen on a third port, besides those for peers and clients.
             let extra_port = choose_extra_port(plan, &mut ports).map_err(LabError::Network)?;
             let command = target.node_with_extra_port(&cluster, name, extra_port);
             launch_specs.insert(name.clone(), (command, environment));
         }
 
+        // Start the thread that spawns the nodes through the `launcher` executable. A lack of
+        // threads is reported like a lack of ports.
         let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
+        let settings = plan.keys();
         Ok(LocalCluster {
             cluster,
             nodes: Nodes::new(spawner, launch_specs, deaths),
             services,
             network,
             seed: plan.seed,
-            kills_children: plan.keys().kill_children.unwrap_or(true),
+            kills_children: settings.kill_children.unwrap_or(true),
             restarts_silent_nodes: should_restart_silent_nodes(plan),
             skews: Mutex::default(),
             node_locks: one_lock_per_node(names),
             target,
-            equipment,
+            equipment: disk_fault_support,
             _ports: ports,
         })
     }
@@ -204,7 +208,7 @@ fn one_lock_per_node(names: Vec<NodeName>) -> BTreeMap<NodeName, Arc<AsyncMutex<
 }
 
 /// A network, the nodes' addresses in it, and the ports that are reserved for them.
-struct Wiring {
+struct ClusterNetwork {
     nodes: Vec<ClusterNode>,
     network: Arc<dyn Network>,
     ports: Vec<ReservedPort>,
@@ -217,7 +221,11 @@ struct ListenAddresses {
 }
 
 /// Builds the network of the plan's lab, and assigns addresses to the nodes and then the services.
-async fn build_network(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wiring> {
+async fn build_network(
+    plan: &RunSpec,
+    folder: &Folder,
+    clock: Clock,
+) -> io::Result<ClusterNetwork> {
     let names = [plan.node_names(), plan.service_names()].concat();
     let lab_traits = plan.lab_kind().row();
     if lab_traits.has_addresses {
@@ -234,11 +242,11 @@ async fn build_bridge_network(
     plan: &RunSpec,
     names: &[NodeName],
     folder: &Folder,
-) -> io::Result<Wiring> {
+) -> io::Result<ClusterNetwork> {
     let mut ports = Vec::new();
     let network = netns::BridgeNetwork::build(names, equipment::switch_seed(plan)).await?;
     let addresses = listen_addresses(plan, names, &mut ports, |name| network.address(name))?;
-    Ok(Wiring {
+    Ok(ClusterNetwork {
         nodes: describe_nodes(names, &addresses, folder),
         network: Arc::new(Bridge::new(network, plan.service_names())),
         ports,
@@ -251,14 +259,14 @@ fn build_virtual_network(
     names: &[NodeName],
     folder: &Folder,
     clock: Clock,
-) -> io::Result<Wiring> {
+) -> io::Result<ClusterNetwork> {
     let mut ports = Vec::new();
     let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
     let network = Supervised::open(names, plan.service_names(), messages)?;
     let addresses = listen_addresses(plan, names, &mut ports, |name| {
         Some(network.host(name)?.address().into())
     })?;
-    Ok(Wiring {
+    Ok(ClusterNetwork {
         nodes: describe_nodes(names, &addresses, folder),
         network: Arc::new(network),
         ports,
@@ -270,7 +278,7 @@ async fn build_proxy_network(
     plan: &RunSpec,
     names: &[NodeName],
     folder: &Folder,
-) -> io::Result<Wiring> {
+) -> io::Result<ClusterNetwork> {
     let mut ports = Vec::new();
     let addresses = listen_addresses(plan, names, &mut ports, |_| None)?;
     let mut nodes = describe_nodes(names, &addresses, folder);
@@ -282,7 +290,7 @@ async fn build_proxy_network(
     for node in &mut nodes {
         node.routes = links.routes(&node.name);
     }
-    Ok(Wiring {
+    Ok(ClusterNetwork {
         nodes,
         network: Arc::new(Proxies::new(links, plan.service_names())),
         ports,

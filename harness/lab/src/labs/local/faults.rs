@@ -26,29 +26,28 @@ use power::PowerLoss;
 use processes::{GracefulStop, Kill, NodeGroup, Pause, Upgrade};
 use starvation::Starvation;
 
-/// Builds the fault that carries out `action` on local processes, or refuses an action that this
-/// lab does not support.
+/// Builds the fault that carries out `action` on local processes, without injecting it yet. A
+/// `lasting` fault must be undone later, and an `instant` one need not be.
 ///
 /// The match is exhaustive, so a new action does not compile until it is handled or refused here.
 pub(super) fn prepare(
-    local: &Arc<LocalCluster>,
-    power: &Arc<Power>,
-    id: u64,
+    cluster: &Arc<LocalCluster>,
+    power_simulator: &Arc<Power>,
+    fault_id: u64,
     action: &Action,
 ) -> Result<Prepared, String> {
-    let network = Arc::clone(&local.network);
-    let links = LinkFault::of(action);
-    let local = Arc::clone(local);
-    let group = |nodes: BTreeSet<NodeName>| NodeGroup::new(Arc::clone(&local), nodes);
-    let broken = |nodes, error| Prepared::lasting(BrokenDisk::new(group(nodes), error));
+    let network = Arc::clone(&cluster.network);
+    let cluster = Arc::clone(cluster);
+    let group = |nodes: BTreeSet<NodeName>| NodeGroup::new(Arc::clone(&cluster), nodes);
+    let break_disks = |nodes, error| Prepared::lasting(BrokenDisk::new(group(nodes), error));
 
     Ok(match action.clone() {
-        Action::Cut { .. } => network.cut(links),
+        Action::Cut { .. } => network.cut(LinkFault::of(action)),
         Action::Slow { .. }
         | Action::Throttle { .. }
         | Action::Lossy { .. }
-        | Action::Corrupt { .. } => network.shape(links),
-        Action::Reset { .. } => network.reset(links),
+        | Action::Corrupt { .. } => network.shape(LinkFault::of(action)),
+        Action::Reset { .. } => network.reset(LinkFault::of(action)),
 
         Action::Kill { nodes } => Prepared::lasting(Kill(group(nodes))),
         Action::Upgrade { nodes } => Prepared::lasting(Upgrade(group(nodes))),
@@ -58,9 +57,12 @@ pub(super) fn prepare(
             Prepared::lasting(Starvation::new(group(nodes), percent))
         }
 
-        Action::Remove { node } => Prepared::lasting(Removal { local, node }),
-        Action::Transfer { to } => Prepared::instant(admin::transfer(local, to)),
-        Action::Snapshot { node } => Prepared::instant(admin::snapshot(local, node)),
+        Action::Remove { node } => Prepared::lasting(Removal {
+            local: cluster,
+            node,
+        }),
+        Action::Transfer { to } => Prepared::instant(admin::transfer(cluster, to)),
+        Action::Snapshot { node } => Prepared::instant(admin::snapshot(cluster, node)),
 
         Action::Skew {
             nodes,
@@ -75,20 +77,22 @@ pub(super) fn prepare(
             group: group(nodes),
             delay,
         }),
-        Action::FailDisk { nodes } => broken(nodes, DiskError::Failing),
-        Action::FailCall { nodes } => broken(nodes, DiskError::FailingOnce),
-        Action::FillDisk { nodes } => broken(nodes, DiskError::Full),
-        Action::LockDisk { nodes } => broken(nodes, DiskError::ReadOnly),
+        Action::FailDisk { nodes } => break_disks(nodes, DiskError::Failing),
+        Action::FailCall { nodes } => break_disks(nodes, DiskError::FailingOnce),
+        Action::FillDisk { nodes } => break_disks(nodes, DiskError::Full),
+        Action::LockDisk { nodes } => break_disks(nodes, DiskError::ReadOnly),
         Action::PowerLoss {
             nodes,
             written_back,
         } => Prepared::lasting(PowerLoss {
-            power: Arc::clone(power),
-            id,
+            power: Arc::clone(power_simulator),
+            id: fault_id,
             nodes,
             written_back,
         }),
-        Action::Damage { node, how } => Prepared::lasting(DamagedData::new(local, id, node, how)),
+        Action::Damage { node, how } => {
+            Prepared::lasting(DamagedData::new(cluster, fault_id, node, how))
+        }
 
         Action::Wipe { .. }
         | Action::Replace { .. }

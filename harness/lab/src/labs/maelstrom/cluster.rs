@@ -40,7 +40,8 @@ pub(crate) struct MaelstromLab {
 }
 
 impl MaelstromLab {
-    /// Opens the network. No node runs yet. Must be called within a runtime.
+    /// Builds a test cluster whose nodes exchange messages through a simulated network. No node is
+    /// started yet. Must be called within a Tokio runtime.
     pub(crate) fn new(
         plan: &RunSpec,
         launcher: Launcher,
@@ -48,14 +49,16 @@ impl MaelstromLab {
         channels: RunChannels,
     ) -> Result<Self, LabError> {
         let names = plan.node_names();
+        // With invalid network settings, the cluster cannot be formed.
         let settings = RouterSettings::from_plan(plan).map_err(LabError::Form)?;
         let network = MessageRouter::new(plan.seed, names.clone(), settings);
 
+        // A missing program is reported later, when the first node tries to start.
         let command = plan.program.clone().unwrap_or_default();
         let mut nodes = BTreeMap::new();
-        for (place, name) in names.iter().enumerate() {
+        for (node_index, name) in names.iter().enumerate() {
             let node = MaelstromNode::new(
-                place,
+                node_index,
                 name.clone(),
                 command.clone(),
                 folder.node(name),

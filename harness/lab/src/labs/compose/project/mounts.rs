@@ -36,16 +36,17 @@ impl Project {
         let mut problems = self.check_nested_mounts(&writable_sources);
 
         let mut new_volumes = Vec::new();
-        for (name, service) in entries_mut(&mut self.model["services"]) {
+        let compose_json = &mut self.model;
+        for (name, service) in entries_mut(&mut compose_json["services"]) {
             for mount in mounts_of_type(service, "bind") {
-                let source = PathBuf::from(plain(&mount["source"]));
+                let source = host_path(mount);
                 if !writable_sources.contains(&source) {
                     // No container writes here, so the mount can stay.
                     problems.extend(check_read_only_source(name, &source));
-                } else if is_small_file(&source) {
+                } else if is_small_readable_file(&source) {
                     // A small file is cheap to copy, so a copy will be mounted in its place.
                     self.notes.push(copy_note(&source));
-                    self.copied_files.insert(source);
+                    self.files_to_copy.insert(source);
                 } else if source.is_file() {
                     // This file is too large to copy, or unreadable, so forbid writes instead.
                     mount["read_only"] = true.into();
@@ -53,7 +54,9 @@ impl Project {
                         .push(format!("{} is mounted read-only", source.display()));
                 } else {
                     // A folder becomes a Docker volume that starts with a copy of its content.
-                    if let Err(why) = plan_folder_copy(&mut self.copies, name, &source, mount) {
+                    if let Err(why) =
+                        plan_folder_copy(&mut self.folders_to_copy, name, &source, mount)
+                    {
                         problems.push(refusal(name, &source, &why));
                     }
                     new_volumes.push(convert_to_volume(mount, &source, &writable_sources));
@@ -67,7 +70,7 @@ impl Project {
 
     /// Declares the volumes that replace mounted folders, and notes which folders are copied.
     fn declare_folder_volumes(&mut self, volumes: Vec<String>) {
-        for copy in &self.copies {
+        for copy in &self.folders_to_copy {
             self.notes.push(copy_note(&copy.source));
         }
         for volume in volumes {
@@ -80,7 +83,7 @@ impl Project {
         entries(&self.model["services"])
             .flat_map(|(_, service)| items(&service["volumes"]))
             .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true)
-            .map(|mount| PathBuf::from(plain(&mount["source"])))
+            .map(host_path)
             .collect()
     }
 
@@ -92,7 +95,7 @@ impl Project {
         let mut mounts = BTreeSet::new();
         for (name, service) in entries(&self.model["services"]) {
             let binds = items(&service["volumes"]).filter(|mount| mount["type"] == "bind");
-            mounts.extend(binds.map(|mount| (PathBuf::from(plain(&mount["source"])), name)));
+            mounts.extend(binds.map(|mount| (host_path(mount), name)));
         }
         let mut problems = Vec::new();
         for ((outer, first), (inner, other)) in pairs(&mounts) {
@@ -116,7 +119,7 @@ impl Project {
 
     /// Copies the writable files into `folder`, which it makes, and mounts those copies.
     pub(crate) fn copy_files(&mut self, folder: &Path) -> io::Result<()> {
-        for (source, number) in self.copied_files.iter().zip(1..) {
+        for (source, number) in self.files_to_copy.iter().zip(1..) {
             fs::DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)
@@ -156,8 +159,8 @@ impl Project {
     }
 
     /// Names a node's anonymous volumes, and those that its image has `declared`. They then have
-    /// the run's label, and survive an upgrade. Returns whether the node has a volume to write to.
-    pub(crate) fn name_volumes(&mut self, node: &str, declared: &[String]) -> bool {
+    /// the run's label, and survive an upgrade.
+    pub(crate) fn name_volumes(&mut self, node: &str, declared: &[String]) {
         let project = self.name.clone();
         let service = self.service(node);
 
@@ -166,16 +169,27 @@ impl Project {
         if !inherits_volumes {
             mount_missing_volumes(service, declared);
         }
-        let has_writable_volume =
-            mounts_of_type(service, "volume").any(|mount| mount["read_only"] != true);
 
         for name in name_anonymous_volumes(service, node) {
             let volume =
                 json!({ "name": format!("{project}_{name}"), "labels": { LABEL: project } });
             self.model["volumes"][name] = volume;
         }
-        inherits_volumes || has_writable_volume
     }
+
+    /// Whether a node has a volume to write to, or may inherit one from another service.
+    pub(crate) fn has_writable_volume(&self, node: &str) -> bool {
+        let service = &self.model["services"][node];
+        let inherits_volumes = items(&service["volumes_from"]).next().is_some();
+        inherits_volumes
+            || items(&service["volumes"])
+                .any(|mount| mount["type"] == "volume" && mount["read_only"] != true)
+    }
+}
+
+/// The path on this machine that a bind mount refers to.
+fn host_path(mount: &Value) -> PathBuf {
+    PathBuf::from(plain(&mount["source"]))
 }
 
 /// A service's mounts of one type, such as `bind` or `volume`.
@@ -244,7 +258,7 @@ fn pairs<T>(all: &BTreeSet<T>) -> impl Iterator<Item = (&T, &T)> {
         .flat_map(move |first| all.iter().map(move |other| (first, other)))
 }
 
-fn is_small_file(path: &Path) -> bool {
+fn is_small_readable_file(path: &Path) -> bool {
     let is_small = |metadata: fs::Metadata| metadata.is_file() && metadata.len() <= COPY_BYTES_MAX;
     path.metadata().is_ok_and(is_small) && fs::File::open(path).is_ok()
 }

@@ -115,7 +115,7 @@ fn no_container_can_write_to_this_machine() {
     assert_eq!(std::fs::read(copies.join("1")).unwrap(), b"settings");
     assert_eq!([&of_a[1]["type"], &of_a[2]["type"]], ["volume"; 2]);
     assert_eq!(of_reader[0]["source"], of_a[1]["source"]);
-    let copied_in = Vec::from_iter(project.copies.iter().map(|copy| &copy.service));
+    let copied_in = Vec::from_iter(project.folders_to_copy.iter().map(|copy| &copy.service));
     assert_eq!(copied_in, ["a"]);
     assert!(!absent.exists());
 }
@@ -146,8 +146,10 @@ fn an_optional_dependency_on_a_service_that_is_left_out_is_dropped() {
 fn anonymous_volumes_get_names_so_that_an_upgrade_keeps_them() {
     let anonymous = json!([{ "type": "volume", "target": "/log" }]);
     let mut project = project(model(&json!({ "volumes": anonymous, "tmpfs": ["/tmp"] }))).unwrap();
-    assert!(project.name_volumes("a", &["/data", "/log/", "/tmp"].map(String::from)));
-    assert!(!project.name_volumes("b", &[]));
+    project.name_volumes("a", &["/data", "/log/", "/tmp"].map(String::from));
+    assert!(project.has_writable_volume("a"));
+    project.name_volumes("b", &[]);
+    assert!(!project.has_writable_volume("b"));
     assert_eq!(entries(&project.model["volumes"]).count(), 2);
     for mount in items(&project.model["services"]["a"]["volumes"]) {
         let volume = &project.model["volumes"][plain(&mount["source"])];

@@ -79,26 +79,24 @@ impl Injection for PowerLoss {
 impl Power {
     /// Simulates a power loss: kills the nodes, and discards what they have not yet synced to disk.
     /// A random `surviving_percent` of the unsynced pages is kept, as if the kernel had flushed it.
+    /// Returns a description of what was lost.
     async fn cut(
         self: &Arc<Self>,
         fault_id: u64,
         nodes: &BTreeSet<NodeName>,
         surviving_percent: u32,
-    ) -> Seen {
+    ) -> Result<Option<String>, String> {
         let cluster = &self.local;
         if let Some(node) = nodes.iter().find(|node| !cluster.nodes.is_running(node)) {
             return Err(format!("{node} is not running"));
         }
 
-        // Keep clock faults away. They wait for all threads to stop, which one in a blocked `fsync`
-        // never does.
+        // Lock the nodes, because a concurrent clock fault would hang while `fsync` is blocked.
         let locks = join_all(nodes.iter().map(|node| cluster.lock_node(node))).await;
 
         // Block `fsync` for a while, to catch a node that acknowledges a write before syncing it.
         // Otherwise that window would last only microseconds.
-        for node in nodes {
-            supervisor(cluster, node)?.stall(true);
-        }
+        self.block_fsync_until_restore(nodes)?;
         sleep(STALL).await;
 
         // Take all nodes down concurrently, as a real power loss would.
@@ -108,7 +106,15 @@ impl Power {
         }
         let results = join_all(shutdowns).await;
         let outages = results.into_iter().collect::<Result<Vec<_>, _>>()?;
-        self.verify(&outages)
+        self.describe_outages(&outages)
+    }
+
+    /// Makes every sync of these nodes block, until [`Self::restore`] lets them through again.
+    fn block_fsync_until_restore(&self, nodes: &BTreeSet<NodeName>) -> Result<(), String> {
+        for node in nodes {
+            supervisor(&self.local, node)?.stall(true);
+        }
+        Ok(())
     }
 
     /// Kills one node, and then rolls back its unsynced changes on a blocking thread.
@@ -213,28 +219,33 @@ impl Power {
         lost_at: Nanos,
         surviving_percent: u32,
     ) -> io::Result<Outage> {
-        let supervisor = supervisor(&self.local, node).map_err(io::Error::other)?;
-        let Some(disk) = supervisor.disk() else {
+        // The supervisor intercepts the node's syncs, so it knows which data is durable.
+        let sync_tracker = supervisor(&self.local, node).map_err(io::Error::other)?;
+        let Some(disk) = sync_tracker.disk() else {
             return Err(io::Error::other(UNSUPPORTED));
         };
 
         // Forget the node's previous power loss, because this one replaces it.
         self.latest_losses().remove(node);
 
-        // Choose what is lost. The choice is seeded, so that it can be reproduced.
+        // Compute what the folder holds after the loss, without changing it yet. The choice of
+        // pages is seeded, so that it can be reproduced.
         let mut rng = Chance::new(self.seed, &format!("power loss {fault_id} of {node}"));
-        let loss = disk.lose(surviving_percent, &mut rng)?;
+        let crash_state = disk.lose(surviving_percent, &mut rng)?;
+        let last_sync_since_run_start = disk.last_sync().map(|instant| self.clock.point(instant));
+        let lost_data = crash_state.forgotten.clone();
         let report = Outage {
             injection: fault_id,
             node: node.clone(),
             at: lost_at,
-            last_sync: disk.last_sync().map(|sync| self.clock.point(sync)),
-            forgot: loss.forgotten.clone(),
+            last_sync: last_sync_since_run_start,
+            forgot: lost_data,
         };
 
-        // Rewrite the folder. Remember a failure too, so that no node starts on half-written data.
-        let write_result = disk.put_back(&loss);
-        self.remember_loss(fault_id, node, loss, &write_result);
+        // Write that state into the folder. Remember a failure too, so that no node starts on
+        // half-written data.
+        let write_result = disk.put_back(&crash_state);
+        self.remember_loss(fault_id, node, crash_state, &write_result);
         write_result?;
 
         self.record(Outage::FILE, &report)?;
@@ -262,7 +273,7 @@ impl Power {
     }
 
     /// Describes the outages. Fails if all folders were empty, since the loss was then only a kill.
-    fn verify(&self, outages: &[Outage]) -> Seen {
+    fn describe_outages(&self, outages: &[Outage]) -> Seen {
         let latest = self.latest_losses();
         let mut losses = outages.iter().filter_map(|outage| latest.get(&outage.node));
         if !losses.any(|latest| latest.loss.before.has_files()) {

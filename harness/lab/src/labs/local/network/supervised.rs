@@ -211,19 +211,23 @@ async fn listen(
     while let Ok(Some(line)) = lines.next_line().await {
         match serde_json::from_str(&line) {
             // A node has sent a message. Announce it, because it may trigger a fault.
-            Ok(Traffic::Sent { route, bytes, form }) => {
+            Ok(Traffic::Sent {
+                route,
+                bytes,
+                form: message_kind,
+            }) => {
                 if let Some(subscriber) = subscriber.get() {
                     let (sender, receiver) = route;
                     let event = NodeEvent::Send {
                         to: node_index(receiver),
                         bytes,
-                        form: Some(form),
+                        form: Some(message_kind),
                     };
                     subscriber.report(node_name(&nodes, sender), event);
                 }
             }
 
-            // A message has arrived. Log it, now that both of its times are known.
+            // A message has crossed its link. Log it, now that its time of arrival is known.
             Ok(Traffic::Crossed {
                 route,
                 sent,
@@ -234,7 +238,9 @@ async fn listen(
                 let to = node_name(&nodes, receiver);
                 message_log.note(from, to, sent, arrived);
             }
-            _ => {}
+
+            // This task only observes, so an unknown or unreadable report need not end the run.
+            Ok(_) | Err(_) => {}
         }
     }
 }
