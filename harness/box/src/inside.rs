@@ -151,7 +151,7 @@ fn ask(request: &Request) -> io::Result<usize> {
         let _ = (
             request,
             crate::terms::REQUEST_CALL,
-            crate::terms::CLOCK_CALL,
+            crate::terms::MARK_TIME_ZERO_CALL,
         );
         Err(io::ErrorKind::Unsupported.into())
     }

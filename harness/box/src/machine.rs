@@ -44,7 +44,7 @@ pub(crate) struct Machine {
     pub(crate) journal: Journal,
     pub(crate) behaviours: Behaviours,
     /// Whether a disk's size has been limited, so that it can become full.
-    pub(crate) has_small_disks: bool,
+    pub(crate) disks_can_fill_up: bool,
     /// The hosts on which a program has asked to pin a thread to one core.
     pub(crate) pinning_hosts: BTreeSet<Host>,
     /// The process of the command that the box runs.
@@ -79,7 +79,7 @@ impl Machine {
             scheduler: Scheduler::new(order.seed, order.interleaving),
             journal: Journal::new(order.trace)?,
             behaviours: order.behaviours(),
-            has_small_disks: false,
+            disks_can_fill_up: false,
             pinning_hosts: BTreeSet::new(),
             first_process: first,
             exit_code: None,

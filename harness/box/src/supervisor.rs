@@ -46,7 +46,7 @@ struct Supervisor {
 /// Reads a run's configuration from stdin, runs its programs in a sandbox, and writes the result
 /// to stdout.
 pub(crate) fn serve() -> io::Result<()> {
-    let config: Order = serde_json::from_slice(&first_line()?)?;
+    let config = read_config_from_stdin()?;
 
     // Fork into the sandbox. The child does the work, and the parent only waits for it.
     match sandbox::enter(&config)? {
@@ -57,14 +57,15 @@ pub(crate) fn serve() -> io::Result<()> {
     // Run the programs. A watchdog thread aborts the run if they hang.
     let mut supervisor = Supervisor::start(&config)?;
     let outcome = supervisor.run_programs()?;
-    supervisor.watchdog.stop_watching();
+    supervisor.watchdog.disable_hang_detection();
 
     // If the run stopped at a breakpoint, keep the programs alive so that a debugger can attach.
     if supervisor.has_reached_breakpoint() {
-        let debug_info = supervisor.hand_over()?;
-        Note::Stopped(debug_info).send();
+        let debug_info = supervisor.detach_for_debugger()?;
+        let message_to_caller = Note::Stopped(debug_info);
+        message_to_caller.send();
 
-        // Sleep forever. The watchdog ends this process when the caller closes stdin.
+        // Sleep forever. The watchdog still reads stdin, and ends this process when it is closed.
         loop {
             std::thread::park();
         }
@@ -82,6 +83,11 @@ pub(crate) fn serve() -> io::Result<()> {
 /// Whether a run's files are needed: it was not cut short, and did not just prepare for a debugger.
 fn should_keep_files(order: &Order, ending: &Ending) -> bool {
     !matches!(ending, Ending::Interrupted | Ending::FoundLoop(_)) && !order.survey
+}
+
+/// Parses the run's configuration, which is one line of JSON.
+fn read_config_from_stdin() -> io::Result<Order> {
+    Ok(serde_json::from_slice(&first_line()?)?)
 }
 
 /// Reads the first line of stdin without a buffer, because the watchdog reads what follows.

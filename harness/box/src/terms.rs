@@ -37,7 +37,7 @@ pub(crate) const INSIDE: &str = "TESTIMONY_BOX";
 pub(crate) const REQUEST_CALL: i64 = 0x7e57;
 /// The number of the pseudo system call by which the command marks its time zero. It takes no
 /// virtual time, so it changes no run.
-pub(crate) const CLOCK_CALL: i64 = 0x7e58;
+pub(crate) const MARK_TIME_ZERO_CALL: i64 = 0x7e58;
 
 /// The specification of a run. Equal orders give equal runs, wherever their files and folders lie.
 #[derive(Clone, Debug, Serialize, Deserialize)]

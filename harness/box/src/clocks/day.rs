@@ -30,7 +30,7 @@ impl WallClock {
     }
 
     /// When `clock` will show `reading`, as far as is known at `now`.
-    pub(crate) fn instant(&self, clock: i32, reading: u64, now: u64) -> u64 {
+    pub(crate) fn to_virtual_time(&self, clock: i32, reading: u64, now: u64) -> u64 {
         match reading {
             NEVER => NEVER,
             _ => reading.saturating_sub(self.offset_of(clock, now)),
@@ -63,7 +63,7 @@ mod tests {
         assert_eq!(wall_clock.reading(CLOCK_REALTIME, now), EPOCH + 9 * SECOND);
         assert_eq!(wall_clock.reading(CLOCK_MONOTONIC, now), now);
         assert_eq!(
-            wall_clock.instant(CLOCK_REALTIME, EPOCH + 9 * SECOND, now),
+            wall_clock.to_virtual_time(CLOCK_REALTIME, EPOCH + 9 * SECOND, now),
             now
         );
     }

@@ -12,7 +12,7 @@ pub(crate) fn fallocate(machine: &Machine, call: &Call, file: &Descriptor) -> An
     let end = offset.saturating_add(length);
     let is_plain = call.int(1) == 0 && length > 0;
     let has_grown = machine.behaviours.is_lean
-        && !machine.has_small_disks
+        && !machine.disks_can_fill_up
         && is_plain
         && fstat(file)?.st_size.cast_unsigned() <= end
         && ftruncate(file, end).is_ok();

@@ -10,7 +10,7 @@ use rustix::io::{Errno, Result};
 
 use super::tracee::Tracee;
 use super::{WORD_BYTES, checked, int, register, size};
-use crate::terms::{CLOCK_CALL, REQUEST_CALL};
+use crate::terms::{MARK_TIME_ZERO_CALL, REQUEST_CALL};
 
 /// `_NSIG` of the kernel.
 const LAST_SIGNAL: i32 = 64;
@@ -166,5 +166,5 @@ pub(crate) fn ask_the_supervisor(request: &[u8]) -> io::Result<usize> {
 /// In the box: tells the supervisor that the command's clock starts.
 pub(crate) fn start_clock() {
     // SAFETY: the call has no arguments.
-    unsafe { libc::syscall(CLOCK_CALL) };
+    unsafe { libc::syscall(MARK_TIME_ZERO_CALL) };
 }

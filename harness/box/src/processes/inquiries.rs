@@ -132,7 +132,12 @@ pub(crate) fn emulate_rdtsc(machine: &Machine, thread: Tracee) -> Result<bool> {
 }
 
 /// Skews the time of day of a process and its descendants, and answers with their number.
-pub(crate) fn skew(machine: &mut Machine, process: Tracee, jump_ms: i64, drift_ppm: i64) -> Answer {
+pub(crate) fn skew_wall_clock(
+    machine: &mut Machine,
+    process: Tracee,
+    jump_ms: i64,
+    drift_ppm: i64,
+) -> Answer {
     let wall_clock = WallClock {
         jump_ms,
         drift_ppm,

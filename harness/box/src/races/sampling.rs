@@ -41,12 +41,12 @@ pub(super) struct Sampler {
     time_max: Option<Duration>,
     time: Duration,
     steps: u64,
-    generated_steps: u64,
+    jit_steps: u64,
     is_in_sampling_burst: bool,
     /// Whether a breakpoint has fired, once one was tried.
     has_debug_registers: Option<bool>,
-    turns: u64,
-    turn: Option<Turn>,
+    turn_number: u64,
+    turn_to_sample: Option<SampledTurn>,
     code: SeenCode,
     word_usage: WordUsage,
     atomics: BTreeSet<CodeAddress>,
@@ -90,7 +90,7 @@ struct TurnStart {
 }
 
 /// The turn that is being sampled.
-struct Turn {
+struct SampledTurn {
     start: TurnStart,
     process: Tracee,
     steps: u64,
@@ -110,11 +110,11 @@ impl Sampler {
             time_max,
             time: Duration::ZERO,
             steps: 0,
-            generated_steps: 0,
+            jit_steps: 0,
             is_in_sampling_burst: true,
             has_debug_registers: None,
-            turns: 0,
-            turn: None,
+            turn_number: 0,
+            turn_to_sample: None,
             code: SeenCode::default(),
             word_usage: WordUsage::default(),
             atomics: BTreeSet::new(),
@@ -123,7 +123,7 @@ impl Sampler {
     }
 
     /// Decides whether to single-step the thread during the turn (time slice) that it now begins,
-    /// to find instructions that may race. If so, sets `self.turn`.
+    /// to find instructions that may race. If so, sets `self.turn_to_sample`.
     ///
     /// `search_time` is how long the run has searched for races, or `None` if this thread is
     /// exempt.
@@ -133,7 +133,7 @@ impl Sampler {
         thread: Tracee,
         search_time: Option<u64>,
     ) -> Result<()> {
-        self.turn = None;
+        self.turn_to_sample = None;
         let Some(search_time) = search_time else {
             return Ok(());
         };
@@ -164,8 +164,8 @@ impl Sampler {
         }
         *turn_count += 1;
 
-        self.turns += 1;
-        self.turn = Some(Turn {
+        self.turn_number += 1;
+        self.turn_to_sample = Some(SampledTurn {
             start,
             process,
             steps: 0,
@@ -208,7 +208,8 @@ impl Sampler {
     }
 
     /// Single-steps a thread and records each instruction, if its turn (time slice) was chosen for
-    /// sampling. `on_step` is called before each step, and returns the real time.
+    /// sampling. `heartbeat` tells the watchdog that the thread is not stuck, and returns the
+    /// watchdog's real time.
     ///
     /// Returns the ptrace stop that ended the stepping, such as a system call, or `None` if the
     /// thread is to run on at full speed.
@@ -216,27 +217,30 @@ impl Sampler {
         &mut self,
         machine: &mut Machine,
         thread: Tracee,
-        on_step: &dyn Fn() -> Duration,
+        heartbeat: &dyn Fn() -> Duration,
     ) -> Result<Option<Stop>> {
-        let Some(mut turn) = self.turn.take() else {
+        let Some(mut turn) = self.turn_to_sample.take() else {
             return Ok(None);
         };
 
         let mut last_step_at = None;
         while turn.steps < TURN_STEPS_MAX {
             turn.steps += 1;
-            self.charge_step_to_budget(on_step(), &mut last_step_at);
+            let now = heartbeat();
+            self.charge_step_to_budget(now, last_step_at);
+            last_step_at = Some(now);
 
             let registers = match machine.step_instruction(thread)? {
                 Stepped::To(registers) => registers,
                 Stepped::Stopped(stop) => {
                     // Keep the turn, because it may go on once the caller has handled the stop.
-                    self.turn = Some(turn);
+                    self.turn_to_sample = Some(turn);
                     return Ok(Some(stop));
                 }
             };
 
-            // The sample is used to place hardware breakpoints, so give up if they do not work.
+            // The sample is useless without hardware breakpoints, so try one. If they do not work,
+            // the thread runs past it and stops elsewhere, which ends the sampling.
             if let Some(unexpected_stop) =
                 self.test_breakpoints_once(machine, thread, &registers)?
             {
@@ -248,10 +252,10 @@ impl Sampler {
         Ok(None)
     }
 
-    /// Counts a step and the real time since the last one, and moves `last_step_at` to `now`.
-    fn charge_step_to_budget(&mut self, now: Duration, last_step_at: &mut Option<Duration>) {
+    /// Counts a step and the real time since the last one.
+    fn charge_step_to_budget(&mut self, now: Duration, last_step_at: Option<Duration>) {
         self.steps += 1;
-        if let Some(previous) = last_step_at.replace(now) {
+        if let Some(previous) = last_step_at {
             self.time += now - previous;
         }
     }
@@ -274,11 +278,12 @@ impl Sampler {
 
     /// Records the instruction that a thread is about to execute, if it may be part of a data race:
     /// an atomic instruction, or the write of a read-modify-write such as `count += 1`.
+    /// `turn` holds the recent reads of the thread's current time slice.
     fn note_instruction(
         &mut self,
         machine: &mut Machine,
         thread: Tracee,
-        turn: &mut Turn,
+        turn: &mut SampledTurn,
         registers: &Registers,
     ) -> Result<()> {
         // The clock's code is ours, and no part of the program under test.
@@ -293,11 +298,12 @@ impl Sampler {
         let is_jit_compiled = code_address.file.is_empty();
         if is_jit_compiled {
             // A later run could not find this code in any file, so only count it.
-            self.generated_steps += 1;
+            self.jit_steps += 1;
         } else if matches!(instruction, Instruction::Atomic) {
             self.atomics.insert(code_address.clone());
         } else if let Some(word) = accessed_word(instruction, registers, turn.process) {
-            self.word_usage.record(word, self.turns);
+            // Only shared memory can race, so track which time slices touch this word.
+            self.word_usage.record(word, self.turn_number);
 
             // A race can lose a write that follows a read. Skip libc, which guards its own state.
             if matches!(instruction, Instruction::Load(_)) {
@@ -321,7 +327,7 @@ impl Sampler {
         }
         let mut sample = CodeSample::default();
         sample.candidates = Vec::from_iter(candidates);
-        sample.has_generated_code = self.generated_steps * GENERATED_SHARE > self.steps;
+        sample.has_generated_code = self.jit_steps * GENERATED_SHARE > self.steps;
         sample.lacks_debug_registers = self.has_debug_registers == Some(false);
         sample
     }
@@ -344,7 +350,7 @@ impl SeenCode {
         &mut self,
         machine: &mut Machine,
         thread: Tracee,
-        turn: &Turn,
+        turn: &SampledTurn,
         address: u64,
     ) -> Result<&Decoded> {
         let location = Location {
@@ -365,7 +371,7 @@ impl SeenCode {
     }
 }
 
-impl Turn {
+impl SampledTurn {
     /// Adds a word to the recent loads, and forgets the oldest if there are too many.
     fn remember_read(&mut self, word: Location) {
         self.recent_loads.push_front(word.address);

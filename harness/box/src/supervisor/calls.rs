@@ -12,7 +12,7 @@ use crate::kernel::names;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::processes::{children, duplicates, inquiries, kills, random_device};
-use crate::terms::{CLOCK_CALL, REQUEST_CALL};
+use crate::terms::{MARK_TIME_ZERO_CALL, REQUEST_CALL};
 use crate::waiting::{futex, interceptions, locks, polls, signalfd, sleeps, streams, timers};
 
 /// The result of the kernel's `getpriority` for a nice value of 0.
@@ -56,7 +56,7 @@ const TIMELESS: &[i64] = &[
     SYS_sched_getparam, SYS_sched_get_priority_max, SYS_sched_get_priority_min,
     SYS_set_tid_address, SYS_statfs, SYS_fstatfs, SYS_getsockname, SYS_getpeername,
     SYS_setsockopt, SYS_getsockopt, SYS_execve, SYS_execveat, SYS_socket, SYS_dup,
-    SYS_rt_sigaction, SYS_ioctl, SYS_sched_setaffinity, CLOCK_CALL,
+    SYS_rt_sigaction, SYS_ioctl, SYS_sched_setaffinity, MARK_TIME_ZERO_CALL,
 ];
 
 /// The calls that change the names in a folder.
@@ -293,7 +293,7 @@ impl Supervisor {
             SYS_close_range => self.track_close_range(call),
             SYS_set_tid_address => self.track_tid_address(call),
 
-            // Emulate these, because the kernel's answers would differ between runs or machines.
+            // Emulate inquiries about the system, whose real answers vary by run or machine.
             SYS_clock_gettime | SYS_clock_getres | SYS_gettimeofday | SYS_time | SYS_times
             | SYS_getrusage => inquiries::time(machine, call),
             SYS_getrandom => inquiries::getrandom(machine, call),
@@ -307,23 +307,26 @@ impl Supervisor {
 
             // The test harness talks to the sandbox through these two calls, which no kernel has.
             REQUEST_CALL => self.answer_request(call),
-            CLOCK_CALL => {
-                self.survey.start_clock(machine.clock.now());
-                Reply::DONE
-            }
+            MARK_TIME_ZERO_CALL => self.mark_time_zero(),
 
             // Refuse `splice`, so that Go and Rust fall back to `read` and `write`.
             SYS_splice => Err(Errno::INVAL),
-            SYS_clone if escapes_supervision(call.int(0)) => Ok(Reply::Unknown(
+            SYS_clone if escapes_supervision(clone_flags(call)) => Ok(Reply::Unknown(
                 "clone out of the supervisor's sight".to_owned(),
             )),
 
-            number => self.decide_by_call_number(number),
+            number => self.look_up_fixed_answer(number),
         }
     }
 
+    /// Records the start of the test, from which the times of breakpoints count.
+    fn mark_time_zero(&mut self) -> Answer {
+        self.survey.start_clock(self.machine.clock.now());
+        Reply::DONE
+    }
+
     /// Answers a system call whose arguments do not matter, by the list that holds its number.
-    fn decide_by_call_number(&mut self, number: i64) -> Answer {
+    fn look_up_fixed_answer(&mut self, number: i64) -> Answer {
         if FOLDER_CHANGES.contains(&number) {
             self.files.inodes.last_folder_change = self.machine.clock.now();
             Ok(Reply::Kernel)
@@ -369,6 +372,11 @@ impl Supervisor {
 fn answer_with_priority_zero(call: &Call) -> Answer {
     call.thread.write(call.args[1], &0_i32.to_ne_bytes())?;
     Reply::DONE
+}
+
+/// The `flags` argument of a call of `clone`.
+fn clone_flags(call: &Call) -> i32 {
+    call.int(0)
 }
 
 /// Whether a clone with these flags would not be traced, would have other numbers for processes, or

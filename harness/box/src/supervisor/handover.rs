@@ -14,7 +14,7 @@ impl Supervisor {
     /// Detaches from the programs under test and leaves them stopped, so that a debugger can
     /// attach. Lists their processes, the most relevant first. The ids are those inside the box,
     /// which only the caller can translate.
-    pub(super) fn hand_over(&mut self) -> Result<Standstill> {
+    pub(super) fn detach_for_debugger(&mut self) -> Result<Standstill> {
         // Clear our breakpoints, because a debugger sets its own.
         let all_threads: Vec<Tracee> = self.machine.threads.keys().copied().collect();
         for thread in all_threads {

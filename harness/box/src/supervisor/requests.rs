@@ -9,7 +9,7 @@ use crate::kernel::size;
 use crate::kernel::tracee::Tracee;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::thread::Interceptor;
-use crate::processes::inquiries;
+use crate::processes::inquiries::skew_wall_clock;
 use crate::sandbox::mounts;
 use crate::terms::requests::Request;
 use crate::waiting::interceptions;
@@ -31,16 +31,16 @@ impl Supervisor {
                 drift_ppm,
             } => {
                 let process = Tracee(process.cast_signed());
-                return inquiries::skew(machine, process, jump_ms, drift_ppm);
+                return skew_wall_clock(machine, process, jump_ms, drift_ppm);
             }
 
-            // Allow or forbid the pauses of threads that provoke data races.
+            // Allow or forbid holding threads at breakpoints, which provokes data races.
             Request::AllowHolds(are_allowed) => self.races.allow(are_allowed, machine.moment),
 
-            // Put the caller on another simulated host, whose log its output becomes.
+            // Move the calling thread to another simulated host.
             Request::MoveTo(host) => {
                 machine.thread(call.thread)?.host = host;
-                self.survey.note_logs(call.process);
+                self.survey.register_output_as_log(call.process);
             }
 
             // Disturb or observe the network links between hosts.
@@ -53,6 +53,7 @@ impl Supervisor {
                 let socket = machine.descriptor(call, socket)?;
                 network.links.watcher.begin(socket, machine.moment);
             }
+            // Also tell the watching socket when data is sent.
             Request::AnnounceSends => network.links.watcher.reports_sends = true,
 
             // Let the harness decide whether system calls such as `fsync` succeed.
@@ -69,10 +70,13 @@ impl Supervisor {
                 bytes,
                 is_read_only,
             } => {
-                machine.has_small_disks = true;
+                machine.disks_can_fill_up = true;
                 mounts::remount(&folder, bytes, is_read_only)?;
             }
-            Request::UsedBytes(folder) => return Reply::count(size(mounts::used_bytes(&folder)?)),
+            Request::UsedBytes(folder) => {
+                let used_bytes: usize = size(mounts::used_bytes(&folder)?);
+                return Reply::count(used_bytes);
+            }
         }
         Reply::DONE
     }

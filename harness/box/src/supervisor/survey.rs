@@ -88,7 +88,7 @@ impl Survey {
 
     /// Registers the output of a process that has moved to a host as a log. A process whose input
     /// is a pipe is skipped, because it is a client that talks with the command.
-    pub(super) fn note_logs(&mut self, process: Tracee) {
+    pub(super) fn register_output_as_log(&mut self, process: Tracee) {
         let file = |number| rustix::fs::stat(format!("/proc/{}/fd/{number}", process.0)).ok();
         if file(0).is_none_or(|input| FileType::from_raw_mode(input.st_mode) != FileType::Fifo) {
             let logs = [1, 2].into_iter().filter_map(file);

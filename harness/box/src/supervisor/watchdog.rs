@@ -39,7 +39,7 @@ pub(super) struct Watchdog {
     turn: AtomicU64,
     /// How many ptrace stops the running threads have had. One turn of a thread may have many.
     stops: AtomicU64,
-    thread: AtomicI32,
+    running_thread: AtomicI32,
     host: AtomicU8,
     /// Whether the running thread has used up the processor time of its turn.
     is_overdue: AtomicBool,
@@ -47,7 +47,7 @@ pub(super) struct Watchdog {
     elapsed_nanos: AtomicU64,
     real_nanos: AtomicU64,
     is_interrupted: AtomicBool,
-    has_stopped_watching: AtomicBool,
+    is_run_over: AtomicBool,
     ending: OnceLock<Ending>,
 }
 
@@ -64,7 +64,7 @@ struct SpinCheck {
 
 /// The start of the watchdog's measurement of one turn.
 #[derive(Default)]
-struct TurnUsage {
+struct TimeSliceUsage {
     turn: u64,
     /// The thread's processor time when the watchdog first read it in this turn.
     first_nanos: Option<u64>,
@@ -80,7 +80,7 @@ impl Watchdog {
 
     /// Records that a turn of `thread` begins.
     pub(super) fn watch(&self, thread: Tracee, was_preempted: bool) {
-        self.thread.store(thread.0, Relaxed);
+        self.running_thread.store(thread.0, Relaxed);
         self.was_preempted.store(was_preempted, Relaxed);
         self.is_overdue.store(false, Relaxed);
         self.turn.fetch_add(1, Relaxed);
@@ -111,8 +111,8 @@ impl Watchdog {
     }
 
     /// Stops watching threads, because the run is over.
-    pub(super) fn stop_watching(&self) {
-        self.has_stopped_watching.store(true, Relaxed);
+    pub(super) fn disable_hang_detection(&self) {
+        self.is_run_over.store(true, Relaxed);
     }
 
     /// Whether the caller has asked for an interrupt since the last question.
@@ -136,21 +136,22 @@ impl Watchdog {
         let mut exit_deadline = None;
         let mut lag = Lag::default();
         let mut spin_check = SpinCheck::default();
-        let mut cpu_usage = TurnUsage::default();
+        let mut cpu_usage = TimeSliceUsage::default();
         let began = Instant::now();
 
         for round in 0_u64.. {
             // Wait briefly for Ctrl-C, which also paces the loop.
-            if self.wait_for_interrupt() {
-                exit_deadline = Some(deadline_after_interrupt(exit_deadline, grace));
+            if self.wait_for_ctrl_c() {
+                exit_deadline = Some(deadline_after_ctrl_c(exit_deadline, grace));
             }
 
             self.publish_real_time(began.elapsed());
             let virtual_time = Duration::from_nanos(self.elapsed_nanos.load(Relaxed));
             report_progress_periodically(round, virtual_time);
 
-            let thread = Tracee(self.thread.load(Relaxed));
-            if self.has_stopped_watching.load(Relaxed) {
+            let thread = Tracee(self.running_thread.load(Relaxed));
+            if self.is_run_over.load(Relaxed) {
+                // Keep looping, because the wait above also exits if the caller has gone.
                 continue;
             }
 
@@ -163,9 +164,9 @@ impl Watchdog {
             let progress = self.progress_at(began.elapsed(), virtual_time);
             self.end_if_too_slow(thread, &mut lag, progress, patience);
 
-            // Only one thread runs at a time, so interrupt one that would starve the others.
-            self.interrupt_possible_spin(thread, &mut spin_check);
-            self.interrupt_if_overdue(thread, &mut cpu_usage);
+            // Only one thread runs at a time, so preempt one that would starve the others.
+            self.preempt_possible_spin(thread, &mut spin_check);
+            self.preempt_if_time_slice_used_up(thread, &mut cpu_usage);
         }
     }
 
@@ -220,7 +221,7 @@ impl Watchdog {
     }
 
     /// Interrupts a turn that has used up its processor time, since only one thread runs at a time.
-    fn interrupt_if_overdue(&self, thread: Tracee, usage: &mut TurnUsage) {
+    fn preempt_if_time_slice_used_up(&self, thread: Tracee, usage: &mut TimeSliceUsage) {
         let turn = self.turn.load(Relaxed);
         if turn != usage.turn {
             usage.turn = turn;
@@ -244,7 +245,7 @@ impl Watchdog {
 
     /// Interrupts a thread that has run its own code for a while without a stop, so that the
     /// supervisor can see whether it spins. A thread that computes is interrupted ever more rarely.
-    fn interrupt_possible_spin(&self, thread: Tracee, spin_check: &mut SpinCheck) {
+    fn preempt_possible_spin(&self, thread: Tracee, spin_check: &mut SpinCheck) {
         let stops = self.stops.load(Relaxed);
         if stops != spin_check.stops {
             *spin_check = SpinCheck {
@@ -273,7 +274,7 @@ impl Watchdog {
 
     /// Waits briefly for a byte from the caller, and returns whether it asks for an interrupt. If
     /// the caller is gone, exits, which ends every process in the box.
-    fn wait_for_interrupt(&self) -> bool {
+    fn wait_for_ctrl_c(&self) -> bool {
         let input = io::stdin();
         if poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&INTERVAL)) != Ok(1) {
             return false;
@@ -294,7 +295,7 @@ struct LastAdvance {
 
 /// When a command that is interrupted now must have ended. A second interrupt shortens the wait.
 #[expect(clippy::disallowed_methods, reason = "the caller waits in real time")]
-fn deadline_after_interrupt(earlier_deadline: Option<Instant>, grace: Duration) -> Instant {
+fn deadline_after_ctrl_c(earlier_deadline: Option<Instant>, grace: Duration) -> Instant {
     match earlier_deadline {
         Some(earlier) => earlier.min(Instant::now() + LAST_GRACE),
         None => Instant::now() + grace,

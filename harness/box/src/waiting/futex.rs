@@ -134,7 +134,7 @@ fn wait_deadline(machine: &mut Machine, call: &mut Call, kind: FutexTimeout) -> 
         }
         let timeout = read_duration(call.thread, timeout_at, NANOSECOND)?;
         match kind {
-            FutexTimeout::Absolute => Ok(wall_clock.instant(clock, timeout, now)),
+            FutexTimeout::Absolute => Ok(wall_clock.to_virtual_time(clock, timeout, now)),
             FutexTimeout::Relative => Ok(now.saturating_add(timeout)),
         }
     })

@@ -32,7 +32,7 @@ pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
     let until = call.deadline(|call| {
         let span = read_duration(call.thread, span, NANOSECOND)?;
         let asked = if is_absolute {
-            wall_clock.instant(call.int(0), span, now)
+            wall_clock.to_virtual_time(call.int(0), span, now)
         } else if machine.behaviours.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP
         {
             now + LEAN_GO_NAP

@@ -223,14 +223,15 @@ fn set(
 ) -> Answer {
     let unit = time_unit(timer_id);
     let now = machine.clock.now();
-    let has_itimer_quirks = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
+    let emulates_linux_setitimer = machine.behaviours.follows_itimer;
+    let has_itimer_quirks = timer_id == TimerId::Alarm && emulates_linux_setitimer;
     let process = machine.process(call.process)?;
     let stored_timer = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = stored_timer.get();
 
     // Remember the old setting before it is overwritten.
     let remaining = if has_itimer_quirks {
-        itimer_time_left(timer, call, now)
+        time_left_or_zero_if_signal_pending(timer, call, now)
     } else {
         time_left(timer, now)
     };
@@ -248,7 +249,7 @@ fn set(
                 timer.interval = 0;
             }
         } else if is_absolute {
-            let deadline = process.wall_clock.instant(timer.clock, expiry, now);
+            let deadline = process.wall_clock.to_virtual_time(timer.clock, expiry, now);
             timer.due = deadline.max(now);
         } else {
             timer.due = now.saturating_add(expiry);
@@ -256,8 +257,10 @@ fn set(
         stored_timer.set(timer);
     }
 
-    call.thread
-        .write_words(old_address, old_setting.as_flattened())?;
+    if old_address != NULL {
+        call.thread
+            .write_words(old_address, old_setting.as_flattened())?;
+    }
     Reply::DONE
 }
 
@@ -279,7 +282,7 @@ fn expiry_field_address(setting_address: u64) -> u64 {
 
 /// The time left on a timer of `setitimer`. It stays zero while the signal is pending, because
 /// Linux starts the next period only when the signal is delivered.
-fn itimer_time_left(timer: Timer, call: &Call, now: u64) -> u64 {
+fn time_left_or_zero_if_signal_pending(timer: Timer, call: &Call, now: u64) -> u64 {
     if timer.has_expired && Signals::read(call.thread).pending() & set_of(libc::SIGALRM) != 0 {
         return 0;
     }

@@ -10,7 +10,7 @@ use testimony_report::counted;
 use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
-use crate::campaign::repetition::{Goal, Repeated, Repetition};
+use crate::campaign::repetition::{Goal, Repetition, RerunResults};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
 use crate::campaign::schedule::shard::Shard;
@@ -136,7 +136,7 @@ impl Regressions<'_> {
     }
 
     /// Repeats a plan until enough runs have passed, one has a violation, or the time is up.
-    fn repeat(&self, plan: RunSpec, required_runs: u64) -> Result<Repeated, Failure> {
+    fn repeat(&self, plan: RunSpec, required_runs: u64) -> Result<RerunResults, Failure> {
         let repetition = Repetition {
             grace: Duration::ZERO,
             plan: &planning::overridden(plan, self.overrides)?,
@@ -159,7 +159,7 @@ impl Regressions<'_> {
     }
 
     /// Fails unless all required runs were made, and none had an unexplained symptom.
-    fn ensure_conclusive(&self, summary: &Repeated, required_runs: u64) -> Result<(), Failure> {
+    fn ensure_conclusive(&self, summary: &RerunResults, required_runs: u64) -> Result<(), Failure> {
         if summary.has_open_run && !summary.is_interrupted {
             return Err(Failure::Broken(anyhow!("{}", summary.remarks().trim())));
         }

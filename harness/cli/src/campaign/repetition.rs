@@ -85,7 +85,7 @@ pub(crate) enum Goal {
 }
 
 /// The result of repeating a plan.
-pub(crate) struct Repeated {
+pub(crate) struct RerunResults {
     pub(crate) rate: Rate,
     /// How many runs were made, whatever became of them.
     pub(crate) made: u64,
@@ -111,7 +111,7 @@ impl Repetition<'_> {
     ///
     /// # Errors
     /// If too many runs test nothing, or on a usage error.
-    pub(crate) fn until(&self, goal: Goal) -> Result<Repeated, Failure> {
+    pub(crate) fn until(&self, goal: Goal) -> Result<RerunResults, Failure> {
         let mut sweep = self.sweep()?;
         if let Goal::Rate(earlier) = goal {
             sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
@@ -153,7 +153,7 @@ impl Repetition<'_> {
         sweep: &mut Sweep,
         goal: Goal,
         make_run: &Perform<'_>,
-    ) -> Result<Repeated, Failure> {
+    ) -> Result<RerunResults, Failure> {
         let mut violation = None;
         let mut summary = self.summarize(sweep.results(), goal);
         while !summary.is_over(goal) && !sweep.is_late() {
@@ -213,11 +213,11 @@ impl Repetition<'_> {
     ) -> Result<RunResult, Failure> {
         let plan = self.plan_of(id.seed)?;
         let mut run = if let (Goal::Rate(_), Some(finding)) = (goal, self.finding) {
-            race_search.perform(plan, id.seed, &|plan| {
+            race_search.run_with_fresh_breakpoints(plan, id.seed, &|plan| {
                 brief_ending::perform(plan, finding, perform)
             })?
         } else {
-            race_search.perform(plan, id.seed, perform)?
+            race_search.run_with_fresh_breakpoints(plan, id.seed, perform)?
         };
         run.settlement = self.settlement(&run);
         run.is_unfinished = run.is_interrupted && !run.is_judged();
@@ -324,7 +324,7 @@ impl Repetition<'_> {
 
     /// Sums up the runs so far: how many showed the finding that is looked for, how many showed
     /// another, and how many tested nothing.
-    fn summarize(&self, results: &Results, goal: Goal) -> Repeated {
+    fn summarize(&self, results: &Results, goal: Goal) -> RerunResults {
         let other_findings = results.count_where(|cause| self.is_other_finding(cause));
         let untested = results.count_where(|cause| self.is_untested(cause, goal));
         let hits = results.count(RunOutcome::Violation) - other_findings;
@@ -336,7 +336,7 @@ impl Repetition<'_> {
         let tolerated = tolerate_runs_with_failed_calls(results, goal, &mut rate);
         let main_cause = self.main_untested_cause(results, goal);
 
-        Repeated {
+        RerunResults {
             rate,
             made: results.runs() + results.unfinished().len() as u64,
             others: other_findings,
@@ -399,7 +399,7 @@ impl Goal {
     }
 }
 
-impl Repeated {
+impl RerunResults {
     /// How many passes show that the finding's rate has fallen below `was`. `None` if the runs that
     /// tested nothing could hide the finding.
     pub(crate) fn passes_needed(&self, was: Rate) -> Option<u64> {

@@ -111,41 +111,57 @@ pub(crate) struct Drawn {
 }
 
 impl RunResult {
-    /// A run that broke off before there was anything to judge.
-    pub(crate) fn lost(id: RunId, why: String) -> Self {
+    /// Creates the result of a test run that failed for a technical reason, `why`, before it had
+    /// recorded anything to check.
+    pub(crate) fn broken(id: RunId, why: String) -> Self {
         RunResult {
             id,
-            is_extra: false,
-            is_unfinished: false,
             outcome: RunOutcome::Broken,
-            proofs: Proofs::of_lost_run(),
-            has_excused_finding: false,
-            settlement: None,
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
+            // Without a recording, none of the conditions for a pass is proven.
+            proofs: Proofs::of_lost_run(),
+
+            // The run was not stopped on purpose, by a time limit or by Ctrl-C.
+            is_unfinished: false,
+            is_interrupted: false,
+            // No specific problem at startup is known.
+            refuses_value_size: false,
+            died_at_start: None,
+
+            // Nothing was checked, so there are no bugs, and no harm done by them, to describe.
+            violations: Vec::new(),
             signature: None,
             signatures: BTreeSet::new(),
             preceded_by: BTreeSet::new(),
-            violations: Vec::new(),
             known_cause: None,
-            served: Served::default(),
+            has_excused_finding: false,
             harm: None,
-            coverage: OwnCoverage::default(),
             panics: Vec::new(),
+            unchecked: None,
+
+            // There are no measurements, logs or reports.
             summary: RunSummary::default(),
-            strikes: StrikeLog::default(),
-            unlogged_strikes: 0,
+            coverage: OwnCoverage::default(),
             virtual_micros: 0,
             failover: None,
-            is_interrupted: false,
-            refuses_value_size: false,
-            died_at_start: None,
             sample: None,
-            rendered: None,
-            plan: None,
             log: BTreeSet::new(),
-            unchecked: None,
-            drawn: None,
+            rendered: None,
+            // The time for which clients were served.
+            served: Served::default(),
+            // The faults that were triggered by events.
+            strikes: StrikeLog::default(),
+            unlogged_strikes: 0,
+
+            // The caller may fill in the rest.
+            plan: None,
             kind_of_regression: None,
+            // The randomly chosen settings.
+            drawn: None,
+            // Whether the run is in addition to the requested seeds.
+            is_extra: false,
+            // How the run counts once it has been compared with its reruns.
+            settlement: None,
         }
     }
 
@@ -154,7 +170,7 @@ impl RunResult {
     pub(crate) fn without_plan(id: RunId, why: String) -> Self {
         RunResult {
             proofs: Proofs::default(),
-            ..RunResult::lost(id, why)
+            ..RunResult::broken(id, why)
         }
     }
 
@@ -274,7 +290,7 @@ impl RunResult {
                 result.judge_simulation(&plan, run, limits);
                 result
             }
-            Err(error) => RunResult::lost(id, error.to_string()),
+            Err(error) => RunResult::broken(id, error.to_string()),
         };
         result.plan = Some(plan);
         result
@@ -288,7 +304,7 @@ impl RunResult {
             strikes: run.strikes.take().unwrap_or_default(),
             served: run.served,
             log: std::mem::take(&mut run.log),
-            ..RunResult::lost(id, String::new())
+            ..RunResult::broken(id, String::new())
         }
     }
 
@@ -348,7 +364,7 @@ impl RunResult {
             violations: report.separate_violations(),
             summary: run.map(|run| run.summary.clone()).unwrap_or_default(),
             failover: run.and_then(|run| failover_in(run.injections, run.status)),
-            ..RunResult::lost(id, String::new())
+            ..RunResult::broken(id, String::new())
         }
     }
 

@@ -55,7 +55,7 @@ pub(crate) struct HistoryFile {
     /// Whether values are compared as text, so that 523 equals `"523"`.
     pub(crate) compares_text: bool,
     /// Whether the events are ordered by the timestamps of clocks that may disagree.
-    pub(crate) is_by_clocks: bool,
+    pub(crate) is_ordered_by_timestamps: bool,
     /// How many operations completed.
     pub(crate) completed: u64,
     /// The seconds spent on parsing the file and pairing its events into operations.
@@ -71,7 +71,7 @@ pub(crate) struct HistoryFile {
     /// The offset that is subtracted from every timestamp.
     time_offset: u64,
     /// Whether each line is known to hold one event.
-    is_by_lines: bool,
+    has_one_event_per_line: bool,
     source: Source,
     settings: ReadSettings,
 }
@@ -223,7 +223,10 @@ impl HistoryFile {
         Ok(file)
     }
 
-    /// Builds a `HistoryFile` from the parser's output and the user's command-line `options`.
+    /// Builds a `HistoryFile` from a `parsed` log of database operations.
+    ///
+    /// `options` are the user's choices for reading the file, and `settings` is the parser's
+    /// configuration that was derived from them.
     fn from_parsed(
         name: String,
         source: Source,
@@ -231,13 +234,14 @@ impl HistoryFile {
         options: &Reading,
         parsed: Intake,
     ) -> Result<Self, Failure> {
-        let log = apply_overrides(parsed.recording, options);
+        let contents = apply_overrides(parsed.recording, options);
         let field_meanings = parsed.account.unwrap_or_default();
-        let initial = initial_value_if_present(&log.header, options, &field_meanings)?;
+        let initial = initial_value_if_present(&contents.header, options, &field_meanings)?;
+        let format_can_state_initial_value = parsed.tells_initial;
 
         // Keep only the raw events of the fault injector (the nemesis), to save memory. Those of
         // clients are read again if a report needs them.
-        let (fault_lines, fault_events) = log.nemesis.into_iter().unzip();
+        let (fault_lines, fault_events) = contents.nemesis.into_iter().unzip();
 
         Ok(HistoryFile {
             // Remember where the file is and how it was parsed, so that it can be read again.
@@ -246,33 +250,36 @@ impl HistoryFile {
             settings,
             reading: options.clone(),
             account: field_meanings,
-            is_by_lines: parsed.is_by_lines,
+            has_one_event_per_line: parsed.is_by_lines,
 
-            // These tell the checker what to assume.
+            // Tell the checker what to assume. `initial` is the value that objects start with, and
+            // `beginning` says how much is known about it.
             initial,
-            beginning: Beginning::of(options, &log.header, parsed.tells_initial),
+            beginning: Beginning::of(options, &contents.header, format_can_state_initial_value),
             model_program: options.model_program.clone(),
             compares_text: options.as_text,
-            is_by_clocks: parsed.is_by_clocks,
+            is_ordered_by_timestamps: parsed.is_by_clocks,
 
-            // These are the file's contents.
-            history: log.history,
-            completed: log.completed,
+            // The clients' operations go into `history`, and the rest into `recording`.
+            history: contents.history,
+            completed: contents.completed,
             recording: Recording {
-                header: log.header,
+                header: contents.header,
                 events: fault_events,
                 lines: fault_lines,
-                warnings: log.warnings,
+                warnings: contents.warnings,
                 ..Recording::default()
             },
 
             // Later steps fill these in.
             database: None,
             key: None,
-            typed: TypedOptions::default(),
             time_offset: 0,
-            seconds: 0.0,
             is_too_large: false,
+            // The options as the user typed them.
+            typed: TypedOptions::default(),
+            // How long parsing took.
+            seconds: 0.0,
         })
     }
 
@@ -461,7 +468,7 @@ impl HistoryFile {
 
         if let Ok(events) = self
             .source
-            .events(origins, &self.settings, self.is_by_lines)
+            .events(origins, &self.settings, self.has_one_event_per_line)
         {
             self.replace_client_events(events);
         }

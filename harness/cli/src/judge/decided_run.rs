@@ -70,14 +70,14 @@ struct RunJson<T> {
 
 /// What one pass over a run's history has gathered for its report.
 #[derive(Default)]
-struct Survey {
+struct RunStatistics {
     figures: Figures,
     served: Served,
 }
 
-impl Survey {
+impl RunStatistics {
     /// Reads the history once more. Afterwards `judged` has only the events that a report shows.
-    fn take(artifacts: &mut RunArtifacts, judged: &mut JudgedHistory) -> Result<Self, Failure> {
+    fn collect(artifacts: &mut RunArtifacts, judged: &mut JudgedHistory) -> Result<Self, Failure> {
         let end = &mut artifacts.run_end;
         // A harness that was killed wrote no summary, so recount it from the history. Only
         // `interrupted` may have been set, by the virtual lab's supervisor.
@@ -93,14 +93,14 @@ impl Survey {
             end.summary.interrupted = interrupted;
         }
 
-        let mut survey = Survey::default();
+        let mut statistics = RunStatistics::default();
         let mut restarts = Restarts::among(&mut artifacts.injections);
         judged.abridge(&mut |event| {
-            survey.figures.add(event);
-            survey.served.add(event);
+            statistics.figures.add(event);
+            statistics.served.add(event);
             restarts.add(event);
         })?;
-        Ok(survey)
+        Ok(statistics)
     }
 }
 
@@ -135,17 +135,17 @@ impl DecidedRun {
             artifacts.run_end.ending.as_ref(),
             limits,
         )?;
-        let survey = Survey::take(&mut artifacts, &mut judged)?;
-        Ok(DecidedRun::decide(folder, artifacts, judged, survey))
+        let statistics = RunStatistics::collect(&mut artifacts, &mut judged)?;
+        Ok(DecidedRun::decide(folder, artifacts, judged, statistics))
     }
 
     /// Decides whether a finished test run has passed, and collects everything that its report
-    /// shows.
+    /// shows. `judged` is the consistency checker's result, which is one input to that decision.
     fn decide(
         folder: RunFolder,
         artifacts: RunArtifacts,
         mut judged: JudgedHistory,
-        statistics: Survey,
+        statistics: RunStatistics,
     ) -> Self {
         // The checker saw only the clients' operations, but faults and crashes matter too.
         add_run_context(&mut judged, &artifacts);
@@ -156,13 +156,19 @@ impl DecidedRun {
             #[cfg(feature = "cli")]
             traffic: read_json(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
             coverage: read_coverage(&folder, &artifacts),
+            // Whether the HTML report exists.
             has_page: folder.file(PAGE).is_file(),
             logs: node_logs::files(folder.path(), &artifacts.plan),
             linked_files: linked_files(&folder),
+            // How the run's timing was adapted to the machine's speed.
             stretch: read_json(&folder, Stretch::FILE),
+            // The faults that were triggered by events.
             strike_log: folder.strikes(),
+            // For how long the system was available.
             served: statistics.served,
+            // The latencies, outages and errors.
             figures: statistics.figures,
+
             recap: Vec::new(),
             decision,
             judged,

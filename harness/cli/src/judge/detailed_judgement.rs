@@ -4,7 +4,7 @@ use testimony_checker::transactions::Assessment;
 use testimony_checker::{Decision, Exhausted, Judgement, Reason, ShrinkLog, Verdict};
 use testimony_report::Detail;
 
-use crate::judge::simplest_key::Comparison;
+use crate::judge::simplest_key::CheckedKeys;
 
 /// A judgement, with further details for the report and the time that it took.
 pub(crate) struct DetailedJudgement {
@@ -14,7 +14,7 @@ pub(crate) struct DetailedJudgement {
     pub(crate) shrinking: Option<ShrinkLog>,
     /// Whether the counterexample's headline begins with an earlier operation ("after ...").
     pub(super) has_preface: bool,
-    pub(super) keys: Comparison,
+    pub(super) keys: CheckedKeys,
     /// The time from the parsed history to the verdict.
     pub(super) check_seconds: f64,
     /// The time for shrinking, explaining and examining a violation.
@@ -28,7 +28,7 @@ impl DetailedJudgement {
             detail: Detail::default(),
             shrinking: None,
             has_preface: false,
-            keys: Comparison::default(),
+            keys: CheckedKeys::default(),
             check_seconds,
             explain_seconds: 0.0,
         }

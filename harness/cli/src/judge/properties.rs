@@ -17,7 +17,7 @@ use testimony_report::{Detail, evidence};
 
 use crate::files::history_file::HistoryFile;
 use crate::judge::detailed_judgement::DetailedJudgement;
-use crate::judge::simplest_key::Scrutiny;
+use crate::judge::simplest_key::CertaintyTest;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
@@ -42,7 +42,7 @@ pub(super) trait Check {
 pub(super) fn judge(
     file: &mut HistoryFile,
     limits: &Limits,
-    scrutiny: Scrutiny,
+    scrutiny: CertaintyTest,
 ) -> Result<DetailedJudgement, Failure> {
     let check: &dyn Check = match file.property() {
         Property::Linearizable => &linearizable::Linearizability(scrutiny),

@@ -133,7 +133,7 @@ impl Rate {
     }
 
     /// The counts and the interval, in words.
-    pub(crate) fn in_full(self) -> String {
+    pub(crate) fn describe_with_interval(self) -> String {
         let [low, high] = self.interval().map(|end| 100.0 * end);
         let Rate { hits, runs } = self;
         format!("{hits} of {runs} runs showed it; the 95 % interval is {low:.2} % to {high:.2} %")

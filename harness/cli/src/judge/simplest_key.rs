@@ -29,88 +29,97 @@ pub(crate) enum Certainty {
 }
 
 /// Finds how certain it is that the key of a counterexample is illegal.
-pub(crate) type Scrutiny = fn(&HistoryFile, &Counterexample, &Budget) -> Certainty;
+pub(crate) type CertaintyTest = fn(&HistoryFile, &Counterexample, &Budget) -> Certainty;
 
 /// The result of checking the other keys of an illegal history for a simpler counterexample.
 #[derive(Debug, Default)]
-pub(crate) struct Comparison {
+pub(crate) struct CheckedKeys {
     /// Whether the chosen counterexample was found to be [`Certainty::Certain`].
     pub(super) is_certain: bool,
     /// Whether each key alone is linearizable, and the violation lies in the order of the clients'
     /// calls across keys.
     pub(super) is_across_keys: bool,
-    illegal: Vec<Value>,
+    violating_keys: Vec<Value>,
     /// How many keys got no verdict within the limits.
     unchecked: usize,
 }
 
 /// The counterexample of another key.
-struct Rival {
-    found: Counterexample,
-    has_preface: bool,
-    log: Option<ShrinkLog>,
+struct KeyViolation {
+    counterexample: Counterexample,
+    headline_needs_context: bool,
+    shrink_log: Option<ShrinkLog>,
 }
 
-impl Comparison {
+impl CheckedKeys {
     /// Picks the counterexample that is easiest to read when several keys violate consistency.
     ///
     /// `best` starts as the first one found. If another key has a better one, that replaces `best`
     /// and its `shrink_log`. Returns a summary of the keys that were checked.
+    /// `headline_needs_context` says that the headline of `best` has to cite an earlier operation
+    /// ("after ..."), which makes it harder to read.
     pub(crate) fn choose_simplest(
         best: &mut Counterexample,
-        has_preface: bool,
+        headline_needs_context: bool,
         shrink_log: &mut Option<ShrinkLog>,
         file: &HistoryFile,
-        test_certainty: Scrutiny,
+        test_certainty: CertaintyTest,
         full_budget: &Budget,
     ) -> Self {
         // Spend little on the other keys, because the verdict is already known.
         let budget = reduced_budget(full_budget);
-        let mut summary = Comparison::default();
-        let keeps_logs = shrink_log.is_some();
-        let candidates = summary.check_other_keys(best, file, &budget, keeps_logs);
+        let mut summary = CheckedKeys::default();
+        let records_shrink_steps = shrink_log.is_some();
+        let candidates = summary.check_other_keys(best, file, &budget, records_shrink_steps);
         if candidates.is_empty() {
             return summary;
         }
 
         // Rate the first counterexample. It is certain if it holds however the file is interpreted.
         let first_certainty = test_certainty(file, best, &budget);
-        summary.record_illegal_key(best, first_certainty);
-        let mut best_rank = CounterexampleRank::of(best, has_preface, first_certainty);
+        summary.record_violating_key(best, first_certainty);
+        let mut best_rank = CounterexampleRank::of(best, headline_needs_context, first_certainty);
 
         // Rate the others in the same way, and keep the best.
         for candidate in candidates {
-            let certainty = test_certainty(file, &candidate.found, &budget);
-            summary.record_illegal_key(&candidate.found, certainty);
-            let rank = CounterexampleRank::of(&candidate.found, candidate.has_preface, certainty);
+            let certainty = test_certainty(file, &candidate.counterexample, &budget);
+            summary.record_violating_key(&candidate.counterexample, certainty);
+            let rank = CounterexampleRank::of(
+                &candidate.counterexample,
+                candidate.headline_needs_context,
+                certainty,
+            );
             if rank.is_better_than(&best_rank) {
-                *best = candidate.found;
-                *shrink_log = candidate.log;
+                *best = candidate.counterexample;
+                *shrink_log = candidate.shrink_log;
                 best_rank = rank;
             }
         }
 
-        summary.illegal.sort();
+        summary.violating_keys.sort();
         summary.is_certain = best_rank.is_certain;
         summary
     }
 
-    /// Lists the key of `found` as illegal, unless that is doubted.
-    fn record_illegal_key(&mut self, found: &Counterexample, certainty: Certainty) {
+    /// Lists the key of `counterexample` as illegal, unless that is doubted.
+    fn record_violating_key(&mut self, counterexample: &Counterexample, certainty: Certainty) {
         if certainty != Certainty::Doubted {
-            self.illegal.extend(found.key.clone());
+            self.violating_keys.extend(counterexample.key.clone());
         }
     }
 
     /// After a violation was found on one key, checks the remaining keys for linearizability and
     /// returns their counterexamples. Keys that get no verdict are counted in `self.unchecked`.
+    ///
+    /// Each counterexample is shrunk to few operations, with a log of that if
+    /// `records_shrink_steps` is set.
     fn check_other_keys(
         &mut self,
         known_violation: &Counterexample,
         file: &HistoryFile,
         budget: &Budget,
-        keeps_logs: bool,
-    ) -> Vec<Rival> {
+        records_shrink_steps: bool,
+    ) -> Vec<KeyViolation> {
         let mut violations = Vec::new();
         let mut operations_left = OPERATIONS_MAX;
         for (key, operations) in file.history.by_key() {
@@ -128,14 +137,20 @@ impl Comparison {
             operations_left -= operations.len();
 
             let key_history = CompactHistory::of(file.model(), &file.history.select(&operations));
-            let result = check_key(&key_history, file.initial.as_ref(), budget, keeps_logs);
+            let result = check_key(
+                &key_history,
+                file.initial.as_ref(),
+                budget,
+                records_shrink_steps,
+            );
             match result.judgement.verdict {
                 Verdict::Linearizable(_) => {}
                 Verdict::Undecided(_) => self.unchecked += 1,
-                Verdict::Illegal(counterexample) => violations.push(Rival {
-                    found: *counterexample,
-                    has_preface: result.has_preface,
-                    log: result.shrinking,
+                Verdict::Illegal(counterexample) => violations.push(KeyViolation {
+                    counterexample: *counterexample,
+                    // A preface such as "after ..." makes a headline harder to read.
+                    headline_needs_context: result.has_preface,
+                    shrink_log: result.shrinking,
                 }),
             }
         }
@@ -144,7 +159,7 @@ impl Comparison {
 
     /// Names the other illegal keys in the explanation of the counterexample that is shown.
     pub(crate) fn name_other_illegal_keys(&self, shown: &mut Counterexample, detail: &mut Detail) {
-        let mut others = self.illegal.clone();
+        let mut others = self.violating_keys.clone();
         others.retain(|key| Some(key) != shown.key.as_ref());
         if others.is_empty() {
             return;
@@ -194,10 +209,14 @@ struct CounterexampleRank {
 }
 
 impl CounterexampleRank {
-    fn of(found: &Counterexample, has_preface: bool, certainty: Certainty) -> Self {
+    fn of(
+        counterexample: &Counterexample,
+        headline_needs_context: bool,
+        certainty: Certainty,
+    ) -> Self {
         CounterexampleRank {
             is_certain: certainty == Certainty::Certain,
-            difficulty: difficulty(found, has_preface),
+            difficulty: difficulty(counterexample, headline_needs_context),
         }
     }
 
@@ -214,12 +233,12 @@ struct Difficulty {
     size: usize,
 }
 
-fn difficulty(found: &Counterexample, has_preface: bool) -> Difficulty {
+fn difficulty(counterexample: &Counterexample, headline_needs_context: bool) -> Difficulty {
     // A headline that begins with an earlier operation ("after ...") is harder to follow, and
     // counts as two more operations.
-    let preface = usize::from(has_preface);
+    let preface = usize::from(headline_needs_context);
     Difficulty {
-        lacks_plain_explanation: !found.explanation.is_plain(),
-        size: found.operations.operations().len() + 2 * preface,
+        lacks_plain_explanation: !counterexample.explanation.is_plain(),
+        size: counterexample.operations.operations().len() + 2 * preface,
     }
 }

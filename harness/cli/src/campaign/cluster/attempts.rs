@@ -149,7 +149,7 @@ mod tests {
     fn attempts(made: &[(RunOutcome, bool, Option<u8>)]) -> Attempts {
         let attempt = |&(outcome, finished, code): &(RunOutcome, bool, Option<u8>)| {
             let mut results = Results::new(Subject::default(), &Seeds::of(&(0..2), None));
-            let mut run = RunResult::lost(RunId::default(), String::new());
+            let mut run = RunResult::broken(RunId::default(), String::new());
             run.outcome = outcome;
             results.own().finished = finished;
             results.add(&run);

@@ -26,15 +26,15 @@ const FIRST_SAMPLE_SERVES: u64 = 16;
 /// How many of the instructions near the old address each of those first runs gets.
 const NEARBY: [usize; 6] = [4, 8, 16, 4, 8, 16];
 
-type Perform<'a> = &'a dyn Fn(RunSpec) -> Result<RunResult, Failure>;
+type PlanRunner<'a> = &'a dyn Fn(RunSpec) -> Result<RunResult, Failure>;
 
 pub(super) struct RaceSearch {
     looks_nearby: bool,
-    progress: Mutex<Progress>,
+    state: Mutex<SearchState>,
 }
 
 #[derive(Default)]
-struct Progress {
+struct SearchState {
     candidates: Candidates,
     runs: u64,
     /// After how many runs the next sample is taken.
@@ -45,7 +45,7 @@ impl RaceSearch {
     pub(super) fn new(goal: Goal) -> Self {
         RaceSearch {
             looks_nearby: !matches!(goal, Goal::Rate(_)),
-            progress: Mutex::default(),
+            state: Mutex::default(),
         }
     }
 
@@ -53,39 +53,43 @@ impl RaceSearch {
     /// gets new breakpoints first, because rebuilding the program moves every instruction.
     ///
     /// Choosing them can take extra runs. If one of those fails, it is returned instead.
-    pub(super) fn perform(
+    pub(super) fn run_with_fresh_breakpoints(
         &self,
         plan: RunSpec,
         run_number: u64,
-        run_plan: Perform<'_>,
+        run_plan: PlanRunner<'_>,
     ) -> Result<RunResult, Failure> {
-        let old_breakpoints = plan.virtual_lab().breakpoints().to_vec();
+        let sandbox_settings = plan.virtual_lab();
+        let old_breakpoints = sandbox_settings.breakpoints().to_vec();
         if old_breakpoints.is_empty() {
             return run_plan(plan);
         }
+
+        // A short, scripted plan would reach few breakpoints, so make it longer and random.
         let search_plan = races::searching(plan)?;
 
         // Now and then, sample which instructions the program executes, to find candidates for
         // breakpoints. Hold the lock meanwhile, because the other jobs need those candidates too.
-        let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
-        if progress.runs >= progress.next_sample_at {
-            let is_first_sample = progress.next_sample_at == 0;
-            if let Some(failed_run) = progress.sample_instructions(&search_plan, run_plan)? {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if state.runs >= state.next_sample_at {
+            let is_first_sample = state.next_sample_at == 0;
+            if let Some(failed_run) = state.sample_instructions(&search_plan, run_plan)? {
                 return Ok(failed_run);
             }
 
             // The race may have moved only a little, so begin near its old address.
             if is_first_sample
                 && let Some(failed_run) =
-                    self.try_near(&old_breakpoints, &search_plan, &progress, run_plan)?
+                    self.try_near(&old_breakpoints, &search_plan, &state, run_plan)?
             {
                 return Ok(failed_run);
             }
         }
 
-        progress.runs += 1;
-        let plan_with_new_breakpoints = progress.candidates.deal(&search_plan, run_number);
-        drop(progress);
+        // Give each run its own share of the candidates, so that all get tried in turn.
+        state.runs += 1;
+        let plan_with_new_breakpoints = state.candidates.deal(&search_plan, run_number);
+        drop(state);
         run_plan(plan_with_new_breakpoints)
     }
 
@@ -95,25 +99,25 @@ impl RaceSearch {
         &self,
         old_breakpoints: &[CodeAddress],
         plan: &RunSpec,
-        progress: &Progress,
-        run_plan: Perform<'_>,
+        state: &SearchState,
+        run_plan: PlanRunner<'_>,
     ) -> Result<Option<RunResult>, Failure> {
         match old_breakpoints {
             [address] if self.looks_nearby => {
-                look_nearby(plan, address, &progress.candidates, run_plan)
+                look_nearby(plan, address, &state.candidates, run_plan)
             }
             _ => Ok(None),
         }
     }
 }
 
-impl Progress {
+impl SearchState {
     /// Single-steps the program in an extra run, to collect candidates for breakpoints. Returns
     /// that run if it did not pass or gave no sample.
     fn sample_instructions(
         &mut self,
         plan: &RunSpec,
-        run_plan: Perform<'_>,
+        run_plan: PlanRunner<'_>,
     ) -> Result<Option<RunResult>, Failure> {
         console::progress("preparing the search for races");
         let run = run_plan(races::sampling(plan, SAMPLE_STEPS, None))?;
@@ -143,7 +147,7 @@ fn look_nearby(
     plan: &RunSpec,
     old: &CodeAddress,
     candidates: &Candidates,
-    perform: Perform<'_>,
+    perform: PlanRunner<'_>,
 ) -> Result<Option<RunResult>, Failure> {
     for (number, count) in (0..).zip(NEARBY) {
         let nearest = candidates.nearest_to(old, count);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use testimony_report::campaign::CampaignPage;
 
-use super::json::Lists;
+use super::json::ListFormat;
 use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::schedule::shard::Shard;
@@ -80,7 +80,7 @@ impl ResultFiles {
 
     pub(crate) fn write(&self, review: &Review<'_>) -> Result<(), Failure> {
         if let Some(path) = &self.json {
-            let mut answer = review.to_answer(Lists::OfRuns, self);
+            let mut answer = review.to_answer(ListFormat::OfRuns, self);
             // The warnings of `merge` itself are in no shard's account.
             answer.warnings.add_all(&warnings::printed());
             replace(path, &|_| answer.to_line())?;

@@ -28,7 +28,7 @@ use crate::judge::rate::Rate;
 
 /// Whether the JSON fields `findings` and `troubles` list runs or causes. Both forms were released.
 #[derive(Clone, Copy)]
-pub(crate) enum Lists {
+pub(crate) enum ListFormat {
     OfRuns,
     /// One entry for each cause. Only a hunt without `--shard` prints this form.
     OfCauses,
@@ -256,7 +256,7 @@ struct ListedCause<'a> {
 impl Results {
     /// The results as an answer, without the paths of result files.
     pub(crate) fn to_answer(&self) -> Answer {
-        Review::new(self).to_answer(Lists::OfRuns, &ResultFiles::default())
+        Review::new(self).to_answer(ListFormat::OfRuns, &ResultFiles::default())
     }
 
     pub(crate) fn to_json(&self) -> String {
@@ -266,7 +266,7 @@ impl Results {
 
 impl Review<'_> {
     /// Builds the output of `--json`: the outcome, its main reason, and the detailed results.
-    pub(crate) fn to_answer(&self, lists: Lists, files: &ResultFiles) -> Answer {
+    pub(crate) fn to_answer(&self, lists: ListFormat, files: &ResultFiles) -> Answer {
         let details = self.results_json(lists, files);
         let reason = match self.findings.first() {
             Some(finding) => Some(finding.cause.smallest.what.clone()),
@@ -278,7 +278,8 @@ impl Review<'_> {
     }
 
     /// Copies the results of a batch of test runs into the struct that is serialised for `--json`.
-    fn results_json(&self, list_format: Lists, files: &ResultFiles) -> ResultsJson<'_> {
+    /// Its field names are a published format, so some differ from the internal ones.
+    fn results_json(&self, list_format: ListFormat, files: &ResultFiles) -> ResultsJson<'_> {
         let results = self.results;
         let subject = &results.subject;
         let shards = &results.accounts;
@@ -286,12 +287,15 @@ impl Review<'_> {
 
         ResultsJson {
             // What was tested.
-            command: subject.method,
             target: &subject.target,
             bug: subject.bug.as_deref(),
-            lab: &subject.lab,
-            with: &subject.with,
             scenario: subject.scenario.as_deref(),
+            // The subcommand, such as `run`.
+            command: subject.method,
+            // The test environment, such as the simulator.
+            lab: &subject.lab,
+            // The options that all runs share.
+            with: &subject.with,
 
             // Where the reports are.
             page: files.page.as_ref().map(|path| path.display().to_string()),
@@ -301,23 +305,27 @@ impl Review<'_> {
             shards,
             parts: shards.iter().map(|shard| shard.part).collect(),
             first_seed: results.first_seed(),
-            seeds: results.runs(),
-            runs: results.all_runs(),
             operations: results.operations(),
             virtual_seconds: results.virtual_seconds(),
             seconds: results.seconds,
-            hunt: hunt_coverage.map(|coverage| HuntJson::of(results, coverage)),
             coverage: results.coverage(),
+            // Each seed has one run. The total adds failed preliminary runs and regression tests.
+            seeds: results.runs(),
+            runs: results.all_runs(),
+            // Only for `testimony hunt`, the random search for bugs.
+            hunt: hunt_coverage.map(|coverage| HuntJson::new(results, coverage)),
 
             // How the runs ended.
             passed: results.count(RunOutcome::Pass),
             violations: results.count(RunOutcome::Violation),
             undecided: results.count(RunOutcome::Undecided),
             broken: results.count(RunOutcome::Broken),
-            known: results.known(),
             interrupted: results.is_interrupted(),
-            missing: results.missing(),
             notes: &results.notes,
+            // How many runs hit each bug that the user has listed as known.
+            known: results.known(),
+            // The shards, runs and coverage that a pass would still need.
+            missing: results.missing(),
 
             // What went wrong, in this batch and in earlier ones.
             panics: results.panics(),
@@ -339,18 +347,18 @@ impl Review<'_> {
     }
 
     /// Lists the violations, one by one or grouped by cause.
-    fn list_violations(&self, format: Lists) -> FindingList<'_> {
+    fn list_violations(&self, format: ListFormat) -> FindingList<'_> {
         match format {
-            Lists::OfRuns => FindingList::Runs(self.results.findings.values().collect()),
-            Lists::OfCauses => FindingList::Causes(ListedCause::of_all(&self.findings)),
+            ListFormat::OfRuns => FindingList::Runs(self.results.findings.values().collect()),
+            ListFormat::OfCauses => FindingList::Causes(ListedCause::of_all(&self.findings)),
         }
     }
 
     /// Lists the broken and undecided runs, one by one or grouped by cause.
-    fn list_inconclusive_runs(&self, format: Lists) -> TroubleList<'_> {
+    fn list_inconclusive_runs(&self, format: ListFormat) -> TroubleList<'_> {
         match format {
-            Lists::OfRuns => TroubleList::Runs(&self.results.troubles),
-            Lists::OfCauses => TroubleList::Causes(ListedCause::of_all(&self.troubles)),
+            ListFormat::OfRuns => TroubleList::Runs(&self.results.troubles),
+            ListFormat::OfCauses => TroubleList::Causes(ListedCause::of_all(&self.troubles)),
         }
     }
 
@@ -385,36 +393,55 @@ impl Group {
 }
 
 impl<'a> HuntJson<'a> {
-    fn of(results: &Results, reach: &'a Reach) -> Self {
-        let Reach {
-            facts, activity, ..
-        } = reach;
+    /// Builds the part of the `--json` output that says what a hunt (a batch of random test runs
+    /// with injected faults) has covered, and what it has missed.
+    fn new(results: &Results, coverage: &'a Reach) -> Self {
+        let metadata = &coverage.facts;
+        let totals = &coverage.activity;
+
         HuntJson {
-            started: &facts.started,
-            commit: facts.commit(),
-            first_runs: results.first_runs(),
+            started: &metadata.started,
+            commit: metadata.commit(),
+            processor_seconds: metadata.processor_seconds,
+            real_time_runs: totals.real_time_runs,
             unfinished: results.unfinished(),
-            failover: &facts.failover,
-            no_failover: facts.no_failover.as_ref(),
-            failovers: activity.failovers,
-            processor_seconds: facts.processor_seconds,
-            faults: &activity.faults,
-            strikes: activity.strikes,
-            rare_events: &activity.rare_events,
-            workloads: &activity.workloads,
-            pairs: &activity.pairs,
-            settings: &reach.settings,
-            served_percent: activity.served_percent(),
-            backlog: activity.backlog,
-            dropped: &facts.dropped,
-            never_injected: reach.never_injected(),
-            never_run: reach.never_run(),
-            never_paired: reach.never_paired(),
-            never_varied: reach.never_varied(),
-            real_time_runs: activity.real_time_runs,
-            left_out: &facts.left_out,
-            unexplored: reach.unexplored(),
-            weaker_lab: &facts.weaker_lab,
+            // The outcomes of the preliminary runs, which precede the random ones.
+            first_runs: results.first_runs(),
+
+            // What the runs exercised.
+            workloads: &totals.workloads,
+            settings: &coverage.settings,
+            faults: &totals.faults,
+            rare_events: &totals.rare_events,
+            // How many faults were triggered by events.
+            strikes: totals.strikes,
+            // How often each workload was combined with each fault.
+            pairs: &totals.pairs,
+
+            // The time that replacing a leader takes.
+            failover: &metadata.failover,
+            // Set if measuring that time failed, because no node took over.
+            no_failover: metadata.no_failover.as_ref(),
+            // How many elections were won.
+            failovers: totals.failovers,
+            // The system's availability.
+            served_percent: totals.served_percent(),
+            // The most updates that a lagging node missed.
+            backlog: totals.backlog,
+
+            // What no run exercised.
+            never_injected: coverage.never_injected(),
+            never_run: coverage.never_run(),
+            never_paired: coverage.never_paired(),
+            never_varied: coverage.never_varied(),
+            // The faults that were given up because they had no effect.
+            dropped: &metadata.dropped,
+            // The faults that this machine cannot inject.
+            left_out: &metadata.left_out,
+            // The kinds of bugs that no run could show in this test environment ("lab").
+            unexplored: coverage.unexplored(),
+            // Why no more capable environment was used.
+            weaker_lab: &metadata.weaker_lab,
         }
     }
 }

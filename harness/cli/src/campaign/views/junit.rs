@@ -114,7 +114,7 @@ fn finding_text(finding: &Group) -> String {
     if let Some(trend) = &finding.trend {
         lines.push(trend.to_string());
     } else if let Some(rate) = finding.rate {
-        lines.push(rate.in_full());
+        lines.push(rate.describe_with_interval());
     }
     if let Some(known) = &finding.cause.known {
         lines.push(format!("known as {}", known.entry));

@@ -251,7 +251,7 @@ fn add_outcome_details(entry: &mut CauseEntry, group: &Group, results: &Results)
     entry.faults = faults_in_words(group);
     entry.preceded_by = cause.preceded_by.iter().cloned().collect();
 
-    let mut clauses = vec![rate.in_full()];
+    let mut clauses = vec![rate.describe_with_interval()];
     if results.clean_first_runs() > 0 {
         let runs = counted(results.clean_first_runs(), "preliminary run");
         clauses.push(format!("this leaves out {runs} that passed"));

@@ -698,7 +698,7 @@ mod tests {
                 .contains("no time to judge")
         );
         for seed in [9, 7] {
-            let mut run = RunResult::lost(RunId::default(), String::new());
+            let mut run = RunResult::broken(RunId::default(), String::new());
             run.id.seed = seed;
             run.is_unfinished = true;
             results.add(&run);

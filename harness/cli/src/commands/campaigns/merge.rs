@@ -12,7 +12,7 @@ use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
 use crate::campaign::subject::Variety;
 use crate::campaign::views::files::ResultFiles;
-use crate::campaign::views::json::Lists;
+use crate::campaign::views::json::ListFormat;
 use crate::commands::args::{FormatArgs, MergeArguments};
 use crate::commands::clusters::output;
 use crate::commands::terminal;
@@ -105,7 +105,7 @@ pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
     terminal::conclude(
         FormatArgs { json },
         &text,
-        &review.to_answer(Lists::OfRuns, &files),
+        &review.to_answer(ListFormat::OfRuns, &files),
     )
 }
 

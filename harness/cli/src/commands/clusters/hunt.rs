@@ -12,7 +12,7 @@ use testimony_report::RunOutcome;
 use super::output::{self, Output};
 use super::{dry_run, namespaces, next_test};
 use crate::campaign::review::Review;
-use crate::campaign::views::json::Lists;
+use crate::campaign::views::json::ListFormat;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
 use crate::running::scenario_file;
@@ -28,31 +28,32 @@ use lab::LabChoice;
 pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u8, Failure> {
     let mut output = Output::new("hunt", arguments);
     let lab_choice = LabChoice::read(arguments, is_in_namespaces)?;
-    let mut setup = lab_choice.first()?;
+    let mut setup = lab_choice.set_up_preferred_lab()?;
     if arguments.dry_run {
         return print_dry_run(arguments, &setup);
     }
 
     // Giving each node its own IP address takes Linux namespaces, so restart inside them.
-    let nodes_have_own_addresses = setup.lab.row().has_addresses;
-    if nodes_have_own_addresses && !is_in_namespaces {
+    let lab_capabilities = setup.lab.row();
+    if lab_capabilities.has_addresses && !is_in_namespaces {
         return restart_in_namespaces(arguments, &setup);
     }
 
-    // Prepare the command to suggest if no bug is found.
+    // Prepare the command to suggest if no bug is found. It is based on the usual test plan, which
+    // the random runs vary.
     let base_plan = setup.usual.clone();
     setup.longer_hunt = next_test::longer_hunt(arguments, &base_plan);
 
     // Search for bugs. Some runs may use a lab with a real clock, to find races.
-    let find_real_time_labs = || lab_choice.in_real_time(&base_plan);
-    let finished = hunt::run(&mut setup, &find_real_time_labs, &mut |review, finding| {
-        write_for_ci(&mut output, review, Some(finding));
+    let find_real_time_labs = || lab_choice.set_up_real_time_labs(&base_plan);
+    let finished = hunt::run(&mut setup, &find_real_time_labs, &mut |results, finding| {
+        write_for_ci(&mut output, results, Some(finding));
         print_finding(arguments, finding);
     })?;
 
     // If the system never answered, the lab may be at fault, so try the next one.
     if let Some(problem) = &finished.why_nothing_ran
-        && let Some(fallback) = lab_choice.after(&setup, problem)
+        && let Some(fallback) = lab_choice.set_up_fallback_lab(&setup, problem)
     {
         console::tell(&format!(
             "no call was answered in the {} lab; in case that lab is the cause, the hunt moves to \
@@ -113,8 +114,8 @@ fn print_results(
     }
 
     let lists = match arguments.shard {
-        Some(_) => Lists::OfRuns,
-        None => Lists::OfCauses,
+        Some(_) => ListFormat::OfRuns,
+        None => ListFormat::OfCauses,
     };
     let answer = review.to_answer(lists, &finished.files);
     let text = closing_text(&review, finished);
@@ -161,7 +162,7 @@ fn write_for_ci(output: &mut Output, review: &Review<'_>, first: Option<&FirstFi
 pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathBuf>), Failure> {
     let mut choice = LabChoice::read(arguments, false)?;
     choice.runs_elsewhere = true;
-    let setup = choice.first()?;
+    let setup = choice.set_up_preferred_lab()?;
     let mut plan = setup.usual.into_plan();
     plan.seed = setup.first_seed.unwrap_or_else(chance::seed);
     Ok((plan.try_into()?, setup.scenario))

@@ -19,7 +19,7 @@ use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Subject, Variety};
 use crate::campaign::sweep::{Jobs, Perform, Place, StopRule, Sweep};
 use crate::campaign::views::files::ResultFiles;
-use crate::campaign::views::json::Lists;
+use crate::campaign::views::json::ListFormat;
 use crate::campaign::workers::{self, Workers};
 use crate::commands::args::RunArguments;
 use crate::commands::clusters::next_test;
@@ -76,7 +76,7 @@ pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
 
 /// Runs a test once for each requested random seed, and prints the results.
 ///
-/// `config` is expanded into a complete test plan for each seed. If all runs pass,
+/// `config` is a partial test plan, which is completed for each seed. If all runs pass,
 /// `suggest_next_command` chooses what the user should try next.
 pub(crate) fn sweep(
     arguments: &RunArguments,
@@ -94,19 +94,24 @@ pub(crate) fn sweep(
 
     let mut batch = schedule_runs(arguments, first_plan, scenario_path, seeds)?;
     let runner = new_runner(arguments);
+
+    // If the scenario comes from a recorded run, that run's folder must be kept from cleanup.
     let original_run = scenario_path.and_then(run_folder_containing);
 
     // Run the saved regression tests first, because they have found bugs before.
     if let Some(failed_run) = first_failed_regression(arguments, first_plan, scenario_path)? {
         count_and_show(failed_run, &mut batch, output);
         if !arguments.keep_going {
-            return conclude(arguments, &batch, None, None, output);
+            let error = None;
+            let next_command = None;
+            return conclude(arguments, &batch, error, next_command, output);
         }
     }
 
     // Run all seeds, and print each result as it arrives.
-    let workers = Workers::new(runner, original_run, batch.jobs.count);
-    let run_one = |id| workers.perform(id, planner.plan_for(id)?);
+    let pool_size = batch.jobs.count;
+    let pool = Workers::new(runner, original_run, pool_size);
+    let run_one = |id| pool.perform(id, planner.plan_for(id)?);
     let error = run_and_show_each(&mut batch, &run_one, output);
 
     // A pass is no proof, so say what is still untested. A shard sees too few runs to tell.
@@ -370,7 +375,7 @@ fn print_summary(arguments: &RunArguments, sweep: &Sweep, after_pass: Option<Nex
     let results = sweep.results();
     let review = Review::new(results);
     if arguments.shard.is_some() {
-        let answer = review.to_answer(Lists::OfRuns, &sweep.files);
+        let answer = review.to_answer(ListFormat::OfRuns, &sweep.files);
         terminal::conclude(arguments.format(), &results.to_text(), &answer);
     } else if !arguments.json {
         if sweep.jobs.count > 1 {

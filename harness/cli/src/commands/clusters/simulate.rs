@@ -114,7 +114,7 @@ fn simulate_one(
             &arguments.limits,
             measures_failover,
         ),
-        Err(failure) => RunResult::lost(id, failure.to_string()),
+        Err(failure) => RunResult::broken(id, failure.to_string()),
     }
 }
 

@@ -10,7 +10,7 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
 
-use super::red_run::RedRun;
+use super::red_run::FailedRun;
 use crate::answer::{Answer, NextStep};
 use crate::campaign::repetition::{Goal, Repetition};
 use crate::commands::args::BisectArguments;
@@ -33,7 +33,7 @@ enum CommitVerdict {
 
 struct Bisection<'a> {
     arguments: &'a BisectArguments,
-    red: &'a RedRun,
+    red: &'a FailedRun,
     plan: RunSpec,
     rate: Rate,
     tree: WorkTree,
@@ -51,7 +51,7 @@ struct BisectJson<'a> {
 
 /// Runs `testimony bisect`: finds the commit that introduced the bug of a failed run.
 pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
-    let failed_run = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    let failed_run = FailedRun::open(&arguments.run, &arguments.repeating.limits)?;
     // Catch Ctrl-C, because the work tree has to be removed even then.
     interrupts::listen(OnSecondInterrupt::Count);
     let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;

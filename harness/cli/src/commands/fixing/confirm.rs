@@ -6,10 +6,10 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
-use super::red_run::RedRun;
+use super::red_run::FailedRun;
 use crate::answer::{Answer, NextStep};
 use crate::campaign::regressions;
-use crate::campaign::repetition::{Goal, Repeated, Repetition};
+use crate::campaign::repetition::{Goal, Repetition, RerunResults};
 use crate::commands::args::ConfirmArguments;
 use crate::commands::terminal;
 use crate::judge::decided_run::DecidedRun;
@@ -67,7 +67,7 @@ struct ConfirmVerdict {
 }
 
 impl<'a> ConfirmJson<'a> {
-    fn new(result: Confirmation, red: &'a RedRun, rate: Rate, repeated: &Repeated) -> Self {
+    fn new(result: Confirmation, red: &'a FailedRun, rate: Rate, repeated: &RerunResults) -> Self {
         ConfirmJson {
             result,
             cause: &red.signature,
@@ -110,7 +110,7 @@ impl<'a> ConfirmJson<'a> {
 }
 
 pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
-    let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    let red = FailedRun::open(&arguments.run, &arguments.repeating.limits)?;
     if arguments.fixed {
         test_fix(red, arguments)
     } else {
@@ -119,7 +119,7 @@ pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// Measures how often a failed run fails again, adding to the counts that its folder stores.
-fn measure(mut failed_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+fn measure(mut failed_run: FailedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
     let repetition = Repetition {
         earlier: Some(failed_run.folder.clone()),
@@ -141,31 +141,34 @@ fn measure(mut failed_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOu
     Ok(fields.conclude(arguments, &verdict.text, &failed_run.what, verdict.next))
 }
 
-/// The verdict for a finding that came back, and whose fix will need this many `passes`.
+/// Builds the "CONFIRMED" message for an intermittent bug that reruns have reproduced, and suggests
+/// the next command. `passes_needed` is how many passing runs in a row would prove a fix.
 fn reproduced(
-    failed_run: &RedRun,
+    failed_run: &FailedRun,
     plan: &RunSpec,
-    reruns: &Repeated,
-    passes: u64,
+    reruns: &RerunResults,
+    passes_needed: u64,
 ) -> ConfirmVerdict {
     let mut remarks = remarks_on_reruns(reruns) + &remarks_on_rate(reruns);
     let run_path = failed_run.quoted_path();
     let path_and_options = failed_run.arguments_for(plan);
 
-    // Suggest `keep`, unless it would drop `--set` or `--program`. `bisect` is never the next
-    // step, since only the user knows its commits.
-    let next = if path_and_options == run_path {
+    // Suggest `testimony keep`, which saves the run as a regression test. It would lose options
+    // such as `--set`, so with those suggest testing a fix directly.
+    let has_no_options = path_and_options == run_path;
+    let next = if has_no_options {
         NextStep::new(format!("keep {run_path}"))
     } else {
         remarks +=
             "  this rate holds only with these options; `keep` writes the plan without them\n";
-        failed_run.test_of_fix(plan).after("fix the bug")
+        let prerequisite = "fix the bug";
+        failed_run.command_to_test_fix(plan).after(prerequisite)
     };
 
-    let advice = advice_on_fixing(passes, &path_and_options);
+    let advice = advice_on_fixing(passes_needed, &path_and_options);
     let rate = reruns.rate;
     let signature = &failed_run.signature;
-    let counts = rate.in_full();
+    let counts = rate.describe_with_interval();
     ConfirmVerdict {
         result: Confirmation::Confirmed,
         text: format!("CONFIRMED  {rate}: {signature}\n  {counts}\n{advice}{remarks}"),
@@ -173,7 +176,8 @@ fn reproduced(
     }
 }
 
-/// Tells the user how to test a fix, and how to find the commit that introduced the bug.
+/// Tells the user how to test a fix, and how to find the commit that introduced the bug. `bisect`
+/// is only advice and never the next step, since only the user knows its commits.
 fn advice_on_fixing(passes: u64, path_and_options: &str) -> String {
     format!(
         "  a fix needs {passes} passes in a row; after your change, add --fixed to this \
@@ -182,7 +186,7 @@ fn advice_on_fixing(passes: u64, path_and_options: &str) -> String {
 }
 
 /// The verdict for a finding that did not come back.
-fn not_reproduced(failed_run: &RedRun, plan: &RunSpec, reruns: &Repeated) -> ConfirmVerdict {
+fn not_reproduced(failed_run: &FailedRun, plan: &RunSpec, reruns: &RerunResults) -> ConfirmVerdict {
     let remarks = remarks_on_reruns(reruns);
     let path_and_options = failed_run.arguments_for(plan);
 
@@ -194,7 +198,7 @@ fn not_reproduced(failed_run: &RedRun, plan: &RunSpec, reruns: &Repeated) -> Con
         .unwrap_or_else(|| NextStep::new(format!("confirm {path_and_options} --for 1h")));
 
     let signature = &failed_run.signature;
-    let counts = reruns.rate.in_full();
+    let counts = reruns.rate.describe_with_interval();
     ConfirmVerdict {
         result: Confirmation::Undecided,
         text: format!(
@@ -205,7 +209,7 @@ fn not_reproduced(failed_run: &RedRun, plan: &RunSpec, reruns: &Repeated) -> Con
 }
 
 /// Lines about what else happened in the reruns, such as other findings.
-fn remarks_on_reruns(reruns: &Repeated) -> String {
+fn remarks_on_reruns(reruns: &RerunResults) -> String {
     let mut remarks = reruns.remarks();
     if let Some(first) = &reruns.other_finding {
         let runs = counted(reruns.others, "run");
@@ -218,7 +222,7 @@ fn remarks_on_reruns(reruns: &Repeated) -> String {
 }
 
 /// Lines that say if the rate is still rough, or was not measured anew.
-fn remarks_on_rate(reruns: &Repeated) -> String {
+fn remarks_on_rate(reruns: &RerunResults) -> String {
     let mut remarks = String::new();
     if !reruns.rate.is_known() {
         remarks += "  the same command measures further, and then fewer passes are needed\n";
@@ -231,7 +235,10 @@ fn remarks_on_rate(reruns: &Repeated) -> String {
 
 /// Runs `confirm --fixed`: repeats the failed run's plan with the current scenario, until a
 /// violation shows or enough runs have passed to rule out the finding's old rate.
-fn test_fix(mut failed_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+fn test_fix(
+    mut failed_run: FailedRun,
+    arguments: &ConfirmArguments,
+) -> Result<RunOutcome, Failure> {
     // A regression is named after the recorded plan, so look for it before the plan changes.
     let next_if_fixed = after_the_fix(&failed_run);
     let plan_changes = update_to_current_scenario(&mut failed_run.plan)?;
@@ -239,7 +246,7 @@ fn test_fix(mut failed_run: RedRun, arguments: &ConfirmArguments) -> Result<RunO
 
     let old_rate = failed_run.rate_to_beat(&plan)?;
     let reruns = rerun_until_decided(&failed_run, &plan, old_rate, arguments)?;
-    let retry = failed_run.test_of_fix(&plan);
+    let retry = failed_run.command_to_test_fix(&plan);
     let verdict = judge_fix(&failed_run, old_rate, &reruns, retry, next_if_fixed);
 
     let mut text = format!("{}\n{}", verdict.text, reruns.remarks());
@@ -271,11 +278,11 @@ fn update_to_current_scenario(plan: &mut RunSpec) -> Result<Vec<String>, Failure
 
 /// Repeats `plan` until a run fails, enough runs have passed to rule out `old_rate`, or time is up.
 fn rerun_until_decided(
-    failed_run: &RedRun,
+    failed_run: &FailedRun,
     plan: &RunSpec,
     old_rate: Rate,
     arguments: &ConfirmArguments,
-) -> Result<Repeated, Failure> {
+) -> Result<RerunResults, Failure> {
     let passes = old_rate.passes_needed().unwrap_or_default();
     console::progress(&format!(
         "the finding's rate was {old_rate}, so a fix needs {passes} passes in a row"
@@ -288,7 +295,7 @@ fn rerun_until_decided(
 }
 
 /// Says what went wrong in the rerun that failed, or else in the original run.
-fn describe_latest_finding(failed_run: &RedRun, reruns: &Repeated) -> String {
+fn describe_latest_finding(failed_run: &FailedRun, reruns: &RerunResults) -> String {
     match reruns.red.as_ref().and_then(|run| run.report().cause()) {
         Some((_, description)) => description,
         None => failed_run.what.clone(),
@@ -298,22 +305,24 @@ fn describe_latest_finding(failed_run: &RedRun, reruns: &Repeated) -> String {
 /// Decides whether an intermittent bug is fixed, from reruns of the test that first showed it.
 /// Returns the verdict with a message for the user, and the command that they should run next.
 fn judge_fix(
-    original_failure: &RedRun,
+    original_failure: &FailedRun,
     old_failure_rate: Rate,
-    reruns: &Repeated,
+    reruns: &RerunResults,
     retry_command: NextStep,
     command_if_fixed: Option<NextStep>,
 ) -> ConfirmVerdict {
+    let old_failures = old_failure_rate.hits;
+    let new_failures = reruns.rate.hits;
     let before = format!(
-        "{} of {}",
-        old_failure_rate.hits,
+        "{old_failures} of {}",
         counted(old_failure_rate.runs, "run")
     );
-    let now = format!("{} of {}", reruns.rate.hits, reruns.rate.runs);
+    let now = format!("{new_failures} of {}", reruns.rate.runs);
     let counts = format!("{before} failed before; {now} failed now");
 
     // If a rerun failed, its error signature tells whether that is the same bug or a new one.
-    if let Some(new_failure) = &reruns.red {
+    let failed_rerun = reruns.red.as_ref();
+    if let Some(new_failure) = failed_rerun {
         let old_signature = &original_failure.signature;
         let is_same_bug = new_failure.report().signature().as_ref() == Some(old_signature);
         return if is_same_bug {
@@ -331,6 +340,7 @@ fn judge_fix(
     // The evidence is too weak, so tell the user whether more passing runs would settle it.
     match reruns.passes_needed(old_failure_rate) {
         Some(passes) => ConfirmVerdict::too_few_passes(passes, &counts, retry_command),
+        // No number of passes is enough, because the reruns that broke off could hide the bug.
         None => ConfirmVerdict::too_many_broken_runs(&counts, retry_command),
     }
 }
@@ -398,7 +408,7 @@ impl ConfirmVerdict {
 
 /// The command that follows a proven fix. It is `keep` unless the plan is kept already, and then
 /// `run` if there is a `scenario.toml`.
-fn after_the_fix(red: &RedRun) -> Option<NextStep> {
+fn after_the_fix(red: &FailedRun) -> Option<NextStep> {
     let (regression, _) = regressions::file_of(&red.plan, &red.what, 1);
     if !regression.exists() {
         return Some(NextStep::on("keep", red.folder.path()));

@@ -7,7 +7,7 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
-use super::red_run::RedRun;
+use super::red_run::FailedRun;
 use crate::answer::{Answer, NextStep};
 use crate::campaign::regressions;
 use crate::commands::args::KeepArguments;
@@ -40,7 +40,10 @@ struct KeepJson {
 /// Runs `testimony keep`: stores a failed run's plan as a regression, with the number of runs that
 /// should reproduce its finding.
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
-    let failed_run = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
+    let failed_run = smallest(
+        FailedRun::open(&arguments.run, &arguments.limits)?,
+        arguments,
+    )?;
     let plan = &failed_run.plan;
     let rate = failed_run.measured(plan).rate;
     let runs = choose_run_count(plan, rate);
@@ -51,7 +54,7 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
 
     // A fix can be tested only against a known failure rate, so that has to be measured first.
     let next = if rate.hits > 0 {
-        failed_run.test_of_fix(plan).after("fix the bug")
+        failed_run.command_to_test_fix(plan).after("fix the bug")
     } else {
         NextStep::on("confirm", failed_run.folder.path())
     };
@@ -89,7 +92,7 @@ fn describe_regression(path: &str, runs: u64, rate: Rate) -> String {
 
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,
 /// because the rate would not hold for another.
-fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
+fn smallest(red: FailedRun, arguments: &KeepArguments) -> Result<FailedRun, Failure> {
     if red.measured(&red.plan).rate.hits > 0 {
         return Ok(red);
     }
@@ -113,7 +116,7 @@ fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
         shrunk = shrink();
     }
     match shrunk {
-        Some(shrunk) => RedRun::open(&shrunk, &arguments.limits),
+        Some(shrunk) => FailedRun::open(&shrunk, &arguments.limits),
         None => Ok(red),
     }
 }

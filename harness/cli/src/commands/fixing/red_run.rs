@@ -21,7 +21,7 @@ use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
 /// A run with a finding.
-pub(super) struct RedRun {
+pub(super) struct FailedRun {
     pub(super) folder: RunFolder,
     pub(super) plan: RunSpec,
     /// The finding's signature, which is the same in every run that has it.
@@ -31,7 +31,7 @@ pub(super) struct RedRun {
     rates: Rates,
 }
 
-impl RedRun {
+impl FailedRun {
     pub(super) fn open(path: &Path, limits: &Limits) -> Result<Self, Failure> {
         let folder = RunFolder::open(path)?;
         let decided = DecidedRun::load(folder.clone(), limits)?;
@@ -48,7 +48,7 @@ impl RedRun {
         if rates.is_empty() {
             rates.early_end = early_end(&decided, &signature);
         }
-        Ok(RedRun {
+        Ok(FailedRun {
             plan: decided.plan().clone(),
             rates,
             signature,
@@ -91,7 +91,7 @@ impl RedRun {
     }
 
     /// The command that tests a fix with runs of `plan`.
-    pub(super) fn test_of_fix(&self, plan: &RunSpec) -> NextStep {
+    pub(super) fn command_to_test_fix(&self, plan: &RunSpec) -> NextStep {
         NextStep::new(format!("confirm {} --fixed", self.arguments_for(plan)))
     }
 

@@ -171,8 +171,9 @@ pub(crate) struct Inferred<'a> {
     pub(crate) decisive: Option<Vec<Doubt>>,
 }
 
-/// Generates a TOML template for a log file whose format was not understood. The user completes it
-/// to tell the importer what each field of the log means.
+/// Generates a template for a "reading": a TOML file that tells the importer what each field of a
+/// log means. `draft` holds what could be guessed from a log that was rejected with `error`, and
+/// the user completes the rest.
 pub(crate) fn write_draft(
     file_name: &str,
     error: &str,
@@ -183,6 +184,8 @@ pub(crate) fn write_draft(
     let mut text = comment(&format!(
         "A draft of a reading for {file_name}, which is refused: {error}"
     ));
+
+    // Custom fields cannot be mapped in EDN (Clojure's data format), so ask for a conversion.
     if draft.needs_json {
         text += "# EDN is read only as events. Write these maps as JSON first.\n";
     }
@@ -199,7 +202,8 @@ pub(crate) fn write_draft(
     }
 
     // Leave placeholders for the rest.
-    text += &placeholders_for_required_fields(&draft.lacking);
+    let missing_fields = &draft.lacking;
+    text += &placeholders_for_required_fields(missing_fields);
     text += &placeholders_for_unrecognised_fields(draft);
     text + TEMPLATE_FOOTER
 }

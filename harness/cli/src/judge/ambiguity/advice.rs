@@ -8,7 +8,7 @@ use testimony_history::{Clause, Entry, Meaning, Model, Part};
 
 use super::alternative::{Advice, BaselineVerdict};
 use super::readings;
-use super::trial::{Changed, Trial};
+use super::trial::{ChangedVerdict, Trial};
 use crate::shell::failure::Failure;
 
 pub(super) fn in_words(standing: Standing) -> &'static str {
@@ -22,7 +22,7 @@ pub(super) fn in_words(standing: Standing) -> &'static str {
 /// Returns why the verdict is undecided, or an error if the file has to be refused.
 pub(super) fn reason(
     baseline: &BaselineVerdict<'_>,
-    changed: Changed,
+    changed: ChangedVerdict,
 ) -> Result<Exhausted, Failure> {
     let other = in_words(changed.standing);
     Ok(Exhausted::because(match changed.advice {

@@ -25,7 +25,7 @@ pub(super) fn may_excuse(examined: Option<&Result<Examination, String>>) -> bool
 
 /// How far clocks would have to be apart to explain the history, if they can explain it.
 pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
-    if !file.is_by_clocks || file.history.len() > OPERATIONS_MAX {
+    if !file.is_ordered_by_timestamps || file.history.len() > OPERATIONS_MAX {
         return None;
     }
     let error = limits.after_verdict(|limits| least_error(file, limits))?;

@@ -64,37 +64,49 @@ fn with_runs_apart(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
 /// Checks whether a violation may be a false alarm because each client logged to a file of its own.
 /// A read can then seem impossible only because the matching write is in another input file.
 ///
-/// Returns advice to join the files if there is such a write.
-pub(super) fn other_files(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
+/// If there is such a write, returns this alternative explanation, with advice to join the files.
+pub(super) fn advise_if_split_across_files(baseline: &BaselineVerdict<'_>) -> Option<Alternative> {
     let file = baseline.file;
-    let verdict = &baseline.detailed?.judgement.verdict;
-    let counterexample = verdict.counterexample()?.operations.operations();
+    let counterexample = counterexample_operations(baseline)?;
 
     // Do a cheap test first, to avoid reading whole files.
     if !may_share_run_with_other_files(file, counterexample) {
         return None;
     }
 
-    let this_file = TimedFile::read(&file.name, file.source(), file)?;
+    let this_file = TimedFile::read_with_options_of(file, &file.name, file.source())?;
     let keys_and_values = CounterexampleFootprint::collect(counterexample, &this_file)?;
     let period = this_file.period_of_run();
 
     // Search the other files for a write from the same period that may explain the violation.
     for name in file.others() {
-        let Some(other) = TimedFile::read(name, Source::File(name.into()), file) else {
+        let Some(other) = TimedFile::read_with_options_of(file, name, Source::File(name.into()))
+        else {
             continue;
         };
         if this_file.shares_a_client(&other) {
             // The files are not split by client, so they are separate runs.
             return None;
         }
-        for operation in other.possible_operations_during(period.as_ref()?) {
+        let Some(period) = &period else {
+            // Without timestamps, nothing shows that the files overlap.
+            return None;
+        };
+        for operation in other.possible_operations_during(period) {
             if keys_and_values.may_be_explained_by(&operation.input, file.model()) {
                 return Some(advise_joining_files(operation, &other.name));
             }
         }
     }
     None
+}
+
+/// The operations that show the violation, if there is one.
+fn counterexample_operations<'a>(
+    baseline: &'a BaselineVerdict<'_>,
+) -> Option<&'a [Operation<Call, Answer>]> {
+    let verdict = &baseline.detailed?.judgement.verdict;
+    Some(verdict.counterexample()?.operations.operations())
 }
 
 /// Whether other input files may belong to the same run. Only timestamps can show that two files
@@ -196,7 +208,7 @@ struct TimedFile {
 
 impl TimedFile {
     /// Reads a file with the same options as the file `like`. `None` if that gives no history.
-    fn read(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
+    fn read_with_options_of(like: &HistoryFile, name: &str, source: Source) -> Option<Self> {
         let file = like.read_alike(name, source)?;
         // One client need not call every function, so its file may suggest a smaller model.
         let mut models = [like.model(), Model::CasRegister, Model::Kv].into_iter();
@@ -213,7 +225,7 @@ impl TimedFile {
     }
 
     fn read_head(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
-        TimedFile::read(name, Source::Start(Box::new(source), HEAD_LINES), like)
+        TimedFile::read_with_options_of(like, name, Source::Start(Box::new(source), HEAD_LINES))
     }
 
     fn shares_a_client(&self, other: &TimedFile) -> bool {

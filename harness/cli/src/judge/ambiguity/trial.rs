@@ -55,7 +55,7 @@ pub(super) fn alternatives_for_operations(baseline: &BaselineVerdict<'_>) -> Vec
 
 /// All alternatives to a file as it was read, in the order in which they are tried.
 pub(super) fn all(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
-    let mut all = Vec::from_iter(extent::other_files(baseline));
+    let mut all = Vec::from_iter(extent::advise_if_split_across_files(baseline));
     all.extend(alternatives_for_operations(baseline));
     all.extend(readings::of_reader(baseline));
     all.extend(extent::several_runs(baseline));
@@ -67,7 +67,7 @@ pub(super) fn all(baseline: &BaselineVerdict<'_>) -> Vec<Alternative> {
 }
 
 /// An interpretation that changed the verdict: the new verdict, and the advice for the user.
-pub(super) struct Changed {
+pub(super) struct ChangedVerdict {
     pub(super) advice: Advice,
     pub(super) standing: Standing,
 }
@@ -96,7 +96,7 @@ impl Trial {
         &mut self,
         baseline: &BaselineVerdict<'_>,
         alternatives: Vec<Alternative>,
-    ) -> Option<Changed> {
+    ) -> Option<ChangedVerdict> {
         let mut queue = VecDeque::from(alternatives);
         queue.retain(|alternative| baseline.is_concerned(alternative.concern));
 
@@ -126,44 +126,50 @@ impl Trial {
         baseline: &BaselineVerdict<'_>,
         alternative: Alternative,
         queue: &mut VecDeque<Alternative>,
-    ) -> Option<Changed> {
+    ) -> Option<ChangedVerdict> {
         let advice = alternative.advice;
 
         // Rewrite the file as this interpretation understands it.
-        let Change::To(rewrite) = alternative.change else {
-            return Some(undecided(advice));
+        let rewrite = match alternative.change {
+            Change::To(rewrite) => rewrite,
+            Change::Unknown => return Some(undecided(advice)),
         };
         let mut file = match rewrite(baseline.file) {
             Ok(file) => file,
             Err(NoRewrite::Irrelevant) => return None,
-            Err(NoRewrite::Failed) => return Some(undecided_as_untried(advice)),
+            Err(NoRewrite::Failed) => return Some(undecided_with_tentative_advice(advice)),
         };
 
         // Check the rewritten file, and compare the verdicts.
-        let Ok(result) = Rejudged::judge(&mut file, baseline) else {
-            return Some(undecided_as_untried(advice));
+        let Ok(result) = RecheckResult::judge(&mut file, baseline) else {
+            return Some(undecided_with_tentative_advice(advice));
         };
-        if result.standing != baseline.standing {
-            return Some(verdict_changed_to(result.standing, advice));
+        let new_verdict = result.standing;
+        if new_verdict != baseline.standing {
+            return Some(verdict_changed_to(new_verdict, advice));
         }
 
-        // The rewritten file may have ambiguities of its own, so test those recursively.
+        // The verdict is the same, but may still depend on what the rewritten operations mean, such
+        // as on their initial values. Test that recursively.
         let name = alternative.name_in_report;
-        let mut nested = self.nested_trial(name.as_deref());
+        let mut nested = self.nested_search(name.as_deref());
         let nested_baseline = result.baseline(&file, baseline.limits);
         if let Some(changed) = nested.run_on_rewritten_file(&nested_baseline, &advice) {
             return Some(undecided(join_advice(advice, changed.advice)));
         }
 
-        // This interpretation changes nothing alone, but it still may together with others.
+        // It may also depend on how the file's other fields are parsed. Queue those choices for
+        // later, each combined with this one.
         self.enqueue_combinations(baseline, &advice, &file, queue);
-        self.keep_best_for_report(file, name, nested);
+
+        // If no interpretation changes the verdict, the report shows the most plausible one.
+        self.keep_if_fewest_contradictions(file, name, nested);
         None
     }
 
     /// Sets up the trial for a rewritten file. It looks for the closest interpretation only if the
     /// rewrite has a `name` that a report could show.
-    fn nested_trial(&self, name: Option<&str>) -> Trial {
+    fn nested_search(&self, name: Option<&str>) -> Trial {
         Trial {
             finds_closest: self.finds_closest && name.is_some(),
             ..Trial::default()
@@ -176,7 +182,7 @@ impl Trial {
         &mut self,
         rewritten: &BaselineVerdict<'_>,
         advice: &Advice,
-    ) -> Option<Changed> {
+    ) -> Option<ChangedVerdict> {
         // A refusal rejects the whole file, so it is never combined with another alternative.
         if matches!(advice, Advice::Refusal(_)) {
             return None;
@@ -201,7 +207,12 @@ impl Trial {
 
     /// Considers a named interpretation for the report, which shows the one with the fewest
     /// contradictions.
-    fn keep_best_for_report(&mut self, file: HistoryFile, name: Option<String>, nested: Trial) {
+    fn keep_if_fewest_contradictions(
+        &mut self,
+        file: HistoryFile,
+        name: Option<String>,
+        nested: Trial,
+    ) {
         if self.finds_closest
             && let Some(name) = name
         {
@@ -229,11 +240,11 @@ impl Trial {
 }
 
 /// The result for an alternative whose verdict differs from the baseline.
-fn verdict_changed_to(standing: Standing, advice: Advice) -> Changed {
+fn verdict_changed_to(standing: Standing, advice: Advice) -> ChangedVerdict {
     if standing == Standing::Undecided {
-        undecided_as_untried(advice)
+        undecided_with_tentative_advice(advice)
     } else {
-        Changed { advice, standing }
+        ChangedVerdict { advice, standing }
     }
 }
 
@@ -283,20 +294,20 @@ impl CombinationLimiter {
 }
 
 /// Withholds the verdict, because a combination that is left untried might change it.
-fn undecided_as_too_many(baseline: &BaselineVerdict<'_>, tried_count: usize) -> Changed {
+fn undecided_as_too_many(baseline: &BaselineVerdict<'_>, tried_count: usize) -> ChangedVerdict {
     let why = Reason::NotUnderstood(readings::too_many(baseline, tried_count));
     undecided(Advice::Undecided(Exhausted::because(why)))
 }
 
 /// The verdict on a file that an alternative has rewritten.
-struct Rejudged {
+struct RecheckResult {
     standing: Standing,
     /// The whole judgement. It is `None` for linearizability, which is decided without evidence.
     detailed: Option<DetailedJudgement>,
     initial_search: Option<AnyBeginning>,
 }
 
-impl Rejudged {
+impl RecheckResult {
     /// Decides the rewritten file within the limits of `baseline`, and skips the work that only a
     /// report needs.
     fn judge(file: &mut HistoryFile, baseline: &BaselineVerdict<'_>) -> Result<Self, Failure> {
@@ -304,7 +315,7 @@ impl Rejudged {
             verdict_only: true,
             ..baseline.limits.clone()
         };
-        let mut result = Rejudged::judge_from_stated_initial_value(file, &limits)?;
+        let mut result = RecheckResult::judge_from_stated_initial_value(file, &limits)?;
         if result.standing != Standing::Broken {
             return Ok(result);
         }
@@ -328,7 +339,7 @@ impl Rejudged {
         file: &mut HistoryFile,
         limits: &Limits,
     ) -> Result<Self, Failure> {
-        let mut result = Rejudged {
+        let mut result = RecheckResult {
             standing: Standing::Undecided,
             detailed: None,
             initial_search: None,
@@ -373,15 +384,15 @@ fn join_advice(outer: Advice, inner: Advice) -> Advice {
 }
 
 /// Withholds the verdict for an alternative that has none. Only another verdict refuses a file.
-fn undecided_as_untried(advice: Advice) -> Changed {
+fn undecided_with_tentative_advice(advice: Advice) -> ChangedVerdict {
     match advice {
         Advice::Refusal(why) => undecided(Advice::undecided(format!("perhaps {why}"))),
         advice => undecided(advice),
     }
 }
 
-fn undecided(advice: Advice) -> Changed {
-    Changed {
+fn undecided(advice: Advice) -> ChangedVerdict {
+    ChangedVerdict {
         advice,
         standing: Standing::Undecided,
     }

@@ -8,7 +8,7 @@ use testimony_report::junit::Case;
 use testimony_report::text::Layout;
 use testimony_report::{Report, RunOutcome};
 
-use super::{DecidedRun, Survey};
+use super::{DecidedRun, RunStatistics};
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_history::JudgedHistory;
 use crate::shell::console;
@@ -122,12 +122,12 @@ impl Grounds {
     fn read_run(path: &Path, mut judged: JudgedHistory) -> Self {
         let read = RunFolder::open(path).and_then(|folder| {
             let mut artifacts = folder.artifacts()?;
-            let survey = Survey::take(&mut artifacts, &mut judged)?;
-            Ok((folder, artifacts, survey))
+            let statistics = RunStatistics::collect(&mut artifacts, &mut judged)?;
+            Ok((folder, artifacts, statistics))
         });
         match read {
-            Ok((folder, artifacts, survey)) => Grounds::Run(Box::new(DecidedRun::decide(
-                folder, artifacts, judged, survey,
+            Ok((folder, artifacts, statistics)) => Grounds::Run(Box::new(DecidedRun::decide(
+                folder, artifacts, judged, statistics,
             ))),
             Err(failure) => Grounds::UnreadableRun(judged, failure),
         }

@@ -25,18 +25,18 @@ use crate::shell::limits::Limits;
 
 type RecordedCall = Operation<Call, Answer>;
 
-/// What a stretch is told about the updates that were acknowledged before it.
+/// What a period is told about the updates that were acknowledged before it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum EarlierUpdates {
     /// Each may have happened, or may be lost.
-    Unknown,
+    PossiblyLost,
     /// They are left out, for a check that allows any state at the beginning.
     Absent,
 }
 
 impl JudgedHistory {
-    /// Checks a history that has not passed again, ignoring the anomalies that the user allows
-    /// during some faults. For example, a test may allow stale reads during a network partition.
+    /// Rechecks a failed or undecided history, ignoring the anomalies that the user allows during
+    /// some faults. For example, a test may allow stale reads during a network partition.
     pub(in crate::judge) fn without_excused(
         self,
         plan: &RunSpec,
@@ -49,8 +49,8 @@ impl JudgedHistory {
             .iter()
             .map(|fault| fault.time(plan, ending))
             .collect();
-        let lost_write_periods = excused_nanos(Excusable::LostWrites, plan, &fault_times);
-        let stale_read_periods = excused_nanos(Excusable::StaleReads, plan, &fault_times);
+        let lost_write_periods = periods_allowing(Excusable::LostWrites, plan, &fault_times);
+        let stale_read_periods = periods_allowing(Excusable::StaleReads, plan, &fault_times);
         let allows_nothing = lost_write_periods.is_empty() && stale_read_periods.is_empty();
         if allows_nothing || !self.has_excusable_verdict() {
             return Ok(self);
@@ -62,13 +62,14 @@ impl JudgedHistory {
             return Ok(violation);
         }
 
-        // Count the results before dropping any, so that the report can say how many were checked.
+        // The report says how many results were checked and how many excused, so count them before
+        // dropping any. Those before the first fault say nothing about fault tolerance.
         let mut counts = ExcusedAnswers::default();
         counts.results = results_after_first_fault(&operations, faults);
 
         // Drop the reads that may be stale, and check only the periods in which writes must last.
         operations.retain(|operation| !is_excused_read(operation, &stale_read_periods));
-        let strict_periods = stretches_between(lost_write_periods);
+        let strict_periods = periods_between(lost_write_periods);
         self.judge_periods(&operations, &strict_periods, faults, counts, limits)
     }
 
@@ -79,6 +80,9 @@ impl JudgedHistory {
 
     /// Checks the operations of each time period separately. Returns the first violation, or else
     /// the first undecided result, or else a pass.
+    ///
+    /// Faults between the periods are allowed to lose writes. `counts` holds the report's
+    /// statistics on how many results were checked in spite of that.
     fn judge_periods(
         self,
         operations: &[RecordedCall],
@@ -87,21 +91,23 @@ impl JudgedHistory {
         mut counts: ExcusedAnswers,
         limits: &Limits,
     ) -> Result<Self, Failure> {
-        let mut completed_total = 0;
+        let mut checked_operations = 0;
         let mut first_undecided = None;
         for period in periods {
-            let history = history_of_stretch(operations, period, EarlierUpdates::Unknown);
+            let history = history_of_period(operations, period, EarlierUpdates::PossiblyLost);
             let completed = count_completed(history.operations());
             if completed == 0 {
                 continue;
             }
 
-            // Keep count, so that the report of a pass can say how much was checked.
-            completed_total += completed;
+            // A pass reports two numbers: all checked operations, and those of their results that a
+            // fault could have affected.
+            checked_operations += completed;
             counts.judged += results_after_first_fault(history.operations(), faults);
 
             let result = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
-            match result.detailed.judgement.verdict.standing() {
+            let verdict = &result.detailed.judgement.verdict;
+            match verdict.standing() {
                 Standing::VIOLATED => return Ok(result),
                 Standing::Undecided => first_undecided = first_undecided.or(Some(result)),
                 Standing::Holds => {}
@@ -116,7 +122,7 @@ impl JudgedHistory {
 
         match first_undecided {
             Some(undecided) => Ok(undecided),
-            None => Ok(self.into_excused_pass(counts, completed_total)),
+            None => Ok(self.into_pass_with_counts(counts, checked_operations)),
         }
     }
 
@@ -168,7 +174,7 @@ impl JudgedHistory {
 
     /// Replaces the verdict by a pass of this many operations, and notes the violation that was
     /// excused.
-    fn into_excused_pass(self, mut excused: ExcusedAnswers, operations: usize) -> Self {
+    fn into_pass_with_counts(self, mut excused: ExcusedAnswers, operations: usize) -> Self {
         if self.detailed.judgement.verdict.counterexample().is_some() {
             excused.first = self.report().cause().map(|(_, text)| text);
         }
@@ -212,20 +218,20 @@ fn has_result(operation: &RecordedCall) -> bool {
 }
 
 /// The nanoseconds of a run in which its faults excuse `finding`.
-fn excused_nanos(finding: Excusable, plan: &RunSpec, faults: &[FaultTime]) -> Vec<Range<u64>> {
+fn periods_allowing(finding: Excusable, plan: &RunSpec, faults: &[FaultTime]) -> Vec<Range<u64>> {
     let times = excused_times(finding, &plan.keys().findings.excuses, faults);
     times.iter().map(|time| time.start.0..time.end.0).collect()
 }
 
-/// The history of a key that no state at the beginning of the stretch explains. An earlier update
+/// The history of a key that no state at the beginning of the period explains. An earlier update
 /// that may be lost could otherwise take effect at any later time, and so explain a stale read.
 fn key_illegal_from_any_state(
     file: &HistoryFile,
     operations: &[RecordedCall],
-    stretch: &Range<u64>,
+    period: &Range<u64>,
     limits: &Limits,
 ) -> Option<HistoryFile> {
-    let history = history_of_stretch(operations, stretch, EarlierUpdates::Absent);
+    let history = history_of_period(operations, period, EarlierUpdates::Absent);
     let (budget, _deadline) = limits.start();
     let any = check_from_any(file.model(), &history, &budget);
     let key = &any.judgement.verdict.counterexample()?.key;
@@ -236,32 +242,32 @@ fn key_illegal_from_any_state(
     Some(part)
 }
 
-/// The stretches of a run that lie outside these times, which are in order and apart.
-fn stretches_between(times: Vec<Range<u64>>) -> Vec<Range<u64>> {
-    let mut stretches = Vec::new();
+/// The periods of a run that lie outside these times, which are in order and apart.
+fn periods_between(times: Vec<Range<u64>>) -> Vec<Range<u64>> {
+    let mut periods = Vec::new();
     let mut start = 0;
     for time in times {
-        stretches.push(start..time.start);
+        periods.push(start..time.start);
         start = time.end;
     }
-    stretches.push(start..u64::MAX);
-    stretches.retain(|stretch| !stretch.is_empty());
-    stretches
+    periods.push(start..u64::MAX);
+    periods.retain(|period| !period.is_empty());
+    periods
 }
 
-/// The operations that lie within the stretch, and as unknown ones the updates that may reach into
+/// The operations that lie within the period, and as unknown ones the updates that may reach into
 /// it.
-fn history_of_stretch(
+fn history_of_period(
     operations: &[RecordedCall],
-    stretch: &Range<u64>,
+    period: &Range<u64>,
     earlier: EarlierUpdates,
 ) -> RecordedHistory {
     let mut seen = Vec::new();
     for operation in operations {
         let time = time_of(operation);
-        let is_within = stretch.start <= time.start && time.end < stretch.end;
-        let is_absent = time.end < stretch.start && earlier == EarlierUpdates::Absent;
-        if operation.outcome == Outcome::Failed || time.start >= stretch.end || is_absent {
+        let is_within = period.start <= time.start && time.end < period.end;
+        let is_absent = time.end < period.start && earlier == EarlierUpdates::Absent;
+        if operation.outcome == Outcome::Failed || time.start >= period.end || is_absent {
             continue;
         }
         if is_within {

@@ -17,7 +17,7 @@ use testimony_report::{Detail, behind, evidence, neighbours};
 use super::{Check, as_recorded, promise};
 use crate::files::history_file::HistoryFile;
 use crate::judge::detailed_judgement::DetailedJudgement;
-use crate::judge::simplest_key::{Comparison, Scrutiny};
+use crate::judge::simplest_key::{CertaintyTest, CheckedKeys};
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
@@ -25,7 +25,7 @@ use crate::shell::stopwatch::Stopwatch;
 /// and time.
 const ACROSS_KEYS_MAX: usize = 20_000;
 
-pub(in crate::judge) struct Linearizability(pub(in crate::judge) Scrutiny);
+pub(in crate::judge) struct Linearizability(pub(in crate::judge) CertaintyTest);
 
 impl Check for Linearizability {
     /// Checks each key for linearizability, and then the order across keys. For a violation, it
@@ -39,7 +39,7 @@ impl Check for Linearizability {
                 if detailed.judgement.partitions > 1 && counterexample.key.is_some() {
                     let log = &mut detailed.shrinking;
                     detailed.keys = limits.search_after_verdict(|budget| {
-                        Comparison::choose_simplest(
+                        CheckedKeys::choose_simplest(
                             counterexample,
                             detailed.has_preface,
                             log,

@@ -43,31 +43,33 @@ struct ShardCommand {
     /// How many runs the command makes. `None` if only the time limits them.
     runs: Option<u64>,
     /// The values of `--set`.
-    assignments: Vec<String>,
+    config_overrides: Vec<String>,
     tries_regressions: bool,
 }
 
 /// Builds a Kubernetes or Slurm job that splits a test command into parallel shards. Returns the
 /// job, and the path of the folder for its results.
 pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failure> {
+    // `--on` names the engine that schedules the job: Kubernetes or Slurm.
     let (Some(engine), Some(shards)) = (arguments.on, arguments.shards) else {
         return refuse("--on and --shards are needed");
     };
 
     // Validate the command here, so that a mistake does not fail on every machine.
-    let mut command_line = without_program_name(&arguments.command);
-    let command = prepare_for_sharding(&mut command_line)?;
+    let mut command_words = without_program_name(&arguments.command);
+    let command = prepare_for_sharding(&mut command_words)?;
     check_shard_count(&command, shards)?;
     check_scheduler_options(arguments, &command.plan)?;
 
-    let unique_id = format!("{}-{}", utc_now().to_lowercase(), chance::seed());
+    let unique_id = timestamp_with_random_suffix();
     let results_folder = arguments.out.join(format!("campaign-{unique_id}"));
 
     // Embed the input files in the job, because the other machines may not have them.
     let scenario = match &command.scenario {
-        Some(file) => Some(embed_scenario(file, &mut command_line)?),
+        Some(file) => Some(embed_scenario(file, &mut command_words)?),
         None => None,
     };
+    // Slurm runs in this directory and finds the regression tests there, but a pod does not.
     let regressions = if engine == EngineKind::Kubernetes && command.tries_regressions {
         embed_regression_tests()?
     } else {
@@ -81,19 +83,25 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         parallel: arguments.parallel.unwrap_or(shards).min(shards),
         cpus: arguments.cpus,
         scenario,
-        words: command_line,
+        words: command_words,
         regressions,
         variables: BTreeMap::new(),
         kubernetes: kubernetes_options(arguments),
         slurm: slurm_options(arguments, &results_folder)?,
     };
-    add_environment_variables(&mut job, command.plan, &command.assignments)?;
+    add_environment_variables(&mut job, command.plan, &command.config_overrides)?;
 
     // Record kubectl's current context and namespace, since they may change while the job runs.
-    if engine == EngineKind::Kubernetes && !arguments.print {
+    let is_dry_run = arguments.print;
+    if engine == EngineKind::Kubernetes && !is_dry_run {
         job.kubernetes.pin();
     }
     Ok((job, results_folder))
+}
+
+/// Makes an id that sorts by time, and differs between jobs of the same second.
+fn timestamp_with_random_suffix() -> String {
+    format!("{}-{}", utc_now().to_lowercase(), chance::seed())
 }
 
 /// The command line without its optional first word `testimony`.
@@ -181,7 +189,7 @@ fn sharded_run(arguments: &RunArguments) -> Result<ShardCommand, Failure> {
         runs: ranges
             .map(|range| range.end - range.start)
             .reduce(u64::saturating_mul),
-        assignments: arguments.overrides.variables.clone(),
+        config_overrides: arguments.overrides.variables.clone(),
         tries_regressions: !arguments.no_regressions,
     })
 }
@@ -200,7 +208,7 @@ fn sharded_hunt(
         plan,
         scenario,
         runs: seeds.count,
-        assignments: arguments.overrides.variables.clone(),
+        config_overrides: arguments.overrides.variables.clone(),
         tries_regressions: !arguments.no_regressions,
     })
 }
@@ -211,7 +219,7 @@ fn sharded_simulation(arguments: &SimulateArguments) -> Result<ShardCommand, Fai
         plan: simulate::sample(arguments)?,
         runs: Some(arguments.seeds.end - arguments.seeds.start),
         scenario: arguments.choice().scenario(),
-        assignments: Vec::new(),
+        config_overrides: Vec::new(),
         tries_regressions: false,
     })
 }

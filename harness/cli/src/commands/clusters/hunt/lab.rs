@@ -57,7 +57,7 @@ impl<'a> LabChoice<'a> {
 
     /// Sets up the hunt in the named lab, or else in the strongest lab that supports the scenario
     /// on this machine.
-    pub(super) fn first(&self) -> Result<HuntSetup<'a>, Failure> {
+    pub(super) fn set_up_preferred_lab(&self) -> Result<HuntSetup<'a>, Failure> {
         if let Some(setup) = self.in_first_of(&strongest_first(), Vec::new()) {
             return Ok(setup);
         }
@@ -70,7 +70,7 @@ impl<'a> LabChoice<'a> {
 
     /// Sets up the hunt in the next weaker lab, after the system did not run in the lab of
     /// `failed`. It is not prepared in advance, because probing a lab takes seconds.
-    pub(super) fn after(
+    pub(super) fn set_up_fallback_lab(
         &self,
         failed: &HuntSetup<'_>,
         trouble: &RunTrouble,
@@ -88,7 +88,7 @@ impl<'a> LabChoice<'a> {
     /// Sets up the hunt in each real-time lab that works on this machine. A system that has no
     /// addresses of its own in the virtual lab may listen on loopback only, so for it the lab
     /// without addresses comes first.
-    pub(super) fn in_real_time(&self, usual: &RunSpec) -> Vec<HuntSetup<'a>> {
+    pub(super) fn set_up_real_time_labs(&self, usual: &RunSpec) -> Vec<HuntSetup<'a>> {
         let mut labs = strongest_first();
         labs.retain(|lab| !lab.row().repeatable && LabSupport::find_out(*lab).obstacle().is_none());
         labs.sort_by_key(|lab| lab.row().has_addresses != usual.has_addresses());
