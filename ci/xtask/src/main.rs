@@ -29,11 +29,11 @@ mod verify;
 #[command(name = "xtask", about = "Chores of the repository")]
 struct Arguments {
     #[command(subcommand)]
-    chore: Chore,
+    task: Task,
 }
 
 #[derive(Subcommand)]
-enum Chore {
+enum Task {
     /// Everything that a change must pass: format, lints, layers, tidiness, and all tests, also the
     /// slow ones. Changes no source file.
     Verify,
@@ -53,20 +53,7 @@ enum Chore {
     #[command(hide = true)]
     InlineReexports { folder: PathBuf },
     /// Run the random tests far longer than the default test run does.
-    Soak {
-        /// Random small histories that every checker algorithm is compared with brute force on.
-        #[arg(long, default_value_t = 10_000_000)]
-        histories: u64,
-        /// The seed of the first of those histories; a run that was stopped says where to go on.
-        #[arg(long, default_value_t = 0)]
-        from: u64,
-        /// Seeds of the randomly scheduled Raft cluster.
-        #[arg(long, default_value_t = 20_000)]
-        seeds: u64,
-        /// Before those, all random tests draw this many times their default number of cases.
-        #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
-        times: u32,
-    },
+    Soak(soak::Soak),
     /// Simulate every protocol and mode, and put what was found into the documentation.
     Campaigns {
         /// Seeds of each protocol.
@@ -151,59 +138,69 @@ enum Chore {
 }
 
 fn main() -> ExitCode {
-    run(&Arguments::parse().chore).unwrap_or_else(|error| toolbox::complain(&error))
+    run(&Arguments::parse().task).unwrap_or_else(|error| toolbox::complain(&error))
 }
 
 /// Runs a subcommand of `cargo xtask`. Most exit with success unless they return an error; those
 /// that test an expectation choose their own exit code.
-fn run(chore: &Chore) -> Result<ExitCode> {
-    let done = match chore {
-        Chore::Verify => verify::run(),
-        Chore::Fix => fix(),
-        Chore::Layers => layers::check(),
-        Chore::Public { accept: true } => public::accept(),
-        Chore::Public { .. } => public::check(),
-        Chore::InlineReexports { folder } => reexports::inline(folder),
-        Chore::Tidy => tidy::check(),
-        Chore::Soak {
-            histories,
-            from,
-            seeds,
-            times,
-        } => soak::Soak {
-            histories: *histories,
-            from: *from,
-            clusters: *seeds,
-            times: *times,
-        }
-        .run(),
-        Chore::Campaigns { seeds, time } => campaigns::Campaigns {
-            program: toolbox::program()?,
-            seeds: *seeds,
-            time: time.clone(),
-        }
-        .write(),
-        Chore::Hunts(hunts) => hunts.write(),
-        Chore::Shrinking(shrinking) => shrinking.write(),
-        Chore::KnownBugs(bugs) => return Ok(exit_code(bugs.run())),
-        Chore::Costs { time } => costs::Costs {
-            program: toolbox::program()?,
-            time: time.clone(),
-        }
-        .write(),
-        Chore::Json => json_reference::write(),
-        Chore::Readme => readme::write(),
-        Chore::Site => site::build(),
-        Chore::BuildCost { against } => build_cost::compare(against),
-        Chore::Matrix(matrix) => return Ok(exit_code(matrix.run())),
-        Chore::Claim(claim) => return Ok(exit_code(claim.run())),
-        Chore::Replays { name } => return Ok(exit_code(systems::replays::write(name))),
-        Chore::Races(races) => return Ok(exit_code(races.run())),
-        Chore::Pace(pace) => pace.compare(),
-        Chore::BenchTable { full } => bench_table::write(*full),
-        Chore::Speed { only } => speed::write(&toolbox::program()?, only.as_deref()),
+fn run(task: &Task) -> Result<ExitCode> {
+    let done = match task {
+        // Check or fix the source code.
+        Task::Verify => verify::run(),
+        Task::Fix => fix(),
+        Task::Layers => layers::check(),
+        Task::Tidy => tidy::check(),
+
+        // Compare the public API with its recorded list, or accept the changes.
+        Task::Public { accept: false } => public::check(),
+        Task::Public { accept: true } => public::accept(),
+        Task::InlineReexports { folder } => reexports::inline(folder),
+
+        // Run long tests: with random inputs, on real servers, and of the virtual-time sandbox.
+        Task::Soak(random_tests) => random_tests.run(),
+        Task::Matrix(server_tests) => return Ok(exit_code(server_tests.run())),
+        Task::Claim(sandbox_test) => return Ok(exit_code(sandbox_test.run())),
+        Task::Replays { name } => return Ok(exit_code(systems::replays::update_docs(name))),
+
+        // Measure how well bugs are found, and how far failing tests are minimised.
+        Task::Hunts(planted_bug_search) => planted_bug_search.update_docs(),
+        Task::KnownBugs(real_bug_search) => return Ok(exit_code(real_bug_search.run())),
+        Task::Races(race_condition_search) => return Ok(exit_code(race_condition_search.run())),
+        Task::Shrinking(minimisation) => minimisation.update_docs(),
+
+        // Measure performance.
+        Task::BuildCost { against } => build_cost::compare(against),
+        Task::Pace(bug_search_speed) => bug_search_speed.compare(),
+        Task::BenchTable { full } => bench_table::update_docs(*full),
+        Task::Speed { only } => speed::update_docs(&toolbox::testimony_binary()?, only.as_deref()),
+
+        // Generate documentation. `time` is the length of each simulated run.
+        Task::Campaigns { seeds, time } => document_protocol_simulations(*seeds, time),
+        Task::Costs { time } => document_operation_costs(time),
+        Task::Json => json_reference::update_docs(),
+        Task::Readme => readme::update_docs(),
+        Task::Site => site::build(),
     };
     done.map(|()| ExitCode::SUCCESS)
+}
+
+/// Simulates every protocol with this many seeds, and updates the documentation's table.
+fn document_protocol_simulations(seeds: u64, time_per_run: &str) -> Result<()> {
+    let campaigns = campaigns::Campaigns {
+        program: toolbox::testimony_binary()?,
+        seeds,
+        time: time_per_run.to_owned(),
+    };
+    campaigns.update_docs()
+}
+
+/// Measures what an operation takes in simulated clusters, and updates the documentation's tables.
+fn document_operation_costs(time_per_run: &str) -> Result<()> {
+    let costs = costs::Costs {
+        program: toolbox::testimony_binary()?,
+        time: time_per_run.to_owned(),
+    };
+    costs.update_docs()
 }
 
 /// Tells an expectation that failed (1) from one that could not be tested (2).

@@ -16,7 +16,7 @@ use crate::{launcher, toolbox};
 pub(crate) fn build() -> Result<()> {
     toolbox::stdout_of("mdbook", &["--version"])
         .context("the site needs mdBook 0.5: `cargo install --locked mdbook`")?;
-    let program = launcher::absolute(&toolbox::program()?)?;
+    let program = launcher::absolute(&toolbox::testimony_binary()?)?;
 
     let site = toolbox::target_folder().join("site");
     if site.exists() {

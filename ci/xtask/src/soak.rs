@@ -12,11 +12,20 @@ const BATCH: u64 = 500_000;
 const HISTORIES_EACH: u64 = 16;
 
 /// The settings of `cargo xtask soak`: how many random cases to run, and from which seed.
+#[derive(clap::Args)]
 pub(crate) struct Soak {
-    pub(crate) histories: u64,
-    pub(crate) from: u64,
-    pub(crate) clusters: u64,
-    pub(crate) times: u32,
+    /// Random small histories that every checker algorithm is compared with brute force on.
+    #[arg(long, default_value_t = 10_000_000)]
+    histories: u64,
+    /// The seed of the first of those histories; a run that was stopped says where to go on.
+    #[arg(long, default_value_t = 0)]
+    from: u64,
+    /// Seeds of the randomly scheduled Raft cluster.
+    #[arg(long, default_value_t = 20_000)]
+    seeds: u64,
+    /// Before those, all random tests draw this many times their default number of cases.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
+    times: u32,
 }
 
 impl Soak {
@@ -30,7 +39,7 @@ impl Soak {
             test(&["--tests"], &times)?;
         }
         self.checker()?;
-        let seeds = [("TESTIMONY_SEEDS", self.clusters.to_string())];
+        let seeds = [("TESTIMONY_SEEDS", self.seeds.to_string())];
         cargo(&["test", PROFILE, "-p", "testimony-consensus"], &seeds)
     }
 

@@ -48,7 +48,7 @@ pub(crate) fn cargo(arguments: &[&str], environment: &[(&str, String)]) -> Resul
 }
 
 /// The program that `TESTIMONY` names, or else ours, built as it is released.
-pub(crate) fn program() -> Result<PathBuf> {
+pub(crate) fn testimony_binary() -> Result<PathBuf> {
     program_with(&[])
 }
 

@@ -49,7 +49,7 @@ pub struct TikvRaft<M: StateMachine> {
     node: RawNode<TikvLog>,
     timeout: Timeout,
     /// The state after the entries up to `applied`.
-    ledger: Ledger<M>,
+    state_machine: Ledger<M>,
     applied: Index,
     /// The voters as of the last applied entry.
     members: ConfState,
@@ -58,7 +58,7 @@ pub struct TikvRaft<M: StateMachine> {
     /// Whether this node answers reads when it does not lead.
     reads_anywhere: bool,
     /// Ticks since the start.
-    now: u64,
+    elapsed_ticks: u64,
     /// The reading of the node's clock.
     clock: Duration,
     /// For each proposed entry, its term and the ticket of the request that waits for it.
@@ -82,7 +82,7 @@ struct TikvProposal {
 
 impl<M: StateMachine> TikvRaft<M> {
     fn tick(&mut self) {
-        self.now += 1;
+        self.elapsed_ticks += 1;
         self.node.tick();
         self.tick_snapshots();
         self.tick_handover();

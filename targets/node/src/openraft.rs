@@ -23,11 +23,11 @@ use crate::options::NodeOptions;
 use crate::peers::{Deliver, Transport, decode};
 use crate::server::process::serve_service;
 use crate::server::protocol::{open_log, run_blocking};
-use crate::storage::Opened;
+use crate::storage::OpenedLog;
 use log_store::LogStore;
 use machine::Machine;
-use member::Member;
-use network::{Calls, Message, Network};
+use member::RaftService;
+use network::{Message, Network, RpcClient};
 use storage::Storage;
 use types::{Raft, StorageError};
 
@@ -46,8 +46,10 @@ pub async fn serve_openraft(
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
     options.check()?;
-    let config = config(&options)?;
-    let Opened { log, identity } = run_blocking(&options, open_log).await?;
+    let config = build_raft_config(&options)?;
+    let OpenedLog { log, identity } = run_blocking(&options, open_log).await?;
+    // The data directory records which nodes the cluster began with.
+    let initial_members = identity.nodes;
 
     // Connect to the other nodes first, because Raft may send messages as soon as it starts.
     let listener = listen(options.peer_listen, "peers")?;
@@ -55,18 +57,18 @@ pub async fn serve_openraft(
     let (inbox_sender, inbox) = channel(INBOX_MAX);
     let deliver = deliver_or_drop(inbox_sender);
     let transport = Transport::start(options.id, listener, &options.routes(), decode, deliver);
-    let boot_id = log.life();
-    let rpc_client = Arc::new(Calls::new(transport.sender.clone(), boot_id));
+    let boot_id = log.boot_id();
+    let rpc_client = Arc::new(RpcClient::new(transport.sender.clone(), boot_id));
 
     // Start Raft from the saved log, and feed it the incoming messages.
     let storage = Storage::new(log);
-    let (raft, state_machine) = start(&options, config, storage, &rpc_client, identity.nodes)
+    let (raft, state_machine) = start(&options, config, storage, &rpc_client, initial_members)
         .await
-        .map_err(|fatal| stopped(options.id, &fatal))?;
-    tokio::spawn(network::listen(raft.clone(), rpc_client, inbox));
+        .map_err(|fatal| to_node_error(options.id, &fatal))?;
+    tokio::spawn(network::dispatch_incoming(raft.clone(), rpc_client, inbox));
 
-    // Serve clients until it is time to stop.
-    let service = Member {
+    // Answer the HTTP requests of clients until it is time to stop.
+    let service = RaftService {
         raft: raft.clone(),
         machine: state_machine,
         counters: transport.counters.clone(),
@@ -95,12 +97,12 @@ async fn wait_for_shutdown_or_failure(shutdown: impl Future<Output = ()>, raft: 
 fn fail_if_raft_failed(raft: &Raft, id: NodeId) -> Result<(), NodeError> {
     match &raft.metrics().borrow().running_state {
         Ok(()) => Ok(()),
-        Err(fatal) => Err(stopped(id, fatal)),
+        Err(fatal) => Err(to_node_error(id, fatal)),
     }
 }
 
 /// The configuration of openraft: its defaults, and the settings of the options.
-fn config(options: &NodeOptions) -> Result<Config, NodeError> {
+fn build_raft_config(options: &NodeOptions) -> Result<Config, NodeError> {
     let flag = |(name, value): (&String, &String)| format!("--{name}={value}");
     let flags: Vec<String> = options.settings.iter().map(flag).collect();
     let words = std::iter::once("openraft").chain(flags.iter().map(String::as_str));
@@ -112,7 +114,7 @@ async fn start(
     options: &NodeOptions,
     config: Config,
     storage: Storage,
-    calls: &Arc<Calls>,
+    calls: &Arc<RpcClient>,
     members: BTreeSet<NodeId>,
 ) -> Result<(Raft, Machine), Fatal<u64>> {
     let machine = Machine::new(storage.clone()).map_err(|error| {
@@ -150,7 +152,7 @@ async fn begin(raft: &Raft, id: NodeId, members: BTreeSet<NodeId>) -> Result<(),
     }
 }
 
-fn stopped(id: NodeId, fatal: &Fatal<u64>) -> NodeError {
+fn to_node_error(id: NodeId, fatal: &Fatal<u64>) -> NodeError {
     let reason = fatal.to_string();
     NodeError::Stopped { id, reason }
 }

@@ -206,7 +206,7 @@ mod tests {
     use testimony_consensus::replica::Setup;
 
     use super::*;
-    use crate::storage::{Identity, Opened};
+    use crate::storage::{Identity, OpenedLog};
 
     type Node = Raft<Store>;
 
@@ -220,7 +220,8 @@ mod tests {
             protocol: "raft".to_owned(),
             nodes: [id].into(),
         };
-        let Opened { log, identity } = DurableLog::open(folder.path(), identity, 1 << 20).unwrap();
+        let OpenedLog { log, identity } =
+            DurableLog::open(folder.path(), identity, 1 << 20).unwrap();
         let setup = Setup::new(id, identity.nodes);
         let core = <Node as testimony_consensus::Replica>::start(&setup, log.disk()).unwrap();
         let (sender, work) = sync_channel(8);

@@ -16,7 +16,7 @@ mod steps;
 mod example;
 
 pub(crate) use directory::Identity;
-pub(crate) use durable_log::{DurableLog, Opened};
+pub(crate) use durable_log::{DurableLog, OpenedLog};
 
 /// Why durable state could not be read or written.
 #[derive(Debug, thiserror::Error)]

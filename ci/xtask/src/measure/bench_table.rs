@@ -44,7 +44,7 @@ const SHOWN: [&str; 19] = [
 const WORST_CELLS: usize = 5;
 
 /// Runs the benchmark, and replaces the file of all rows and the manual's excerpt.
-pub(crate) fn write(full: bool) -> Result<()> {
+pub(crate) fn update_docs(full: bool) -> Result<()> {
     let mut arguments = vec![
         "bench",
         "-p",

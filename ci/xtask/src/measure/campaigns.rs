@@ -23,7 +23,7 @@ pub(crate) struct Campaigns {
 
 impl Campaigns {
     /// Runs all campaigns, and replaces the table.
-    pub(crate) fn write(&self) -> Result<()> {
+    pub(crate) fn update_docs(&self) -> Result<()> {
         let targets = targets(&self.program)?;
         region::replace(FILE, "campaigns", &self.protocols(&targets)?)
     }

@@ -55,7 +55,7 @@ struct Measured {
 
 impl Costs {
     /// Makes all runs, and replaces the tables.
-    pub(crate) fn write(&self) -> Result<()> {
+    pub(crate) fn update_docs(&self) -> Result<()> {
         let folder = toolbox::root().join("target").join("costs");
         fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
         let text = format!(

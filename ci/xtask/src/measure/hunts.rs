@@ -143,8 +143,8 @@ enum Measurement {
 
 impl Hunts {
     /// Measures, and sets each cell as soon as it is known.
-    pub(crate) fn write(&self) -> Result<()> {
-        let program = toolbox::program()?;
+    pub(crate) fn update_docs(&self) -> Result<()> {
+        let program = toolbox::testimony_binary()?;
         self.measure_side_by_side(&program)?;
         if self.has(Part::Known) {
             KnownBugs::all(self.anew).run()?;

@@ -22,7 +22,7 @@ struct Listed {
     fields: Vec<Field>,
 }
 
-pub(crate) fn write() -> Result<()> {
+pub(crate) fn update_docs() -> Result<()> {
     region::replace(PAGE, "json", &tables()?)
 }
 

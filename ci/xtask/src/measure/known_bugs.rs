@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 
 use crate::toolbox;
-use hunter::{Goal, Hunter};
+use hunter::{Hunter, SearchJob};
 use results::Results;
 use score::{LIMIT, NEWEST_LIMIT, STARTS};
 use table::{Bug, System};
@@ -135,7 +135,7 @@ impl KnownBugs {
 
     /// The hunts to make for all systems. They are sorted by attempt, since the earlier attempts
     /// decide whether a version's last one is needed.
-    fn ordered_goals<'a>(&self, systems: &'a [System]) -> Result<Vec<Goal<'a>>> {
+    fn ordered_goals<'a>(&self, systems: &'a [System]) -> Result<Vec<SearchJob<'a>>> {
         let mut goals = Vec::new();
         for system in systems {
             goals.extend(self.goals(system)?);
@@ -154,19 +154,19 @@ impl KnownBugs {
 
     /// The hunts to make for a system. One hunt looks for all bugs of its version. A version's
     /// first attempt also serves to check that a fix works, and to look for new bugs.
-    fn goals<'a>(&self, system: &'a System) -> Result<Vec<Goal<'a>>> {
+    fn goals<'a>(&self, system: &'a System) -> Result<Vec<SearchJob<'a>>> {
         let has_role = |role| self.only.is_empty() || self.only.contains(&role);
         let is_chosen = |bug: &&Bug| self.chooses(&system.name) || self.chooses(&bug.name);
         let mut goals = Vec::new();
         for bug in system.bugs.iter().filter(is_chosen) {
             if has_role(Role::Buggy) {
                 for start in 1..=STARTS {
-                    let goal = Goal::find_or_add(&mut goals, system, &bug.buggy, start);
+                    let goal = SearchJob::find_or_add(&mut goals, system, &bug.buggy, start);
                     goal.sought.push(bug);
                 }
             }
             if has_role(Role::Fixed) {
-                Goal::find_or_add(&mut goals, system, &bug.fixed, 1).least = LIMIT;
+                SearchJob::find_or_add(&mut goals, system, &bug.fixed, 1).least = LIMIT;
             }
         }
         let has_newest = has_role(Role::Newest) && self.chooses(&system.name);
@@ -176,13 +176,13 @@ impl KnownBugs {
             } else {
                 1
             };
-            Goal::find_or_add(&mut goals, system, newest, start).least = NEWEST_LIMIT;
+            SearchJob::find_or_add(&mut goals, system, newest, start).least = NEWEST_LIMIT;
         }
         Ok(goals)
     }
 
     /// Pursues the goals in parallel. A hunt that fails does not keep the others from running.
-    fn hunt(&self, hunter: &Hunter, goals: &[Goal<'_>]) -> Result<()> {
+    fn hunt(&self, hunter: &Hunter, goals: &[SearchJob<'_>]) -> Result<()> {
         let waiting = Mutex::new(goals.iter());
         let next = || {
             waiting
@@ -213,15 +213,15 @@ impl KnownBugs {
 }
 
 /// Deletes the saved results of each version that is about to be hunted.
-fn forget_results(goals: &[Goal<'_>]) -> Result<()> {
+fn forget_results(goals: &[SearchJob<'_>]) -> Result<()> {
     for goal in goals {
         Results::change(goal.system, |results| results.forget(goal.version))?;
     }
     Ok(())
 }
 
-fn check(hunter: &Hunter, goals: &[Goal<'_>]) -> Result<bool> {
-    let is_first = |goal: &&Goal<'_>| goal.start == 1 && !goal.sought.is_empty();
+fn check(hunter: &Hunter, goals: &[SearchJob<'_>]) -> Result<bool> {
+    let is_first = |goal: &&SearchJob<'_>| goal.start == 1 && !goal.sought.is_empty();
     let goals = Vec::from_iter(goals.iter().filter(is_first));
     ensure!(!goals.is_empty(), "none of these bugs can be hunted");
     let mut all_are_found = true;
@@ -264,7 +264,7 @@ pub(super) fn median_costs(name: &str, programs: [&Path; 2]) -> Result<[f64; 2]>
 fn median_cost(hunter: &Hunter, system: &System, bug: &Bug) -> Result<f64> {
     let mut costs = Vec::new();
     for start in 1..=STARTS {
-        let results = hunter.try_out(&Goal {
+        let results = hunter.try_out(&SearchJob {
             system,
             version: &bug.buggy,
             start,

@@ -108,7 +108,7 @@ struct RaceTrial<'a> {
 impl Races {
     /// Tests the documentation's claims about finding races, and returns whether all of them hold.
     pub(crate) fn run(&self) -> Result<bool> {
-        let program = std::path::absolute(toolbox::program()?)?;
+        let program = std::path::absolute(toolbox::testimony_binary()?)?;
 
         let mut failures = 0;
         for (name, racy_store) in self.chosen_systems()? {

@@ -24,8 +24,8 @@ const SECTIONS: [&str; 4] = [
 ];
 
 /// Makes the run and the hunt, and writes a picture of each one's page.
-pub(crate) fn write() -> Result<()> {
-    let program = launcher::absolute(&toolbox::program()?)?;
+pub(crate) fn update_docs() -> Result<()> {
+    let program = launcher::absolute(&toolbox::testimony_binary()?)?;
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
 

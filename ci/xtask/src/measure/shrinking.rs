@@ -34,8 +34,8 @@ pub(crate) struct Shrinking {
 
 impl Shrinking {
     /// Measures, and sets each cell as soon as it is known.
-    pub(crate) fn write(&self) -> Result<()> {
-        let program = toolbox::program()?;
+    pub(crate) fn update_docs(&self) -> Result<()> {
+        let program = toolbox::testimony_binary()?;
         let mut measured = 0;
         for target in targets(&program)? {
             let bugs = target["bugs"].as_array().into_iter().flatten();

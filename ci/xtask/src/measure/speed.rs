@@ -115,7 +115,7 @@ struct TimedCheck {
 
 /// Benchmarks `testimony check`, and updates the documentation's table. With a `filter`, it only
 /// prints the rows whose name or size contains that text.
-pub(crate) fn write(program: &Path, filter: Option<&str>) -> Result<()> {
+pub(crate) fn update_docs(program: &Path, filter: Option<&str>) -> Result<()> {
     let folder = toolbox::root().join("target").join("speed");
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let file = folder.join("history.jsonl");

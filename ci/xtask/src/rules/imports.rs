@@ -149,7 +149,7 @@ pub(super) fn only_in_tests(attributes: &[Attribute]) -> bool {
 }
 
 /// The files that `#[path]` and `#[cfg_attr(.., path)]` name for a module.
-pub(super) fn named_files(attributes: &[Attribute]) -> Vec<String> {
+pub(super) fn path_attribute_values(attributes: &[Attribute]) -> Vec<String> {
     let plain = attributes.iter().map(|attribute| attribute.meta.clone());
     let conditional = plain.clone().flat_map(|meta| arguments(&meta, "cfg_attr"));
     let mut files = Vec::new();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use super::imports::{Imports, Segments, named_files, only_in_tests};
+use super::imports::{Imports, Segments, only_in_tests, path_attribute_values};
 use crate::toolbox;
 
 /// The most re-exports that are followed for one name, so that a cycle of imports ends.
@@ -24,7 +24,7 @@ pub(super) struct Module {
 pub(super) struct Modules(pub(super) Vec<Module>);
 
 /// Gives the text of a file, if the file exists.
-type Files<'a> = &'a dyn Fn(&Path) -> Option<String>;
+type ReadFile<'a> = &'a dyn Fn(&Path) -> Option<String>;
 
 /// Decides, for a module's path, whether the names that it imports are followed to their
 /// definitions.
@@ -49,46 +49,54 @@ impl Modules {
         Self::read_from(Path::new(root), &text).unwrap()
     }
 
-    fn read_from(root: &Path, files: Files<'_>) -> Result<Self> {
+    fn read_from(root: &Path, read_file: ReadFile<'_>) -> Result<Self> {
         let mut modules = Self(Vec::new());
-        let folder = root.with_file_name("");
-        let found = modules.add_file(&["crate".to_owned()], root, &folder, files)?;
+        let submodule_dir = root.with_file_name("");
+        let found =
+            modules.add_file_if_exists(&["crate".to_owned()], root, &submodule_dir, read_file)?;
         ensure!(found, "cannot read {}", root.display());
         Ok(modules)
     }
 
-    /// Parses the module in `file`, and its child modules in `folder`. Returns whether the file
-    /// exists.
-    fn add_file(
+    /// Parses the module in `file`, and its child modules in `submodule_dir`. Returns whether the
+    /// file exists.
+    fn add_file_if_exists(
         &mut self,
-        path: &[String],
+        module_path: &[String],
         file: &Path,
-        folder: &Path,
-        files: Files<'_>,
+        submodule_dir: &Path,
+        read_file: ReadFile<'_>,
     ) -> Result<bool> {
-        let Some(text) = files(file) else {
+        let Some(text) = read_file(file) else {
             return Ok(false);
         };
         let syntax = syn::parse_file(&text).with_context(|| file.display().to_string())?;
         if !only_in_tests(&syntax.attrs) {
-            self.add_module(path, file, false, &syntax.items, folder, files)?;
+            self.add_module(
+                module_path,
+                file,
+                false,
+                &syntax.items,
+                submodule_dir,
+                read_file,
+            )?;
         }
         Ok(true)
     }
 
     /// Adds the module that consists of `items`, and then its child modules recursively, except
-    /// those for tests. `folder` is where the children's files are.
+    /// those for tests. `submodule_dir` is where the children's files are.
     fn add_module(
         &mut self,
-        path: &[String],
+        module_path: &[String],
         file: &Path,
         inline: bool,
         items: &[syn::Item],
-        folder: &Path,
-        files: Files<'_>,
+        submodule_dir: &Path,
+        read_file: ReadFile<'_>,
     ) -> Result<()> {
         self.0.push(Module {
-            path: path.to_vec(),
+            path: module_path.to_vec(),
             file: file.to_owned(),
             inline,
             imports: Imports::gather(items),
@@ -98,38 +106,48 @@ impl Modules {
             if let syn::Item::Mod(child) = item
                 && !only_in_tests(&child.attrs)
             {
-                let child_path = [path, &[child.ident.to_string()]].concat();
-                let child_folder = folder.join(child.ident.to_string());
-                self.add_child(child, &child_path, file, &child_folder, files)?;
+                let child_path = [module_path, &[child.ident.to_string()]].concat();
+                let child_folder = submodule_dir.join(child.ident.to_string());
+                self.add_child(child, &child_path, file, &child_folder, read_file)?;
             }
         }
         Ok(())
     }
 
     /// Adds a module that `parent_file` declares, either as `mod foo { .. }` or as `mod foo;`.
+    /// For the `module_path` `crate::foo`, `submodule_dir` is `src/foo`.
     fn add_child(
         &mut self,
         declaration: &syn::ItemMod,
-        path: &[String],
+        module_path: &[String],
         parent_file: &Path,
-        folder: &Path,
-        files: Files<'_>,
+        submodule_dir: &Path,
+        read_file: ReadFile<'_>,
     ) -> Result<()> {
         // `mod foo { .. }` has its items in the parent's file.
         if let Some((_braces, items)) = &declaration.content {
             let inline = true;
-            return self.add_module(path, parent_file, inline, items, folder, files);
+            return self.add_module(
+                module_path,
+                parent_file,
+                inline,
+                items,
+                submodule_dir,
+                read_file,
+            );
         }
 
         // `mod foo;` usually has them in `foo.rs` or `foo/mod.rs`.
-        let mut found = self.add_file(path, &folder.with_extension("rs"), folder, files)?
-            || self.add_file(path, &folder.join("mod.rs"), folder, files)?;
+        let foo_rs = submodule_dir.with_extension("rs");
+        let mod_rs = submodule_dir.join("mod.rs");
+        let mut found = self.add_file_if_exists(module_path, &foo_rs, submodule_dir, read_file)?
+            || self.add_file_if_exists(module_path, &mod_rs, submodule_dir, read_file)?;
 
         // `#[path = ".."]` may name another file for each platform, so add all of those too.
-        for name in named_files(&declaration.attrs) {
+        for name in path_attribute_values(&declaration.attrs) {
             let file = parent_file.with_file_name(name);
             let containing_folder = file.with_file_name("");
-            found |= self.add_file(path, &file, &containing_folder, files)?;
+            found |= self.add_file_if_exists(module_path, &file, &containing_folder, read_file)?;
         }
 
         ensure!(

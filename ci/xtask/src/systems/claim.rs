@@ -53,7 +53,7 @@ pub(super) struct ClaimResult {
 impl ClaimArgs {
     /// Prints what was measured, and returns whether the claim holds.
     pub(crate) fn run(&self) -> Result<bool> {
-        let runner = Runner::new(&toolbox::program()?)?;
+        let runner = Runner::new(&toolbox::testimony_binary()?)?;
         let row = Vec::from_iter(self.row.iter().map(String::as_str));
         let out = path::absolute(&self.out)?;
         let measured = self.kind.measure(&runner, &row, self.replays.get(), &out)?;

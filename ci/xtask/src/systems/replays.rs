@@ -17,8 +17,8 @@ const OPTIONS: &[&str] = &["--lab", "virtual", "--seed", "1"];
 
 /// Measures the rows whose name has the text `only`, and sets each cell as soon as it is known.
 /// Returns whether each run had a verdict and an equal replay.
-pub(crate) fn write(only: &str) -> Result<bool> {
-    let runner = Runner::new(&toolbox::program()?)?;
+pub(crate) fn update_docs(only: &str) -> Result<bool> {
+    let runner = Runner::new(&toolbox::testimony_binary()?)?;
     let rows = fs::read_to_string(toolbox::root().join(ROWS)).context(ROWS)?;
     let rows = rows.lines().filter(|line| !line.starts_with('#'));
     let rows = rows.filter_map(|line| line.split_once('|'));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use super::elections::{Elections, Voters, listed};
-use super::shown::{Family, Shown, ShownEntry, StoredLog};
+use super::shown::{Family, InspectableReplica, ShownEntry, StoredLog};
 use super::verdicts::Verdicts;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
@@ -84,7 +84,7 @@ impl Commits {
     ///
     /// This runs when the node sends its messages and replies. Until then, a crash may still take a
     /// commit back, such as that of a cluster's only member.
-    pub(super) fn check_node<R: Shown>(
+    pub(super) fn check_node<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         cluster: &[Member<R>],
@@ -125,7 +125,7 @@ impl Commits {
 
     /// Returns the indexes of the member's log to compare next, and marks them as compared. Returns
     /// `None` if its commit index has not advanced.
-    fn take_unchecked_indexes<R: Shown>(
+    fn take_unchecked_indexes<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         commit_index: u64,
@@ -143,7 +143,7 @@ impl Commits {
     }
 
     /// Checks that the node's entries at `indexes` equal those that other nodes have committed.
-    fn check_agreement<R: Shown>(
+    fn check_agreement<R: InspectableReplica>(
         &mut self,
         id: NodeId,
         node: &R,
@@ -162,7 +162,7 @@ impl Commits {
     }
 
     /// Checks that no election can lose a committed entry from `first_new` on.
-    fn check_new_entries_survive<R: Shown>(
+    fn check_new_entries_survive<R: InspectableReplica>(
         &self,
         first_new: u64,
         cluster: &[Member<R>],
@@ -179,7 +179,7 @@ impl Commits {
         Ok(())
     }
 
-    fn check_same_entry<R: Shown>(
+    fn check_same_entry<R: InspectableReplica>(
         &mut self,
         id: NodeId,
         index: u64,
@@ -197,12 +197,12 @@ impl Commits {
             "{id} commits an entry {index} of term {}, where {} has committed another, of term {}",
             entry.term, first.committed_by, first.entry.term
         );
-        verdicts.broken(Rule::Agreement, what)
+        verdicts.fail_if_enabled(Rule::Agreement, what)
     }
 
     /// Checks Raft's Leader Completeness property: if `member` is a leader, it must have the last
     /// log entry that was committed in an earlier term.
-    pub(super) fn check_leader<R: Shown>(
+    pub(super) fn check_leader<R: InspectableReplica>(
         &self,
         member: &Member<R>,
         verdicts: &Verdicts,
@@ -236,7 +236,7 @@ impl Commits {
             "{} leads term {} without entry {index}, which {} has committed",
             member.id, state.term, committed.committed_by
         );
-        verdicts.broken(Rule::SafeCommits, violation)
+        verdicts.fail_if_enabled(Rule::SafeCommits, violation)
     }
 
     /// The highest index that was committed in a term before `term`.
@@ -246,7 +246,7 @@ impl Commits {
     }
 
     /// Checks that a disk which has got another record has not put a committed entry at risk.
-    pub(super) fn check_disk<R: Shown>(
+    pub(super) fn check_disk<R: InspectableReplica>(
         &self,
         member: &Member<R>,
         cluster: &[Member<R>],
@@ -260,7 +260,7 @@ impl Commits {
 
     /// Checks that the committed log entry at `index` would survive a restart of the whole cluster:
     /// no node whose disk lacks the entry may be able to win the next election.
-    fn check_survives_election<R: Shown>(
+    fn check_survives_election<R: InspectableReplica>(
         &self,
         index: u64,
         cluster: &[Member<R>],
@@ -295,11 +295,11 @@ impl Commits {
             listed(&supporters.copied().collect()),
             voters.in_words()
         );
-        verdicts.broken(Rule::SafeCommits, violation)
+        verdicts.fail_if_enabled(Rule::SafeCommits, violation)
     }
 
     /// Looks for the entry at `index` on each voter's disk, unless a fault has emptied that disk.
-    fn inspect_voter_disks<R: Shown>(
+    fn inspect_voter_disks<R: InspectableReplica>(
         &self,
         voters: &Voters,
         cluster: &[Member<R>],
@@ -322,7 +322,7 @@ impl Commits {
 
     /// Finds out whether the member's disk has the committed entry at `index`, and how the disk
     /// would rank in an election. A compacted entry counts as present.
-    fn inspect_disk<R: Shown>(&self, member: &Member<R>, index: u64) -> VoterDisk {
+    fn inspect_disk<R: InspectableReplica>(&self, member: &Member<R>, index: u64) -> VoterDisk {
         let stored = R::stored(&member.disk);
         let is_compacted = stored.has_compacted(index);
         let entry = if is_compacted {
@@ -343,7 +343,7 @@ impl Commits {
     }
 
     /// Whether `entry` is the one committed at `index`. Any entry agrees if no node has shown that.
-    fn agrees_with_commit<R: Shown>(&self, entry: ShownEntry, index: u64) -> bool {
+    fn agrees_with_commit<R: InspectableReplica>(&self, entry: ShownEntry, index: u64) -> bool {
         self.entries
             .get(&index)
             .is_none_or(|committed| entry.is_same_as(committed.entry, R::FAMILY))
@@ -351,7 +351,7 @@ impl Commits {
 }
 
 /// How a disk that holds `entry` at `index` would do in an election.
-fn election_rank<R: Shown>(
+fn election_rank<R: InspectableReplica>(
     stored: &StoredLog,
     index: u64,
     entry: Option<ShownEntry>,
@@ -372,14 +372,18 @@ fn election_rank<R: Shown>(
 
 /// Whether a correct leader may show no entry at the committed `index`. It may have committed or
 /// compacted the entry, and in Multi-Paxos it may fetch an entry only when it gets to its index.
-fn may_be_absent_from_log<R: Shown>(leader: &Member<R>, commit_index: u64, index: u64) -> bool {
+fn may_be_absent_from_log<R: InspectableReplica>(
+    leader: &Member<R>,
+    commit_index: u64,
+    index: u64,
+) -> bool {
     commit_index >= index
         || R::FAMILY == Family::MultiPaxos
         || R::stored(&leader.disk).has_compacted(index)
 }
 
 /// The voters among which an entry that `node` has just committed must be safe, if they are known.
-fn current_voters<R: Shown>(
+fn current_voters<R: InspectableReplica>(
     node: &R,
     role: Role,
     cluster: &[Member<R>],
@@ -396,7 +400,10 @@ fn current_voters<R: Shown>(
 }
 
 /// The leader of the highest term so far, if it still leads.
-fn running_leader<'a, R: Shown>(cluster: &'a [Member<R>], elections: &Elections) -> Option<&'a R> {
+fn running_leader<'a, R: InspectableReplica>(
+    cluster: &'a [Member<R>],
+    elections: &Elections,
+) -> Option<&'a R> {
     let (term, id) = elections.latest()?;
     let member = cluster.iter().find(|member| member.id == id)?;
     let node = member.node.as_ref()?;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::shown::{Family, Shown, StoredLog};
+use super::shown::{Family, InspectableReplica, StoredLog};
 use super::verdicts::Verdicts;
 use crate::replica::Breach;
 use crate::replica::auditing::Member;
@@ -65,7 +65,7 @@ impl Elections {
     }
 
     /// The voters as this node counts them. `None` if they are not known.
-    pub(super) fn voters_of<R: Shown>(&mut self, node: &R) -> Option<Voters> {
+    pub(super) fn voters_of<R: InspectableReplica>(&mut self, node: &R) -> Option<Voters> {
         let mut sets = node.voters();
         sets.retain(|set| !set.is_empty());
         if !sets.is_empty() {
@@ -100,7 +100,7 @@ impl Elections {
 
     /// Records that node `id` has become the leader of `term`, and checks that its election was
     /// valid: the term has no other leader, and a majority has voted for this one.
-    pub(super) fn check_leader<R: Shown>(
+    pub(super) fn check_leader<R: InspectableReplica>(
         &mut self,
         id: NodeId,
         node: &R,
@@ -109,7 +109,7 @@ impl Elections {
     ) -> Result<(), Breach> {
         if let Some(other_leader) = self.leaders.insert(term, id) {
             let violation = format!("{other_leader} and {id} lead term {term}");
-            return verdicts.broken(Rule::ElectionSafety, violation);
+            return verdicts.fail_if_enabled(Rule::ElectionSafety, violation);
         }
 
         // Some implementations do not expose their votes or voters, so there is nothing to count.
@@ -130,7 +130,7 @@ impl Elections {
             listed(&supporters),
             voters.in_words()
         );
-        verdicts.broken(Rule::ElectionSafety, violation)
+        verdicts.fail_if_enabled(Rule::ElectionSafety, violation)
     }
 
     /// The nodes that voted for `candidate` in `term`, which always include the candidate itself.
@@ -146,7 +146,7 @@ impl Elections {
 
     /// Checks Raft's election restriction (Raft paper section 5.4.1) when `voter` sends its vote:
     /// the candidate's log must be at least as up to date as the voter's.
-    pub(super) fn check_restriction<R: Shown>(
+    pub(super) fn check_restriction<R: InspectableReplica>(
         &self,
         voter: &Member<R>,
         candidate: &Member<R>,
@@ -156,18 +156,21 @@ impl Elections {
         if R::FAMILY != Family::Raft {
             return Ok(());
         }
-        let voter_log = R::stored(&voter.disk);
-        let candidate_log = R::stored(&candidate.disk);
+
+        // Read each node's term and last log entry from its disk.
+        let voter_state = R::stored(&voter.disk);
+        let candidate_state = R::stored(&candidate.disk);
 
         // A vote may be sent long after it was decided. Skip it if the election is over, because a
         // leader may have changed the logs since.
-        let both_in_term = voter_log.vote.term == term && candidate_log.vote.term == term;
+        let both_in_term =
+            voter_state.current_term() == term && candidate_state.current_term() == term;
         let is_election_ongoing = both_in_term && self.leader_of(term).is_none();
         if !is_election_ongoing {
             return Ok(());
         }
 
-        if is_at_least_as_up_to_date(&candidate_log, &voter_log) {
+        if is_at_least_as_up_to_date(&candidate_state, &voter_state) {
             return Ok(());
         }
 
@@ -176,10 +179,10 @@ impl Elections {
              with {}",
             voter.id,
             candidate.id,
-            describe_last_entry(&voter_log),
-            describe_last_entry(&candidate_log)
+            describe_last_entry(&voter_state),
+            describe_last_entry(&candidate_state)
         );
-        verdicts.broken(Rule::ElectionSafety, violation)
+        verdicts.fail_if_enabled(Rule::ElectionSafety, violation)
     }
 }
 

@@ -6,7 +6,7 @@ use super::commits::Commits;
 use super::elections::Elections;
 use super::promises::{OutgoingMessage, Promises};
 use super::reads::Reads;
-use super::shown::{Promise, Shown, ShowsLog};
+use super::shown::{InspectableReplica, Promise, ShowsLog};
 use super::verdicts::Verdicts;
 use crate::machine::StateMachine;
 use crate::replica::auditing::{AuditEvent, Member};
@@ -84,7 +84,7 @@ impl LogAudit {
         let has_commits = self.commits.highest_index > 0;
         match rule {
             Rule::DurablePromises | Rule::KeptPromises => {
-                self.elections.has_votes && self.promises.has_acknowledgements
+                self.elections.has_votes && self.promises.has_seen_acknowledgement
             }
             Rule::ElectionSafety => {
                 self.elections.latest().is_some()
@@ -97,7 +97,7 @@ impl LogAudit {
         }
     }
 
-    fn check_start<R: Shown>(
+    fn check_start<R: InspectableReplica>(
         &mut self,
         setup: &Setup,
         guarantees: &Guarantees,
@@ -117,7 +117,7 @@ impl LogAudit {
             .check_start(member.id, node, &stored, &self.elections, &self.verdicts)
     }
 
-    fn note_input<R: Shown>(&mut self, input: &Input<R>) {
+    fn note_input<R: InspectableReplica>(&mut self, input: &Input<R>) {
         let Input::Request { ticket, request } = input else {
             return;
         };
@@ -130,7 +130,7 @@ impl LogAudit {
         }
     }
 
-    fn check_step<R: Shown>(
+    fn check_step<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         outputs: &[Output<R>],
@@ -150,7 +150,7 @@ impl LogAudit {
     }
 
     /// Checks that a write to the member's disk has broken no promise and put no commit at risk.
-    fn check_disk<R: Shown>(
+    fn check_disk<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         cluster: &[Member<R>],
@@ -161,7 +161,7 @@ impl LogAudit {
     }
 
     /// Checks the entries that `member` has newly committed.
-    fn check_commits<R: Shown>(
+    fn check_commits<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         cluster: &[Member<R>],
@@ -177,7 +177,7 @@ impl LogAudit {
         self.commits.wiped(id);
     }
 
-    fn check_message<R: Shown>(
+    fn check_message<R: InspectableReplica>(
         &mut self,
         sender: &Member<R>,
         to: NodeId,
@@ -187,7 +187,7 @@ impl LogAudit {
         let receiver = cluster.iter().find(|member| member.id == to);
         let outgoing = OutgoingMessage {
             sender,
-            to,
+            receiver_id: to,
             receiver,
             promise,
         };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::elections::Elections;
-use super::shown::{Family, Promise, Shown, ShownEntry, StoredLog, Vote};
+use super::shown::{Family, InspectableReplica, Promise, ShownEntry, StoredLog, Vote};
 use super::verdicts::Verdicts;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
@@ -14,7 +14,7 @@ use crate::replica::{Breach, Role};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Promises {
     by_node: BTreeMap<NodeId, NodePromises>,
-    pub(super) has_acknowledgements: bool,
+    pub(super) has_seen_acknowledgement: bool,
 }
 
 /// The strongest promises of one node.
@@ -38,9 +38,9 @@ struct Acknowledgement {
 }
 
 /// A message with a promise, as it leaves.
-pub(super) struct OutgoingMessage<'a, R: Shown> {
+pub(super) struct OutgoingMessage<'a, R: InspectableReplica> {
     pub(super) sender: &'a Member<R>,
-    pub(super) to: NodeId,
+    pub(super) receiver_id: NodeId,
     pub(super) receiver: Option<&'a Member<R>>,
     pub(super) promise: Promise,
 }
@@ -53,46 +53,49 @@ impl Promises {
     /// Checks that a node saves its state before it tells others about it. Each term, vote or
     /// acknowledged log entry in a message is a promise: it must already be on the sender's disk,
     /// and must not contradict an earlier one.
-    pub(super) fn check_sent<R: Shown>(
+    pub(super) fn check_sent<R: InspectableReplica>(
         &mut self,
         outgoing: &OutgoingMessage<'_, R>,
         elections: &mut Elections,
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
-        let Some(promised) = outgoing.promised_term_and_vote() else {
+        let Some(sent_vote) = outgoing.promised_term_and_vote() else {
             return Ok(());
         };
         let sender = outgoing.sender.id;
-        let term = promised.term;
+        let term = sent_vote.term;
         let on_disk = R::stored(&outgoing.sender.disk);
 
-        // A node may vote only once in a term, and must still know its vote after a crash.
-        if let Some(candidate) = promised.candidate {
+        // A node may vote only once in a term.
+        if let Some(candidate) = sent_vote.candidate {
             record_and_check_vote(sender, candidate, term, elections, verdicts)?;
         }
-        if !keeps_promised_vote(on_disk.vote, promised, R::FAMILY, elections) {
-            let violation = outgoing.describe_unsaved_vote(promised, on_disk.vote);
-            verdicts.broken(Rule::DurablePromises, violation)?;
+
+        // To survive a crash, the disk must name the same candidate, or the election's winner.
+        if !keeps_promised_vote::<R>(on_disk.vote, sent_vote, elections) {
+            let violation = outgoing.describe_unsaved_vote(sent_vote, on_disk.vote);
+            verdicts.fail_if_enabled(Rule::DurablePromises, violation)?;
         }
 
         // Remember the promise, so that later checks can hold the sender to it.
-        let promises = self.by_node.entry(sender).or_default();
-        promises.keep_stronger_vote(promised);
+        let sender_history = self.by_node.entry(sender).or_default();
+        sender_history.record_vote_if_newer(sent_vote);
         if matches!(outgoing.promise, Promise::Vote { .. }) {
-            promises.record_log_end_at_vote(term, on_disk.last);
+            sender_history.record_log_end_at_vote(term, on_disk.last);
         }
 
         // If the sender claims to hold a log entry, that entry must be on its disk too.
         if let Promise::Holds { index, .. } = outgoing.promise {
-            self.has_acknowledgements = true;
-            promises.check_acknowledgement(outgoing, &on_disk, term, index, verdicts)?;
+            // The audit reports which rules it could check, so note that this case came up.
+            self.has_seen_acknowledgement = true;
+            sender_history.check_acknowledgement(outgoing, &on_disk, term, index, verdicts)?;
         }
         Ok(())
     }
 
     /// Checks, after a save, that the member's disk still has the vote that it has promised and the
     /// last entry that it has acknowledged. A crash could leave the disk in exactly this state.
-    pub(super) fn check_disk<R: Shown>(
+    pub(super) fn check_disk<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         elections: &Elections,
@@ -104,13 +107,13 @@ impl Promises {
         };
 
         let stored = R::stored(&member.disk);
-        if !keeps_promised_vote(stored.vote, promises.vote, R::FAMILY, elections) {
+        if !keeps_promised_vote::<R>(stored.vote, promises.vote, elections) {
             let violation = format!(
                 "{id} has promised {}, but now its disk has {}",
                 describe_vote(promises.vote),
                 describe_actual_vote(stored.vote, promises.vote)
             );
-            verdicts.broken(Rule::KeptPromises, violation)?;
+            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
 
         promises.check_acknowledged_entry_kept(member, &stored, verdicts)
@@ -118,7 +121,7 @@ impl Promises {
 
     /// Checks that a restarted node remembers what it told other nodes before it went down: its
     /// vote, and the last log entry that it acknowledged.
-    pub(super) fn check_start<R: Shown>(
+    pub(super) fn check_start<R: InspectableReplica>(
         &self,
         id: NodeId,
         node: &R,
@@ -134,14 +137,11 @@ impl Promises {
             return Ok(());
         };
 
-        // A node that forgets its vote could vote twice in one term.
-        if !keeps_promised_vote(restored_vote, promises.vote, R::FAMILY, elections) {
-            let violation = format!(
-                "{id} has promised {}, but restarts with {}",
-                describe_vote(promises.vote),
-                describe_actual_vote(restored_vote, promises.vote)
-            );
-            verdicts.broken(Rule::KeptPromises, violation)?;
+        // A node that forgets its vote could vote twice in one term. It may only replace its
+        // candidate with the winner, which is looked up in `elections`.
+        if !keeps_promised_vote::<R>(restored_vote, promises.vote, elections) {
+            let violation = describe_forgotten_vote(id, promises.vote, restored_vote);
+            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
 
         // An acknowledged entry must stay, because the leader may have counted it for a commit.
@@ -152,19 +152,19 @@ impl Promises {
                 "{id} has acknowledged entry {} in term {}, but restarts without it",
                 ack.index, ack.term
             );
-            verdicts.broken(Rule::KeptPromises, violation)?;
+            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
         Ok(())
     }
 }
 
-impl<R: Shown> OutgoingMessage<'_, R> {
+impl<R: InspectableReplica> OutgoingMessage<'_, R> {
     /// The term that the message binds its sender to, with the candidate that it votes for, if any.
     fn promised_term_and_vote(&self) -> Option<Vote> {
         match self.promise {
             Promise::Nothing => None,
             Promise::Campaign { term } => Some(Vote::new(term, Some(self.sender.id))),
-            Promise::Vote { term } => Some(Vote::new(term, Some(self.to))),
+            Promise::Vote { term } => Some(Vote::new(term, Some(self.receiver_id))),
             Promise::Follows { term } | Promise::Holds { term, .. } => Some(Vote::new(term, None)),
         }
     }
@@ -174,7 +174,7 @@ impl<R: Shown> OutgoingMessage<'_, R> {
         format!(
             "{} tells {} {}, while its disk has {}",
             self.sender.id,
-            self.to,
+            self.receiver_id,
             describe_vote(promised),
             describe_actual_vote(on_disk, promised)
         )
@@ -184,7 +184,7 @@ impl<R: Shown> OutgoingMessage<'_, R> {
 impl NodePromises {
     /// Checks a follower's message that tells the leader of `term`: "I have stored your log entry
     /// at `index`". The follower must have been free to accept the entry, and must have it on disk.
-    fn check_acknowledgement<R: Shown>(
+    fn check_acknowledgement<R: InspectableReplica>(
         &mut self,
         outgoing: &OutgoingMessage<'_, R>,
         stored: &StoredLog,
@@ -193,7 +193,7 @@ impl NodePromises {
         verdicts: &Verdicts,
     ) -> Result<(), Breach> {
         let follower = outgoing.sender.id;
-        let leader = outgoing.to;
+        let leader = outgoing.receiver_id;
         let entry = R::stored_entry(&outgoing.sender.disk, index);
         let ack = Acknowledgement { term, index, entry };
 
@@ -203,25 +203,26 @@ impl NodePromises {
                 "{follower} accepts entry {index} in term {term}, after its vote in term {}",
                 self.last_vote_term
             );
-            verdicts.broken(Rule::KeptPromises, violation)?;
+            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
 
-        // Skip an outdated message, because a newer leader may have replaced the entry since. That
-        // is safe: such a leader was elected without the entry, so the message cannot commit it.
-        let is_outdated = term < stored.vote.term;
-        if is_outdated {
+        // If the follower has moved on to a newer term, a new leader may have replaced the entry,
+        // so the disk proves nothing. That leader's voters keep this message from committing it.
+        if stored.current_term() > term {
             return Ok(());
         }
 
-        if let Some(mismatch) = ack.describe_disk_mismatch(stored, outgoing.receiver) {
+        // The entry on the follower's disk must be the same as the one in the leader's log.
+        let leader_state = outgoing.receiver;
+        if let Some(mismatch) = ack.describe_disk_mismatch(stored, leader_state) {
             let violation = format!(
                 "{follower} acknowledges entry {index} to {leader} in term {term}, while {mismatch}"
             );
-            return verdicts.broken(Rule::DurablePromises, violation);
+            verdicts.fail_if_enabled(Rule::DurablePromises, violation)?;
+        } else {
+            // Remember the acknowledgement, so that later checks notice if the entry is lost.
+            self.keep_later_ack(ack);
         }
-
-        // Remember the acknowledgement, so that later checks notice if the entry is lost.
-        self.keep_later_ack(ack);
         Ok(())
     }
 
@@ -234,7 +235,7 @@ impl NodePromises {
 
     /// Checks that the last entry that `member` acknowledged is still on its disk, unless a later
     /// leader may have replaced it.
-    fn check_acknowledged_entry_kept<R: Shown>(
+    fn check_acknowledged_entry_kept<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         stored: &StoredLog,
@@ -260,7 +261,7 @@ impl NodePromises {
             "{} has acknowledged entry {} in term {}, but now its disk lacks it",
             member.id, ack.index, ack.term
         );
-        verdicts.broken(Rule::KeptPromises, violation)
+        verdicts.fail_if_enabled(Rule::KeptPromises, violation)
     }
 
     /// Records where the node's log ends, if this is its first vote in a new term.
@@ -273,7 +274,7 @@ impl NodePromises {
 
     /// Records `vote` if it has a later term than the recorded one, or names a candidate in the
     /// same term.
-    fn keep_stronger_vote(&mut self, vote: Vote) {
+    fn record_vote_if_newer(&mut self, vote: Vote) {
         if vote.term > self.vote.term || (vote.term == self.vote.term && vote.candidate.is_some()) {
             self.vote = vote;
         }
@@ -294,7 +295,7 @@ impl NodePromises {
 impl Acknowledgement {
     /// Says how the sender's disk contradicts this acknowledgement, if it does: the entry is
     /// missing, or differs from the leader's.
-    fn describe_disk_mismatch<R: Shown>(
+    fn describe_disk_mismatch<R: InspectableReplica>(
         &self,
         stored: &StoredLog,
         leader: Option<&Member<R>>,
@@ -324,13 +325,18 @@ impl Acknowledgement {
     }
 
     /// Whether a node that has restarted in `term` has certainly lost the acknowledged entry.
-    fn was_lost_in_restart<R: Shown>(&self, node: &R, stored: &StoredLog, term: u64) -> bool {
+    fn was_lost_in_restart<R: InspectableReplica>(
+        &self,
+        node: &R,
+        stored: &StoredLog,
+        term: u64,
+    ) -> bool {
         // Only a node of Raft shows the entries that it does not know to be committed. In a later
         // term, a new leader may have replaced the entry.
         R::FAMILY == Family::Raft && term == self.term && !has_entry(node, stored, self.index)
     }
 
-    fn is_on_disk<R: Shown>(&self, disk: &R::Disk, stored: &StoredLog) -> bool {
+    fn is_on_disk<R: InspectableReplica>(&self, disk: &R::Disk, stored: &StoredLog) -> bool {
         if stored.has_compacted(self.index) {
             return true;
         }
@@ -343,7 +349,7 @@ impl Acknowledgement {
 }
 
 /// The entry at `index` of a member that still leads in `term`.
-fn entry_of_leader<R: Shown>(
+fn entry_of_leader<R: InspectableReplica>(
     member: Option<&Member<R>>,
     term: u64,
     index: u64,
@@ -357,7 +363,7 @@ fn entry_of_leader<R: Shown>(
 }
 
 /// Whether the node has the entry at `index` in its snapshot or its log, or has committed it.
-fn has_entry<R: Shown>(node: &R, stored: &StoredLog, index: u64) -> bool {
+fn has_entry<R: InspectableReplica>(node: &R, stored: &StoredLog, index: u64) -> bool {
     stored.has_compacted(index) || node.view().commit >= index || node.entry(index).is_some()
 }
 
@@ -373,14 +379,13 @@ fn record_and_check_vote(
         return Ok(());
     };
     let what = format!("{voter} votes for {candidate} in term {term}, and before for {other}");
-    verdicts.broken(Rule::KeptPromises, what)
+    verdicts.fail_if_enabled(Rule::KeptPromises, what)
 }
 
 /// Whether a node with the `present` vote keeps the `promised` one.
-fn keeps_promised_vote(
+fn keeps_promised_vote<R: InspectableReplica>(
     present: Vote,
     promised: Vote,
-    family: Family,
     elections: &Elections,
 ) -> bool {
     if present.term != promised.term {
@@ -388,7 +393,7 @@ fn keeps_promised_vote(
     }
     match present.candidate {
         _ if promised.candidate.is_none() => true,
-        None => family != Family::Raft,
+        None => R::FAMILY != Family::Raft,
         // Some implementations record the winner in place of their own candidate, which is safe.
         Some(_) => {
             present.candidate == promised.candidate
@@ -402,6 +407,15 @@ fn describe_vote(vote: Vote) -> String {
         Some(candidate) => format!("its vote for {candidate} in term {}", vote.term),
         None => format!("term {}", vote.term),
     }
+}
+
+/// Says that node `id` has restarted without the term or vote that it promised.
+fn describe_forgotten_vote(id: NodeId, promised: Vote, restored: Vote) -> String {
+    format!(
+        "{id} has promised {}, but restarts with {}",
+        describe_vote(promised),
+        describe_actual_vote(restored, promised)
+    )
 }
 
 /// Says what a node has in place of its promise.

@@ -44,7 +44,7 @@ impl Reads {
                     "{id} answers a read with the entries up to {applied}, although entry \
                      {committed} was committed before the read arrived"
                 );
-                verdicts.broken(Rule::FreshReads, what)?;
+                verdicts.fail_if_enabled(Rule::FreshReads, what)?;
             }
         }
         Ok(())

@@ -94,6 +94,11 @@ impl StoredLog {
         }
     }
 
+    /// The latest term that the node has saved.
+    pub(super) fn current_term(&self) -> u64 {
+        self.vote.term
+    }
+
     pub(super) fn has_compacted(&self, index: u64) -> bool {
         index < self.first || index == 0
     }
@@ -154,6 +159,6 @@ pub enum Promise {
 }
 
 /// A replica that the audit can look into.
-pub(super) trait Shown: Replica + ShowsLog<Self::Disk, Self::Message> {}
+pub(super) trait InspectableReplica: Replica + ShowsLog<Self::Disk, Self::Message> {}
 
-impl<R: Replica + ShowsLog<R::Disk, R::Message>> Shown for R {}
+impl<R: Replica + ShowsLog<R::Disk, R::Message>> InspectableReplica for R {}

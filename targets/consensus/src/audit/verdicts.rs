@@ -10,7 +10,7 @@ pub(super) struct Verdicts {
 
 impl Verdicts {
     /// `what` is the observation that breaks the rule.
-    pub(super) fn broken(&self, rule: Rule, what: String) -> Result<(), Breach> {
+    pub(super) fn fail_if_enabled(&self, rule: Rule, what: String) -> Result<(), Breach> {
         if !self.guarantees.keeps(rule) {
             return Ok(());
         }

@@ -65,7 +65,7 @@ pub struct Paxos<M: StateMachine> {
     reads_by_quorum: bool,
     seed: u64,
     /// Reseeded at every tick, so that removing a command from a run does not change later draws.
-    chance: ChaCha8Rng,
+    rng: ChaCha8Rng,
     now: u64,
     state: PaxosState<M>,
     applied: Position,
@@ -73,27 +73,27 @@ pub struct Paxos<M: StateMachine> {
     chosen: BTreeMap<Position, Batch<M::Command>>,
     snapshots: Snapshots,
     /// The Paxos instances of the positions that are not yet known to be chosen.
-    open: BTreeMap<Position, Instance<Batch<M::Command>>>,
+    undecided_instances: BTreeMap<Position, Instance<Batch<M::Command>>>,
     /// The entries that this node has to propose, in the order of its requests.
-    queue: Vec<Entry<M::Command>>,
-    /// The queries of the reads in `queue`, by ticket.
-    queries: BTreeMap<u64, M::Query>,
-    polls: BTreeMap<u64, Poll<M>>,
+    entries_to_propose: Vec<Entry<M::Command>>,
+    /// The queries of the reads in `entries_to_propose`, by ticket.
+    reads_through_log: BTreeMap<u64, M::Query>,
+    quorum_reads: BTreeMap<u64, Poll<M>>,
     /// The tick at which this node may propose again.
-    ready_at: u64,
+    next_proposal_tick: u64,
     rounds: u64,
     /// How many Paxos rounds have failed lately. A new position starts with this count for its
     /// back-off, since proposers that collide at one position will at the next.
     failures: u32,
     /// The batches that this step has learnt are chosen.
-    learnt: Vec<(Position, Batch<M::Command>)>,
+    chosen_in_this_step: Vec<(Position, Batch<M::Command>)>,
     outputs: Vec<Output<Self>>,
 }
 
 impl<M: StateMachine> Paxos<M> {
     fn tick(&mut self) {
         self.now += 1;
-        self.chance = ChaCha8Rng::seed_from_u64(self.seed ^ self.now.rotate_left(16));
+        self.rng = ChaCha8Rng::seed_from_u64(self.seed ^ self.now.rotate_left(16));
         self.with_instance(self.applied + 1, |instance, context| instance.tick(context));
         self.tick_catch_up();
         self.tick_polls();
@@ -138,13 +138,18 @@ impl<M: StateMachine> Paxos<M> {
 
     /// The batch that this node proposes if no accepted value binds it: the front of its queue.
     fn own_batch(&self) -> Option<Batch<M::Command>> {
-        let batch: Vec<_> = self.queue.iter().take(BATCH_MAX).cloned().collect();
+        let batch: Vec<_> = self
+            .entries_to_propose
+            .iter()
+            .take(BATCH_MAX)
+            .cloned()
+            .collect();
         (!batch.is_empty()).then(|| batch.into())
     }
 
     /// Begins a round for the first position that is not known to be chosen, if there is need.
     fn propose(&mut self) {
-        if self.queue.is_empty() || self.now < self.ready_at {
+        if self.entries_to_propose.is_empty() || self.now < self.next_proposal_tick {
             return;
         }
         self.with_instance(self.applied + 1, |instance, context| {
@@ -162,13 +167,13 @@ impl<M: StateMachine> Paxos<M> {
     ) {
         let failures = self.failures;
         let new = || Instance::after(failures);
-        let instance = self.open.entry(position).or_insert_with(new);
+        let instance = self.undecided_instances.entry(position).or_insert_with(new);
         let mut context = SynodContext {
             id: self.id,
             majority: self.acceptors.len() / 2 + 1,
             now: self.now,
             backs_off: true,
-            chance: &mut self.chance,
+            chance: &mut self.rng,
             effects: Vec::new(),
         };
         f(instance, &mut context);
@@ -212,7 +217,7 @@ impl<M: StateMachine> Paxos<M> {
         if self.is_chosen(position) {
             return;
         }
-        if let Some(instance) = self.open.remove(&position) {
+        if let Some(instance) = self.undecided_instances.remove(&position) {
             self.failures = instance.failures().saturating_sub(1);
         }
         self.save(LogRecord::Chosen {
@@ -221,11 +226,11 @@ impl<M: StateMachine> Paxos<M> {
         });
         let is_lost =
             position == self.applied + 1 && batch.iter().all(|entry| entry.node != self.id);
-        if is_lost && !self.queue.is_empty() {
-            self.ready_at = self.now + self.chance.random_range(0..PAUSE);
+        if is_lost && !self.entries_to_propose.is_empty() {
+            self.next_proposal_tick = self.now + self.rng.random_range(0..PAUSE);
         }
         self.chosen.insert(position, batch.clone());
-        self.learnt.push((position, batch));
+        self.chosen_in_this_step.push((position, batch));
         self.apply_chosen();
     }
 
@@ -238,15 +243,15 @@ impl<M: StateMachine> Paxos<M> {
                     continue;
                 }
                 let Some(place) = self
-                    .queue
+                    .entries_to_propose
                     .iter()
                     .position(|queued| queued.ticket == entry.ticket)
                 else {
                     continue;
                 };
-                self.queue.remove(place);
+                self.entries_to_propose.remove(place);
                 let ticket = entry.ticket;
-                let reply = match self.queries.remove(&ticket) {
+                let reply = match self.reads_through_log.remove(&ticket) {
                     Some(query) => Reply::Answer(self.state.machine.query(&query)),
                     None => reply,
                 };

@@ -56,7 +56,7 @@ struct Committed<E> {
     term: Term,
     entry: E,
     /// The term of the node that first knew the entry to be committed.
-    commit_term: Term,
+    committer_term: Term,
     /// The node that committed the entry in the very step that saves it, as the only node of a
     /// cluster does. Until it is saved no other node hears of it, and a crash may take it back.
     unsaved_by: Option<NodeId>,
@@ -239,7 +239,8 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
 
     /// Checks that no two Raft nodes commit different entries at the same log index.
     ///
-    /// Called when the commit index of `node` has moved away from `old_commit`.
+    /// Called when the commit index of `node` has moved away from `old_commit`. `Insight` gives
+    /// read access to its log. Entries from index `first_unsaved` on are not on its disk yet.
     fn check_committed(
         &mut self,
         id: NodeId,
@@ -250,25 +251,25 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         let status = node.view();
         check_commit_never_decreases(id, old_commit, status.commit)?;
 
-        // The node may have compacted its log, so use the audit's own copies of the entries. Go
-        // backwards, because each copy gives the term that is needed to look up the one before.
-        let mut term = term_of_committed_entry(id, node, status.commit)?;
+        // The node may have compacted its log, so use the audit's record of all entries.
+        // Each links to its predecessor by term, so follow those links from the newest entry.
+        let mut entry_term = term_of_committed_entry(id, node, status.commit)?;
         let mut first_time_commits = Vec::new();
         for index in (old_commit + 1..=status.commit).rev() {
-            let copy = self.copy_of_committed_entry(id, index, term)?;
-            if let Some(earlier_commit) = self.committed_at(index) {
-                check_same_entry(id, index, term, &copy.entry, earlier_commit)?;
+            let recorded = self.find_recorded_entry(id, index, entry_term)?;
+            if let Some(earlier_commit) = self.earlier_commit_at(index) {
+                check_same_entry(id, index, entry_term, &recorded.entry, earlier_commit)?;
             } else {
                 // Mark an entry that is not on the disk yet, because a crash may still undo it.
                 let is_unsaved = first_unsaved.is_some_and(|first| index >= first);
                 first_time_commits.push(Committed {
-                    term,
-                    entry: copy.entry.clone(),
-                    commit_term: status.term,
+                    term: entry_term,
+                    entry: recorded.entry.clone(),
+                    committer_term: status.term,
                     unsaved_by: is_unsaved.then_some(id),
                 });
             }
-            term = copy.previous_term;
+            entry_term = recorded.previous_term;
         }
 
         // Keep the new entries in log order, to compare the commits of other nodes with them.
@@ -278,7 +279,7 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
     }
 
     /// Looks up an entry that node `id` commits. Some node must have saved it.
-    fn copy_of_committed_entry(
+    fn find_recorded_entry(
         &self,
         id: NodeId,
         index: Index,
@@ -291,7 +292,7 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
     }
 
     /// The entry that any node has committed at `index`, which counts from 1.
-    fn committed_at(&self, index: Index) -> Option<&Committed<E>> {
+    fn earlier_commit_at(&self, index: Index) -> Option<&Committed<E>> {
         self.committed_log.get(usize::try_from(index - 1).ok()?)
     }
 
@@ -306,7 +307,7 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         let base = node.last() - view.kept;
         for (place, committed) in self.committed_log.iter().enumerate().skip(from) {
             let index = place as Index + 1;
-            if index <= base || committed.commit_term >= view.term {
+            if index <= base || committed.committer_term >= view.term {
                 continue;
             }
             let term = committed.term;

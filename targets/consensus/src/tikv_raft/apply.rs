@@ -31,7 +31,7 @@ impl<M: StateMachine> TikvRaft<M> {
         match entry.get_entry_type() {
             EntryType::EntryNormal if entry.data.is_empty() => Reply::Done,
             EntryType::EntryNormal => match serde_json::from_slice::<Update<_>>(&entry.data) {
-                Ok(update) => self.ledger.execute(&update),
+                Ok(update) => self.state_machine.execute(&update),
                 Err(error) => Reply::Refused(format!("no update: {error}")),
             },
             EntryType::EntryConfChange => self.change_members(entry),

@@ -37,7 +37,8 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
     /// Starts a node that runs TikV's `raft` library, and recovers whatever it saved to disk before
     /// it last stopped.
     fn start(setup: &Setup, disk: &TikvDisk) -> Result<Self, StartError> {
-        let settings = Settings::new(setup)?;
+        // Parse the user's options first, so that an invalid one fails early.
+        let tuning = Settings::new(setup)?;
         let read_mode = Mode::new(setup)?;
 
         let snapshot_index = disk.snapshot().get_metadata().index;
@@ -45,27 +46,28 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
         let log = restore_log(setup, disk);
         let members = log.members().clone();
 
-        let config = config(setup, &settings, read_mode, snapshot_index);
-        let mut node = start_raw_node(setup, &config, log)?;
+        let library_config = build_library_config(setup, &tuning, read_mode, snapshot_index);
+        let mut node = start_raw_node(setup, &library_config, log)?;
 
         // Draw the election timeouts from a seed, so that a test run can be repeated.
-        let timeout_range = config.min_election_tick..config.max_election_tick;
+        let timeout_range = library_config.min_election_tick..library_config.max_election_tick;
         let seed = setup.id.derive_seed(setup.seed);
-        let timeout = Timeout::new(timeout_range, seed, &mut node.raft);
+        let timeout = Timeout::new(timeout_range, seed, &node.raft);
+        node.raft.set_randomized_election_timeout(timeout.ticks);
 
         Ok(TikvRaft {
             id: setup.id,
             timeout,
             last_term_and_role: (node.raft.term, node.raft.state),
             node,
-            ledger: state_machine,
+            state_machine,
             applied: snapshot_index,
             members,
-            snapshot_every: settings.snapshot_every,
+            snapshot_every: tuning.snapshot_every,
             reads_anywhere: read_mode == Mode::FollowerReads,
 
             // Pending requests, timers and counters do not survive a restart.
-            now: 0,
+            elapsed_ticks: 0,
             clock: Duration::ZERO,
             proposals: BTreeMap::new(),
             reads: BTreeMap::new(),
@@ -113,7 +115,7 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
     }
 
     fn state(&self) -> Option<(u64, &M)> {
-        Some((self.applied, self.ledger.machine()))
+        Some((self.applied, self.state_machine.machine()))
     }
 
     fn describe(message: &TikvMessage) -> Description {
@@ -201,7 +203,8 @@ impl Mode {
     }
 }
 
-fn config(setup: &Setup, settings: &Settings, mode: Mode, applied: Index) -> Config {
+/// Translates the options into the configuration of the `raft` library.
+fn build_library_config(setup: &Setup, settings: &Settings, mode: Mode, applied: Index) -> Config {
     let ticks = |ticks: u64| usize::try_from(ticks).unwrap_or(usize::MAX);
     let read_only_option = match mode {
         Mode::LeaseReads => ReadOnlyOption::LeaseBased,

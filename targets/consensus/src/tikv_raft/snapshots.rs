@@ -47,7 +47,7 @@ impl<M: StateMachine> TikvRaft<M> {
         metadata.set_conf_state(self.members.clone());
         let mut snapshot = Snapshot::default();
         snapshot.set_metadata(metadata);
-        snapshot.data = self.ledger.encode().into();
+        snapshot.data = self.state_machine.encode().into();
         self.save(TikvRecord::Snapshot { snapshot, base });
         self.tell(Note::Says(format!("takes a snapshot up to entry {index}")));
     }
@@ -55,7 +55,7 @@ impl<M: StateMachine> TikvRaft<M> {
     /// Installs a leader's snapshot.
     pub(super) fn install(&mut self, snapshot: &Snapshot) {
         let metadata = snapshot.get_metadata();
-        self.ledger = Ledger::decode(&snapshot.data).expect("it was read when it came");
+        self.state_machine = Ledger::decode(&snapshot.data).expect("it was read when it came");
         self.members = metadata.get_conf_state().clone();
         self.applied = metadata.index;
         let says = format!("takes over a snapshot up to entry {}", metadata.index);
@@ -64,13 +64,13 @@ impl<M: StateMachine> TikvRaft<M> {
 
     pub(super) fn snapshot_is_sent(&mut self, to: NodeId) {
         self.sent_snapshots
-            .insert(to, self.now + SNAPSHOT_TIMEOUT_TICKS);
+            .insert(to, self.elapsed_ticks + SNAPSHOT_TIMEOUT_TICKS);
     }
 
     /// Reports overdue snapshots to the crate as lost. The report has no effect if the receiver has
     /// acknowledged the snapshot.
     pub(super) fn tick_snapshots(&mut self) {
-        let now = self.now;
+        let now = self.elapsed_ticks;
         let late = |_: &NodeId, deadline: &mut u64| *deadline <= now;
         for (to, _) in self.sent_snapshots.extract_if(.., late) {
             self.node.report_snapshot(to.0, SnapshotStatus::Failure);

@@ -17,14 +17,14 @@ use crate::raft::Term;
 pub(super) struct Timeout {
     range: Range<usize>,
     chance: ChaCha8Rng,
-    ticks: usize,
+    pub(super) ticks: usize,
     /// The node's term and role after the last step. A change of them causes a new draw.
     drawn_in: (Term, StateRole),
 }
 
 impl Timeout {
-    /// Draws a node's first election timeout, and sets it in `raft`.
-    pub(super) fn new<S: Storage>(range: Range<usize>, seed: u64, raft: &mut Raft<S>) -> Self {
+    /// Draws a node's first election timeout. The caller must set it in `raft`.
+    pub(super) fn new<S: Storage>(range: Range<usize>, seed: u64, raft: &Raft<S>) -> Self {
         let mut timeout = Timeout {
             range,
             chance: ChaCha8Rng::seed_from_u64(seed),
@@ -32,7 +32,6 @@ impl Timeout {
             drawn_in: (raft.term, raft.state),
         };
         timeout.draw();
-        raft.set_randomized_election_timeout(timeout.ticks);
         timeout
     }
 

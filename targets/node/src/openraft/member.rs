@@ -21,13 +21,13 @@ use crate::peers::Counters;
 use crate::service::{Service, Silence, Traffic};
 
 /// One node, as its clients see it.
-pub(crate) struct Member {
+pub(crate) struct RaftService {
     pub(crate) raft: Raft,
     pub(crate) machine: Machine,
     pub(crate) counters: Counters,
 }
 
-impl Service for Member {
+impl Service for RaftService {
     const SESSIONS: bool = true;
 
     async fn ask(&self, request: Request<Store>) -> Result<Reply<Store>, Silence> {
@@ -79,7 +79,7 @@ fn role(state: ServerState) -> Role {
     }
 }
 
-impl Member {
+impl RaftService {
     /// Answers one request. It may take for ever, if a majority is away.
     async fn answer(&self, request: Request<Store>) -> Reply<Store> {
         match request {

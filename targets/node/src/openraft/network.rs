@@ -56,17 +56,17 @@ pub(crate) enum RpcAnswer {
 
 /// Sends this node's requests to its peers, and matches the answers to them.
 #[derive(Debug)]
-pub(crate) struct Calls {
+pub(crate) struct RpcClient {
     sender: Sender,
     next: AtomicU64,
     waiting: Mutex<HashMap<u64, oneshot::Sender<RpcAnswer>>>,
 }
 
-impl Calls {
+impl RpcClient {
     /// `life` identifies this start of the node. It keeps request numbers unique across restarts,
     /// since a peer may still deliver the answer to an older request.
     pub(crate) fn new(sender: Sender, life: u64) -> Self {
-        Calls {
+        RpcClient {
             sender,
             next: AtomicU64::new(life << LIFE_BITS),
             waiting: Mutex::default(),
@@ -102,7 +102,7 @@ impl Calls {
 
 /// Forgets a question when it is answered, and when openraft does not wait any longer.
 struct PendingGuard<'a> {
-    calls: &'a Calls,
+    calls: &'a RpcClient,
     number: u64,
 }
 
@@ -113,7 +113,11 @@ impl Drop for PendingGuard<'_> {
 }
 
 /// Passes the peers' messages to openraft, and its answers back, until the transport closes.
-pub(crate) async fn listen(raft: Raft, calls: Arc<Calls>, mut inbox: Receiver<(NodeId, Message)>) {
+pub(crate) async fn dispatch_incoming(
+    raft: Raft,
+    calls: Arc<RpcClient>,
+    mut inbox: Receiver<(NodeId, Message)>,
+) {
     while let Some((from, message)) = inbox.recv().await {
         match message {
             Message::Answer(number, answer) => calls.take(number, answer),
@@ -148,13 +152,13 @@ async fn answer(raft: &Raft, question: Question) -> Result<RpcAnswer, RaftError<
 /// Creates openraft's client for each peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
-    pub(crate) calls: Arc<Calls>,
+    pub(crate) calls: Arc<RpcClient>,
 }
 
 /// The client through which openraft calls one peer.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerClient {
-    calls: Arc<Calls>,
+    calls: Arc<RpcClient>,
     to: u64,
 }
 

@@ -21,13 +21,13 @@ use crate::service::AnyService;
 const DRAIN: Duration = Duration::from_secs(1);
 
 /// Listens for clients.
-pub(crate) struct Front {
+pub(crate) struct HttpServer {
     listener: TcpListener,
     address: SocketAddr,
     state: HttpState,
 }
 
-impl Front {
+impl HttpServer {
     /// Listens where the options say.
     pub(crate) fn open(
         options: &NodeOptions,
@@ -36,7 +36,7 @@ impl Front {
         let listener = listen(options.http_listen, "clients")?;
         let no_address = "cannot learn the address of a socket";
         let address = listener.local_addr();
-        Ok(Front {
+        Ok(HttpServer {
             address: address.map_err(NodeError::system(no_address))?,
             listener,
             state: HttpState::new(options, service),

@@ -13,8 +13,8 @@ use testimony_consensus::replica::Servable;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 
-use super::front::Front;
-use super::protocol::{Protocol, StartedCore, Wiring, run_blocking};
+use super::front::HttpServer;
+use super::protocol::{Protocol, RecoveredReplica, ReplicaChannels, run_blocking};
 use crate::error::NodeError;
 use crate::listen::{listen, local_address};
 use crate::options::NodeOptions;
@@ -35,9 +35,9 @@ pub struct Node<R: Servable> {
 pub(crate) struct Running {
     id: NodeId,
     peer: SocketAddr,
-    front: Front,
+    http_server: HttpServer,
     stop: Stop,
-    ended: oneshot::Receiver<Result<(), StorageError>>,
+    exit_receiver: oneshot::Receiver<Result<(), StorageError>>,
     _transport: Transport,
 }
 
@@ -83,7 +83,10 @@ impl Running {
     /// clients, and runs the replica on a thread of its own.
     pub(crate) async fn start(protocol: Protocol, options: NodeOptions) -> Result<Self, NodeError> {
         options.check()?;
-        let StartedCore { status, run } = run_blocking(&options, protocol.recover).await?;
+        let RecoveredReplica {
+            status,
+            run_event_loop,
+        } = run_blocking(&options, protocol.recover).await?;
 
         // The replica is single-threaded, so all its input goes through one queue.
         let (work_sender, work_receiver) = sync_channel(WORK_MAX);
@@ -92,7 +95,7 @@ impl Running {
         // Feed the queue with the messages of other nodes.
         let listener = listen(options.peer_listen, "peers")?;
         let peer_address = local_address(&listener)?;
-        let transport = transport(protocol, &options, listener, work_sender.clone());
+        let transport = start_transport(protocol, &options, listener, work_sender.clone());
 
         // Feed it with the HTTP requests of clients too.
         let replica_handle = Handle {
@@ -101,24 +104,24 @@ impl Running {
             counters: transport.counters.clone(),
             has_sessions: protocol.has_sessions,
         };
-        let http_server = Front::open(&options, Box::new(replica_handle))?;
+        let http_server = HttpServer::open(&options, Box::new(replica_handle))?;
 
         // Run the replica. Dropping `Stop` sets the flag, so that the thread ends with the node.
         let stop_flag = Arc::new(AtomicBool::new(false));
-        let channels = Wiring {
+        let channels = ReplicaChannels {
             work: work_receiver,
             sender: transport.sender.clone(),
             status: status_sender,
             stop: Arc::clone(&stop_flag),
         };
-        let thread_result = spawn(move || run(channels))?;
+        let exit_receiver = spawn(move || run_event_loop(channels))?;
 
         Ok(Running {
             id: options.id,
             peer: peer_address,
-            front: http_server,
+            http_server,
             stop: Stop(stop_flag),
-            ended: thread_result,
+            exit_receiver,
             _transport: transport,
         })
     }
@@ -126,7 +129,7 @@ impl Running {
     pub(crate) fn addresses(&self) -> Addresses {
         Addresses {
             peer: self.peer,
-            http: self.front.address(),
+            http: self.http_server.address(),
         }
     }
 
@@ -135,14 +138,14 @@ impl Running {
         let over = async {
             tokio::select! {
                 () = shutdown => {}
-                ended = &mut self.ended => early = Some(ended),
+                ended = &mut self.exit_receiver => early = Some(ended),
             }
         };
-        self.front.run(over).await;
+        self.http_server.run(over).await;
         drop(self.stop);
         let ended = match early {
             Some(ended) => ended,
-            None => self.ended.await,
+            None => self.exit_receiver.await,
         };
         let id = self.id;
         let ended = ended.map_err(|_| NodeError::Lost { id })?;
@@ -171,7 +174,7 @@ impl Drop for Stop {
     }
 }
 
-fn transport(
+fn start_transport(
     protocol: Protocol,
     options: &NodeOptions,
     listener: TcpListener,

@@ -8,7 +8,7 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::Servable;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::front::Front;
+use super::front::HttpServer;
 use super::node::{Addresses, Running};
 use super::protocol::Protocol;
 use crate::error::NodeError;
@@ -56,7 +56,7 @@ pub async fn serve_service<S: Service>(
 ) -> Result<(), NodeError> {
     let stop = shutdown_or_signal(shutdown)?;
     warn_of(options.bug)?;
-    let front = Front::open(options, Box::new(service))?;
+    let front = HttpServer::open(options, Box::new(service))?;
     let http = front.address();
     announce(options.id, Addresses { peer, http })?;
     front.run(stop).await;

@@ -15,7 +15,7 @@ use crate::error::NodeError;
 use crate::options::NodeOptions;
 use crate::peers::{Decode, Sender, decode};
 use crate::runner::{AnyMessage, CoreStatus, Runner, Ticker, Waiting, Work, WriteDelay, now};
-use crate::storage::{DurableLog, Identity, Opened, StorageError};
+use crate::storage::{DurableLog, Identity, OpenedLog, StorageError};
 
 /// A protocol that can be served.
 #[derive(Clone, Copy)]
@@ -23,18 +23,18 @@ pub(crate) struct Protocol {
     pub(crate) has_sessions: bool,
     pub(crate) decode: Decode<AnyMessage>,
     /// Starts a core with what its disk kept. Blocks.
-    pub(crate) recover: fn(&NodeOptions) -> Result<StartedCore, NodeError>,
+    pub(crate) recover: fn(&NodeOptions) -> Result<RecoveredReplica, NodeError>,
 }
 
 /// A core that has started, and has not been stepped yet.
-pub(crate) struct StartedCore {
+pub(crate) struct RecoveredReplica {
     pub(crate) status: CoreStatus,
     /// Runs the core until it stops. Blocks.
-    pub(crate) run: Box<dyn FnOnce(Wiring) -> Result<(), StorageError> + Send>,
+    pub(crate) run_event_loop: Box<dyn FnOnce(ReplicaChannels) -> Result<(), StorageError> + Send>,
 }
 
 /// The channels between a core and the rest of its node.
-pub(crate) struct Wiring {
+pub(crate) struct ReplicaChannels {
     pub(crate) work: Receiver<Work>,
     pub(crate) sender: Sender,
     pub(crate) status: watch::Sender<CoreStatus>,
@@ -54,30 +54,33 @@ impl Protocol {
     }
 }
 
-fn recover<R: Servable>(options: &NodeOptions) -> Result<StartedCore, NodeError> {
+fn recover<R: Servable>(options: &NodeOptions) -> Result<RecoveredReplica, NodeError> {
     // Refuse a setup that cannot start even on an empty disk, before any file is created.
     let setup = options.setup(options.nodes.clone());
     R::start(&setup, &R::Disk::default()).map_err(refused)?;
-    let Opened { mut log, identity } = open_log(options)?;
-    log.syncs = options.bug != Some(Bug::WriteWithoutSync);
+    let OpenedLog { mut log, identity } = open_log(options)?;
+    log.fsync_on_commit = options.bug != Some(Bug::WriteWithoutSync);
     let core = R::start(&options.setup(identity.nodes), log.disk()).map_err(refused)?;
     let forgets = options.bug == Some(Bug::AckBeforeFsync);
     let status = CoreStatus::of(&core);
-    let run = Box::new(move |wiring: Wiring| {
+    let run_event_loop = Box::new(move |channels: ReplicaChannels| {
         let runner = Runner {
             core,
-            waiting: Waiting::in_life(log.life()),
+            waiting: Waiting::in_life(log.boot_id()),
             log,
-            work: wiring.work,
-            sender: wiring.sender,
-            status: wiring.status,
+            work: channels.work,
+            sender: channels.sender,
+            status: channels.status,
             ticker: Ticker::new(TICK, now()),
-            stop: wiring.stop,
+            stop: channels.stop,
             write_delay: forgets.then(WriteDelay::default),
         };
         runner.run()
     });
-    Ok(StartedCore { status, run })
+    Ok(RecoveredReplica {
+        status,
+        run_event_loop,
+    })
 }
 
 fn refused(StartError { id, reason }: StartError) -> NodeError {
@@ -85,7 +88,7 @@ fn refused(StartError { id, reason }: StartError) -> NodeError {
 }
 
 /// Opens what the node has saved, or begins with nothing. Blocks.
-pub(crate) fn open_log<D>(options: &NodeOptions) -> Result<Opened<D>, NodeError>
+pub(crate) fn open_log<D>(options: &NodeOptions) -> Result<OpenedLog<D>, NodeError>
 where
     D: Disk<Record: Serialize + DeserializeOwned> + Serialize + DeserializeOwned,
 {

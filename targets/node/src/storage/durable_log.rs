@@ -27,10 +27,11 @@ use super::steps::{Step, publish};
 pub(crate) struct DurableLog<D: Disk> {
     directory: DataDirectory,
     id: NodeId,
-    generation: u64,
+    /// The number (generation) of the current log file.
+    file_number: u64,
     /// The number of the log file that was created at this start of the node. It identifies the
     /// start.
-    life: u64,
+    boot_id: u64,
     file: File,
     /// How many bytes the file began with, and how many it has got since.
     checkpoint_bytes: usize,
@@ -38,15 +39,15 @@ pub(crate) struct DurableLog<D: Disk> {
     /// The file may grow by this many bytes before a rewrite, however small its checkpoint is.
     rewrite_threshold: usize,
     /// The state that results from the file and the staged records.
-    disk: D,
+    state: D,
     /// The records that wait for the next commit.
     staged: Vec<D::Record>,
     /// Whether a commit syncs the file. False only with the planted bug `write-without-sync`.
-    pub(crate) syncs: bool,
+    pub(crate) fsync_on_commit: bool,
 }
 
 /// An open log, with the identity that its directory stores.
-pub(crate) struct Opened<D: Disk> {
+pub(crate) struct OpenedLog<D: Disk> {
     pub(crate) log: DurableLog<D>,
     pub(crate) identity: Identity,
 }
@@ -66,7 +67,7 @@ where
         path: &Path,
         identity: Identity,
         rewrite_threshold: usize,
-    ) -> Result<Opened<D>, StorageError> {
+    ) -> Result<OpenedLog<D>, StorageError> {
         let directory = DataDirectory::lock(path)?;
         let node_id = identity.id;
 
@@ -82,7 +83,8 @@ where
 
         // Continue in a new file, because the old one may end in a partly written record.
         let file_number = last_file_number + 1;
-        let (file, checkpoint_bytes) = begin_generation(&directory, node_id, file_number, &state)?;
+        let (file, checkpoint_bytes) =
+            create_file_with_checkpoint(&directory, node_id, file_number, &state)?;
 
         // Write a new directory's owner last, so that a crash cannot leave an owner without a log.
         let identity = match owner {
@@ -93,32 +95,33 @@ where
         let log = DurableLog {
             directory,
             id: node_id,
-            generation: file_number,
-            life: file_number,
+            file_number,
+            // Each start creates a file, so its number also identifies this start.
+            boot_id: file_number,
             file,
             checkpoint_bytes,
             appended_bytes: 0,
             rewrite_threshold,
-            disk: state,
+            state,
             staged: Vec::new(),
-            syncs: true,
+            fsync_on_commit: true,
         };
-        Ok(Opened { log, identity })
+        Ok(OpenedLog { log, identity })
     }
 
     /// The state that results from all saved and staged records.
     pub(crate) fn disk(&self) -> &D {
-        &self.disk
+        &self.state
     }
 
     /// Identifies this start of the node. Each start from this directory has a higher number.
-    pub(crate) fn life(&self) -> u64 {
-        self.life
+    pub(crate) fn boot_id(&self) -> u64 {
+        self.boot_id
     }
 
     /// Takes a record to be written with the next commit.
     pub(crate) fn stage(&mut self, record: D::Record) {
-        self.disk.save(&record);
+        self.state.save(&record);
         self.staged.push(record);
     }
 
@@ -138,14 +141,14 @@ where
         let bytes = content::encode_records(&self.staged)?;
         self.staged.clear();
         let written = self.file.write_all(&bytes).and_then(|()| {
-            if self.syncs {
+            if self.fsync_on_commit {
                 self.file.sync_data()
             } else {
                 Ok(())
             }
         });
         written.map_err(|source| {
-            let path = self.directory.path().join(log_name(self.generation));
+            let path = self.directory.path().join(log_name(self.file_number));
             StorageError::io("append to", &path)(source)
         })?;
         self.appended_bytes += bytes.len();
@@ -158,10 +161,10 @@ where
     /// Replaces the log with a checkpoint, in time linear in its size. The log has doubled before
     /// each rewrite, so all rewrites together cost at most twice what was written.
     fn compact(&mut self) -> Result<(), StorageError> {
-        let next = self.generation + 1;
+        let next = self.file_number + 1;
         (self.file, self.checkpoint_bytes) =
-            begin_generation(&self.directory, self.id, next, &self.disk)?;
-        self.generation = next;
+            create_file_with_checkpoint(&self.directory, self.id, next, &self.state)?;
+        self.file_number = next;
         self.appended_bytes = 0;
         Ok(())
     }
@@ -177,7 +180,7 @@ impl<D: Disk> DurableLog<D> {
 
 /// Writes a new log file with `disk` as its checkpoint, and removes the older ones. Returns the
 /// open file and its length.
-fn begin_generation<D: Serialize>(
+fn create_file_with_checkpoint<D: Serialize>(
     directory: &DataDirectory,
     id: NodeId,
     generation: u64,

@@ -34,7 +34,7 @@ pub(super) enum Silence {
 }
 
 /// The bytes of a request, the same for every server.
-pub(super) fn request(path: &str, body: &Json) -> Vec<u8> {
+pub(super) fn encode_request(path: &str, body: &Json) -> Vec<u8> {
     let body = serde_json::to_vec(body).expect("JSON can be written");
     let headers = " HTTP/1.1\r\nhost: node\r\ncontent-type: application/json\r\ncontent-length: ";
     let length = body.len().to_string();
@@ -153,7 +153,7 @@ mod tests {
             }
         });
         let connections = Connections::default();
-        let request = request("/", &Json::Null);
+        let request = encode_request("/", &Json::Null);
         for _ in 0..2 {
             assert_eq!(
                 connections.post(address, &request).await.unwrap().status,

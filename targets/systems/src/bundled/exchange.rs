@@ -89,16 +89,16 @@ impl Exchange {
         Exchange { connections, nodes }
     }
 
-    /// Sends `request` to the cluster, starting at `first_node`, and retries at other nodes until
+    /// Sends `request` to the cluster, starting at `start_node`, and retries at other nodes until
     /// one answers, a retry would be useless or unsafe, or the time is up.
     pub(crate) async fn ask(
         &self,
-        first_node: &NodeName,
+        start_node: &NodeName,
         request: NodeRequest<'_>,
         limits: TimeLimits,
     ) -> ExchangeResult {
-        let request_bytes = connections::request(request.path, request.body);
-        let mut node_index = self.index_or_first(first_node);
+        let request_bytes = connections::encode_request(request.path, request.body);
+        let mut node_index = self.index_of(start_node).unwrap_or(0);
         let mut attempts = AttemptLog::default();
         let mut redirects_in_a_row = 0;
 
@@ -108,16 +108,17 @@ impl Exchange {
                 return attempts.into_failure(node);
             }
 
-            let (failure, location) = match self.post(*address, &request_bytes, limits).await {
+            let result = self.post(*address, &request_bytes, limits).await;
+            let (failure, redirect_address) = match result {
                 Ok(answer) => return attempts.into_success(node, answer),
-                Err(error) => error,
+                Err(failure_and_redirect) => failure_and_redirect,
             };
             tracing::trace!(%node, path = request.path, error = failure.error, "no answer");
             attempts.record(&failure);
 
             // Limit redirects, because two nodes may point at each other during an election.
             if redirects_in_a_row < REDIRECTS_MAX
-                && let Some(target_index) = self.redirect_target(&failure, location)
+                && let Some(target_index) = self.redirect_target(&failure, redirect_address)
             {
                 node_index = target_index;
                 redirects_in_a_row += 1;
@@ -160,12 +161,9 @@ impl Exchange {
         body.ok_or_else(|| (RequestError::not_understood("the answer is not JSON"), None))
     }
 
-    /// The index of `node`, or of the first node if the cluster has none of that name.
-    fn index_or_first(&self, node: &NodeName) -> usize {
-        self.nodes
-            .iter()
-            .position(|(name, _)| name == node)
-            .unwrap_or(0)
+    /// The index of `node`, if the cluster has a node of that name.
+    fn index_of(&self, node: &NodeName) -> Option<usize> {
+        self.nodes.iter().position(|(name, _)| name == node)
     }
 
     /// The index of the node at `location`, if `failure` is a redirect to a known node.

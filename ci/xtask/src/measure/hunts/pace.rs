@@ -89,7 +89,7 @@ impl Pace {
         self.reject_unknown_rows()?;
 
         let earlier = launcher::absolute(&self.earlier)?;
-        let current = launcher::absolute(&toolbox::program()?)?;
+        let current = launcher::absolute(&toolbox::testimony_binary()?)?;
         let programs = [earlier.as_path(), current.as_path()];
         print("| | now | earlier | ratio |\n|---|--:|--:|--:|");
 

@@ -31,7 +31,7 @@ const ATTEMPTS: u32 = 3;
 const SHRINKING: &str = "10m";
 
 /// One attempt ("start") at hunting in one version of a system, with the conditions for ending it.
-pub(super) struct Goal<'a> {
+pub(super) struct SearchJob<'a> {
     pub(super) system: &'a System,
     pub(super) version: &'a str,
     pub(super) start: u64,
@@ -42,17 +42,17 @@ pub(super) struct Goal<'a> {
     pub(super) least: f64,
 }
 
-impl<'a> Goal<'a> {
+impl<'a> SearchJob<'a> {
     /// Returns the goal for this version and attempt number, and adds it if it is missing.
     pub(super) fn find_or_add<'b>(
-        goals: &'b mut Vec<Goal<'a>>,
+        goals: &'b mut Vec<SearchJob<'a>>,
         system: &'a System,
         version: &'a str,
         start: u64,
-    ) -> &'b mut Goal<'a> {
-        let is_same_start = |goal: &Goal<'_>| goal.version == version && goal.start == start;
+    ) -> &'b mut SearchJob<'a> {
+        let is_same_start = |goal: &SearchJob<'_>| goal.version == version && goal.start == start;
         let index = goals.iter().position(is_same_start).unwrap_or_else(|| {
-            goals.push(Goal {
+            goals.push(SearchJob {
                 system,
                 version,
                 start,
@@ -80,6 +80,16 @@ impl<'a> Goal<'a> {
         let left = due - hunt.seconds();
         let seed = hunt.next_seed();
         (left > 0.0).then_some((seed, left.ceil()))
+    }
+
+    /// The folder for the runs and the log of this job.
+    fn output_folder(&self, install_dir: &Path) -> PathBuf {
+        install_dir.join(format!("start-{}", self.start))
+    }
+
+    /// Whether the table of systems gives no reason to run this one in real time.
+    fn supports_virtual_time(&self) -> bool {
+        self.system.real_time.is_none()
     }
 
     fn title(&self) -> String {
@@ -110,7 +120,7 @@ struct HuntTally {
 impl HuntTally {
     /// Whether a call of `testimony hunt` that was `given` this many seconds is recorded instead of
     /// retried. The last call may be too short for any run to end, and then adds only its time.
-    fn is_usable(&self, given: f64) -> bool {
+    fn got_answers_or_had_no_time(&self, given: f64) -> bool {
         let was_too_short = given < ENOUGH_SECONDS && self.runs == 0 && self.troubles.is_empty();
         self.operations > 0 || !self.findings.is_empty() || was_too_short
     }
@@ -134,12 +144,12 @@ pub(super) struct Hunter {
 impl Hunter {
     pub(super) fn new(cache: PathBuf) -> Result<Self> {
         // Make the path absolute, since a hunt runs in its scenario's folder.
-        let program = launcher::absolute(&toolbox::program()?)?;
+        let program = launcher::absolute(&toolbox::testimony_binary()?)?;
         Ok(Hunter { program, cache })
     }
 
     /// Calls `testimony hunt` until the goal is reached, and saves the result of each call.
-    pub(super) fn pursue(&self, goal: &Goal<'_>) -> Result<()> {
+    pub(super) fn pursue(&self, goal: &SearchJob<'_>) -> Result<()> {
         while let Some((seed, seconds)) = goal.next_leg(&Results::read(goal.system)?) {
             let leg = self.leg(goal, seed, seconds);
             let mut leg = leg.with_context(|| goal.title())?;
@@ -158,7 +168,7 @@ impl Hunter {
     }
 
     /// Shrinks the run of a finding, and keeps the plan of that.
-    fn keep_plan(&self, goal: &Goal<'_>, finding: &Finding) -> Result<String> {
+    fn keep_plan(&self, goal: &SearchJob<'_>, finding: &Finding) -> Result<String> {
         toolbox::say(&format!("{}: shrinking {}", goal.title(), finding.run));
         let home = home(&self.cache, goal.system, goal.version);
         let mut launch = self.testimony(goal.system, &home)?;
@@ -190,8 +200,8 @@ impl Hunter {
     }
 
     /// Hunts for the goal's bugs from its first seed, and records nothing.
-    pub(super) fn try_out(&self, goal: &Goal<'_>) -> Result<Results> {
-        let goal = Goal {
+    pub(super) fn try_out(&self, goal: &SearchJob<'_>) -> Result<Results> {
+        let goal = SearchJob {
             least: 0.0,
             sought: goal.sought.clone(),
             ..*goal
@@ -205,7 +215,7 @@ impl Hunter {
     }
 
     /// Installs a version of a system, searches it for bugs for `seconds`, and returns the results.
-    fn leg(&self, goal: &Goal<'_>, seed: Option<u64>, seconds: f64) -> Result<Leg> {
+    fn leg(&self, goal: &SearchJob<'_>, seed: Option<u64>, seconds: f64) -> Result<Leg> {
         let home = home(&self.cache, goal.system, goal.version);
         self.install(goal, &home)?;
 
@@ -228,39 +238,39 @@ impl Hunter {
         })
     }
 
-    /// Runs the command `testimony hunt`, and retries if the system under test answers no request.
+    /// Searches a system for bugs for `seconds`, by running the command `testimony hunt`. Retries
+    /// if the system answers no request, which usually means that it did not start.
     fn hunt_with_retries(
         &self,
-        goal: &Goal<'_>,
-        home: &Path,
+        job: &SearchJob<'_>,
+        install_dir: &Path,
         seed: Option<u64>,
         seconds: f64,
     ) -> Result<HuntTally> {
-        let output_folder = home.join(format!("start-{}", goal.start));
-        let supports_virtual_time = goal.system.real_time.is_none();
-
+        let output_folder = job.output_folder(install_dir);
         let mut attempt = 1;
         loop {
             // Clean up before the command, not after it, so that broken runs can be inspected.
-            empty(&output_folder)?;
-            let mut launch = self.hunt_command(goal.system, home, seed, seconds)?;
+            create_or_clear_dir(&output_folder)?;
+            let mut launch = self.hunt_command(job.system, install_dir, seed, seconds)?;
 
             // Virtual time may fail for this test or machine, so the last try does not force it.
             let can_retry = attempt < ATTEMPTS;
-            let forces_virtual_time = supports_virtual_time && can_retry;
+            let forces_virtual_time = can_retry && job.supports_virtual_time();
             if forces_virtual_time {
                 launch.command.arg("--lab=virtual");
             }
 
-            let why = match hunt(launch, &output_folder) {
+            let why = match run_and_parse_summary(launch, &output_folder) {
                 Ok(summary) if summary.interrupted => bail!("the hunt was interrupted"),
-                Ok(summary) if summary.is_usable(seconds) => return Ok(summary),
+                Ok(summary) if summary.got_answers_or_had_no_time(seconds) => return Ok(summary),
                 Ok(summary) => first_error_message(&summary),
+                // If the command itself fails, retry only when virtual time may be the cause.
                 Err(error) if forces_virtual_time => format!("{error:#}"),
                 Err(error) => return Err(error),
             };
             ensure!(can_retry, "no call was answered: {why}");
-            toolbox::say(&format!("{}: no call was answered: {why}", goal.title()));
+            toolbox::say(&format!("{}: no call was answered: {why}", job.title()));
             attempt += 1;
         }
     }
@@ -286,7 +296,7 @@ impl Hunter {
 
     /// Runs the system's `install` script for this version in an empty folder, unless that has
     /// succeeded before.
-    fn install(&self, goal: &Goal<'_>, home: &Path) -> Result<()> {
+    fn install(&self, goal: &SearchJob<'_>, home: &Path) -> Result<()> {
         let versions = self.cache.join(&goal.system.name);
         fs::create_dir_all(&versions).with_context(|| versions.display().to_string())?;
         let lock = File::open(&versions)?;
@@ -297,7 +307,7 @@ impl Hunter {
         }
         let script = goal.system.folder().join("install");
         toolbox::say(&format!("{} {}", script.display(), goal.version));
-        empty(home)?;
+        create_or_clear_dir(home)?;
         let status = toolbox::command(&script)
             .arg(goal.version)
             .current_dir(home)
@@ -323,7 +333,7 @@ fn first_error_message(tally: &HuntTally) -> String {
 }
 
 /// Keeps the failed run of each cause, and prints which known bugs it shows.
-fn keep_findings(goal: &Goal<'_>, home: &Path, causes: Vec<Cause>) -> Result<Vec<Finding>> {
+fn keep_findings(goal: &SearchJob<'_>, home: &Path, causes: Vec<Cause>) -> Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for cause in causes {
         let finding = keep(goal.system, home, cause)?;
@@ -335,7 +345,7 @@ fn keep_findings(goal: &Goal<'_>, home: &Path, causes: Vec<Cause>) -> Result<Vec
 }
 
 /// Runs a command of `testimony hunt`, with its runs and its log in `out`.
-fn hunt(mut launch: Launch, out: &Path) -> Result<HuntTally> {
+fn run_and_parse_summary(mut launch: Launch, out: &Path) -> Result<HuntTally> {
     let log = out.join("log");
     launch
         .command
@@ -377,7 +387,7 @@ fn keep(system: &System, home: &Path, cause: Cause) -> Result<Finding> {
     let recorded = cause.folder.context("a finding has no recording")?;
     let run = recorded.file_name().unwrap_or_default();
     let folder = home.join("red").join(run);
-    empty(&folder)?;
+    create_or_clear_dir(&folder)?;
     fs::rename(&recorded, &folder).with_context(|| recorded.display().to_string())?;
     let what = cause.what.lines().next().unwrap_or_default();
     Ok(Finding {
@@ -415,7 +425,7 @@ fn bugs_shown(system: &System, kind: &str, run: &Path) -> Vec<String> {
     Vec::from_iter(bugs.filter(has_evidence).map(|bug| bug.name.clone()))
 }
 
-fn empty(folder: &Path) -> Result<()> {
+fn create_or_clear_dir(folder: &Path) -> Result<()> {
     let removed = if folder.exists() {
         fs::remove_dir_all(folder)
     } else {
@@ -460,11 +470,11 @@ mod tests {
     #[test]
     fn a_leg_without_answers_counts_only_if_it_was_too_short_for_a_run() {
         let mut tally = HuntTally::default();
-        assert!(tally.is_usable(7.0));
-        assert!(!tally.is_usable(ENOUGH_SECONDS));
+        assert!(tally.got_answers_or_had_no_time(7.0));
+        assert!(!tally.got_answers_or_had_no_time(ENOUGH_SECONDS));
         tally.runs = 1;
         tally.broken = 1;
-        assert!(!tally.is_usable(7.0));
+        assert!(!tally.got_answers_or_had_no_time(7.0));
     }
 
     #[test]
@@ -479,7 +489,7 @@ mod tests {
         let system = System::default();
         let bug = bug("this", "crash", "");
         let mut goals = Vec::new();
-        let goal = Goal::find_or_add(&mut goals, &system, "1.0", 2);
+        let goal = SearchJob::find_or_add(&mut goals, &system, "1.0", 2);
         goal.sought.push(&bug);
         let mut results = Results::default();
         assert_eq!(goal.next_leg(&results), Some((None, LIMIT)));

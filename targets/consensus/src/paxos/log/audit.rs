@@ -41,7 +41,7 @@ impl<M: StateMachine> Audit<Paxos<M>> for ChosenBatches<M> {
         if node.acceptors.len() == 1 {
             return Ok(());
         }
-        let mut learnt = node.learnt.iter();
+        let mut learnt = node.chosen_in_this_step.iter();
         learnt.try_for_each(|(position, batch)| self.agreement.enter(id, position, batch))
     }
 }

@@ -25,7 +25,7 @@ impl<M: StateMachine> Paxos<M> {
         if others.is_empty() {
             return;
         }
-        let asked = others[self.chance.random_range(0..others.len())];
+        let asked = others[self.rng.random_range(0..others.len())];
         self.send(asked, LogBody::Missing(self.applied + 1));
     }
 

@@ -27,14 +27,14 @@ impl<M: StateMachine> Paxos<M> {
             answers: BTreeMap::new(),
             ask_at: self.now,
         };
-        self.polls.insert(ticket, poll);
+        self.quorum_reads.insert(ticket, poll);
         self.tick_polls();
     }
 
     /// Sends each quorum read that is due to all acceptors.
     pub(super) fn tick_polls(&mut self) {
         let mut asked = Vec::new();
-        for (ticket, poll) in self.polls.iter_mut() {
+        for (ticket, poll) in self.quorum_reads.iter_mut() {
             if poll.ask_at <= self.now {
                 poll.ask_at = self.now + RETRY_TICKS;
                 asked.push((*ticket, poll.query.clone()));
@@ -65,14 +65,14 @@ impl<M: StateMachine> Paxos<M> {
         response: M::Response,
     ) {
         let majority = self.acceptors.len() / 2 + 1;
-        let Some(poll) = self.polls.get_mut(&ticket) else {
+        let Some(poll) = self.quorum_reads.get_mut(&ticket) else {
             return;
         };
         poll.answers.insert(from, (applied, response));
         if poll.answers.len() < majority {
             return;
         }
-        let answers = self.polls.remove(&ticket).map(|poll| poll.answers);
+        let answers = self.quorum_reads.remove(&ticket).map(|poll| poll.answers);
         let newest = answers
             .into_iter()
             .flat_map(BTreeMap::into_values)

@@ -32,6 +32,8 @@ impl<M: StateMachine> Replica for Paxos<M> {
     /// Starts a Paxos node, and recovers whatever it saved to disk before it last stopped.
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
         let reads_by_quorum = wants_quorum_reads(setup)?;
+
+        // The user's settings may override how often a snapshot is taken.
         let snapshot_interval = setup.number("snapshot-every", DEFAULT_SNAPSHOT_INTERVAL)?;
         let snapshots = Snapshots::new(snapshot_interval, disk.snapshot.clone());
 
@@ -43,24 +45,24 @@ impl<M: StateMachine> Replica for Paxos<M> {
             acceptors: Arc::new(setup.nodes.clone()),
             reads_by_quorum,
             seed,
-            chance: ChaCha8Rng::seed_from_u64(seed),
+            rng: ChaCha8Rng::seed_from_u64(seed),
 
             // These fields are recovered from the disk.
             state: snapshots.state(setup)?,
             applied: snapshots.position(),
             chosen: disk.chosen.clone(),
             snapshots,
-            open: Self::restore_undecided_instances(disk),
+            undecided_instances: Self::restore_undecided_instances(disk),
 
             // Pending requests, timers and counters do not survive a restart.
-            queue: Vec::new(),
-            queries: BTreeMap::new(),
-            polls: BTreeMap::new(),
+            entries_to_propose: Vec::new(),
+            reads_through_log: BTreeMap::new(),
+            quorum_reads: BTreeMap::new(),
             now: 0,
-            ready_at: 0,
+            next_proposal_tick: 0,
             rounds: 0,
             failures: 0,
-            learnt: Vec::new(),
+            chosen_in_this_step: Vec::new(),
             outputs: Vec::new(),
         };
 
@@ -70,7 +72,7 @@ impl<M: StateMachine> Replica for Paxos<M> {
     }
 
     fn step(&mut self, _: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>) {
-        self.learnt.clear();
+        self.chosen_in_this_step.clear();
         match input {
             Input::Tick => self.tick(),
             Input::Message { from, message } => self.receive(from, message),

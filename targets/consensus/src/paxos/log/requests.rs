@@ -58,14 +58,14 @@ impl<M: StateMachine> Paxos<M> {
             self.start_quorum_read(ticket, query);
         } else {
             // An empty entry gives the read its place in the log.
-            self.queries.insert(ticket, query);
+            self.reads_through_log.insert(ticket, query);
             self.queue_proposal(ticket, Action::Nothing);
         }
     }
 
     /// Queues a log entry until this node can propose it.
     fn queue_proposal(&mut self, ticket: u64, action: Action<M::Command>) {
-        self.queue.push(Entry {
+        self.entries_to_propose.push(Entry {
             node: self.id,
             ticket,
             action,

@@ -36,7 +36,7 @@ impl<M: StateMachine> Paxos<M> {
 
     fn save_snapshot(&mut self, how: &str, snapshot: PaxosSnapshot) {
         self.snapshots.cut(&mut self.chosen);
-        self.open = self.open.split_off(&(self.applied + 1));
+        self.undecided_instances = self.undecided_instances.split_off(&(self.applied + 1));
         let says = format!("{how} a snapshot up to position {}", snapshot.position);
         self.save(LogRecord::Snapshot(snapshot));
         self.outputs.push(Output::Note(Note::Says(says)));

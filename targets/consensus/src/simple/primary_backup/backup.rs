@@ -26,10 +26,13 @@ impl<M: StateMachine> PrimaryBackup<M> {
         }
 
         match message {
+            // The primary replicates one update, with its sequence number.
             BackupMessage::Copy { number, update, .. } => {
                 self.on_copy(from, number, update, outputs);
             }
+            // The primary's heartbeat carries the sequence number of its last update.
             BackupMessage::Beat { last, .. } => self.on_heartbeat(from, last, outputs),
+            // The primary sends a snapshot of its whole state.
             BackupMessage::State { bytes, .. } => self.install_state(&bytes, outputs),
             BackupMessage::Missing { first, .. } => {
                 // A backup has missed updates, which only the primary may send again.
@@ -37,7 +40,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
                     self.resend(from, first, outputs);
                 }
             }
-            // This message only announces a newer epoch, which was handled above.
+            // "Your epoch has passed" tells an old primary to step down, which was done above.
             BackupMessage::Passed { .. } => {}
         }
     }

@@ -32,7 +32,7 @@ impl<M: StateMachine> TikvRaft<M> {
         let read = TikvRead {
             query,
             name,
-            ask_at: self.now,
+            ask_at: self.elapsed_ticks,
             index: None,
         };
         self.reads.insert(ticket, read);
@@ -50,8 +50,8 @@ impl<M: StateMachine> TikvRaft<M> {
             return;
         }
         for read in self.reads.values_mut() {
-            if read.index.is_none() && read.ask_at <= self.now {
-                read.ask_at = self.now + RETRY_TICKS;
+            if read.index.is_none() && read.ask_at <= self.elapsed_ticks {
+                read.ask_at = self.elapsed_ticks + RETRY_TICKS;
                 self.node.read_index(read.name.clone());
             }
         }
@@ -72,7 +72,7 @@ impl<M: StateMachine> TikvRaft<M> {
         let is_ready = |_: &u64, read: &mut TikvRead<M>| read.index.is_some_and(|at| at <= applied);
         let ready: Vec<_> = self.reads.extract_if(.., is_ready).collect();
         for (ticket, read) in ready {
-            let reply = self.ledger.query(&read.query);
+            let reply = self.state_machine.query(&read.query);
             self.reply(ticket, reply);
         }
     }

@@ -14,7 +14,7 @@ impl<M: StateMachine> TikvRaft<M> {
         if !self.is_voter(to) {
             return self.reply(ticket, Reply::Refused(format!("{to} is no member")));
         }
-        let deadline = self.now + self.node.raft.election_timeout() as u64;
+        let deadline = self.elapsed_ticks + self.node.raft.election_timeout() as u64;
         self.handover = Some(Handover::new(to, ticket, deadline));
         self.node.transfer_leader(to.0);
     }
@@ -37,7 +37,7 @@ impl<M: StateMachine> TikvRaft<M> {
     }
 
     pub(in crate::tikv_raft) fn tick_handover(&mut self) {
-        let now = self.now;
+        let now = self.elapsed_ticks;
         let Some(handover) = self.handover.take_if(|handover| handover.deadline <= now) else {
             return;
         };

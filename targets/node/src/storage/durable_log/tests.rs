@@ -89,12 +89,12 @@ fn what_is_only_staged_is_lost() {
 #[test]
 fn no_two_starts_have_the_same_number() {
     let folder = TempDir::new().unwrap();
-    let mut lives = vec![open(folder.path()).life()];
+    let mut lives = vec![open(folder.path()).boot_id()];
     for spare in [SPARE, 0, SPARE] {
         let mut log = Log::open(folder.path(), identity(), spare).unwrap().log;
-        lives.push(log.life());
+        lives.push(log.boot_id());
         (0..20).for_each(|number| save(&mut log, number..number + 1));
-        assert_eq!(log.life(), *lives.last().unwrap());
+        assert_eq!(log.boot_id(), *lives.last().unwrap());
     }
     assert!(
         lives.is_sorted_by(|earlier, later| earlier < later),
@@ -113,7 +113,7 @@ fn a_log_that_has_outgrown_its_sum_begins_anew() {
         let most = 2 * state.len() + 200;
         assert!(usize::try_from(length).unwrap() <= most, "{length} {most}");
     }
-    assert!(log.generation < 20, "{} generations", log.generation);
+    assert!(log.file_number < 20, "{} generations", log.file_number);
     drop(log);
     assert_eq!(open(folder.path()).disk().records, records(0..200));
     assert_eq!(names(folder.path()).len(), 3, "lock, identity and log");

@@ -14,25 +14,38 @@ use crate::options::TargetOptions;
 pub const NAME: &str = "openraft";
 
 /// The mode in which the id of the last committed entry is not saved.
-const UNSAVED: &str = "unsaved-commits";
+const UNSAVED_COMMITS_MODE: &str = "unsaved-commits";
 
-/// Describes openraft as a target. The settings are openraft's own, by its own names.
+/// Describes how the `openraft` library is tested: where it runs, which faults are injected, and
+/// under what load.
 pub fn info() -> TargetInfo {
+    // It needs a test environment ("lab") that starts the server processes itself.
+    let labs = LabKind::names(|lab| lab.nodes == NodeSource::Started);
+
+    // Inject the standard faults for a crash-tolerant system, except leadership transfer, which
+    // openraft 0.9 lacks. The user may opt in to further ones.
+    let standard_faults = FaultKind::of_crashes();
+    let default_faults = standard_faults.filter(|kind| *kind != TransferLeader);
+    let opt_in_faults = FaultKind::on_request();
+
+    // A leader saves twice for each entry, so a busy machine's disk cannot sustain much more.
+    let operations_per_second = 100;
+
     TargetInfo {
-        modes: vec![UNSAVED.to_owned()],
-        labs: LabKind::names(|lab| lab.nodes == NodeSource::Started),
-        // openraft 0.9 cannot hand leadership over.
-        faults: FaultKind::of_crashes()
-            .filter(|kind| *kind != TransferLeader)
-            .collect(),
-        beyond: FaultKind::on_request().collect(),
-        // A leader saves twice for each entry, so the disk of a busy machine cannot sustain a much
-        // higher rate.
+        labs,
+        faults: default_faults.collect(),
+        beyond: opt_in_faults.collect(),
         profile: RunProfile {
-            rate: Some(100),
+            rate: Some(operations_per_second),
             ..RunProfile::default()
         },
-        mode_profiles: [(UNSAVED.to_owned(), quick_restarts())].into(),
+
+        // In this mode a restart forgets the commit index. Restart quickly, so that a leader comes
+        // back without it before another is elected.
+        modes: vec![UNSAVED_COMMITS_MODE.to_owned()],
+        mode_profiles: [(UNSAVED_COMMITS_MODE.to_owned(), quick_restarts())].into(),
+
+        // These are openraft's own options, by its own names.
         settings: settings::with_defaults(&[
             ("election-timeout-min", "400"),
             ("election-timeout-max", "800"),
@@ -61,10 +74,10 @@ pub fn target(options: TargetOptions) -> Result<BundledTarget, TargetError> {
         });
     }
     match options.mode.as_deref() {
-        None | Some(UNSAVED) => BundledTarget::new(info(), options),
+        None | Some(UNSAVED_COMMITS_MODE) => BundledTarget::new(info(), options),
         Some(other) => Err(TargetError::Refused {
             target: NAME.to_owned(),
-            reason: format!("there is no mode `{other}`, only `{UNSAVED}`"),
+            reason: format!("there is no mode `{other}`, only `{UNSAVED_COMMITS_MODE}`"),
         }),
     }
 }
@@ -107,7 +120,7 @@ mod tests {
     #[test]
     #[cfg(feature = "systems")]
     fn it_is_started_in_its_modes_and_in_no_other() {
-        assert_eq!(made(Some(UNSAVED)).unwrap().info().name, NAME);
+        assert_eq!(made(Some(UNSAVED_COMMITS_MODE)).unwrap().info().name, NAME);
         assert!(made(None).is_ok());
         let error = made(Some("no-such-mode")).unwrap_err();
         assert!(matches!(error, TargetError::Refused { .. }));

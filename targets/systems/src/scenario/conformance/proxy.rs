@@ -151,8 +151,10 @@ async fn relay(
                     continue;
                 }
 
-                let triggered_fault = record_message(&state, connection_id, request);
-                pending_fault = pending_fault.or(triggered_fault);
+                let triggered_fault = record_and_trigger_fault(&state, connection_id, request);
+                if pending_fault.is_none() {
+                    pending_fault = triggered_fault;
+                }
                 if pending_fault == Some(ProxyFault::LoseRequest) {
                     // Keep the connection open for now, so that the client sees only silence.
                     until_disarmed(&state).await;
@@ -169,9 +171,10 @@ async fn relay(
                     return Ok(());
                 }
 
-                if pending_fault.take() == Some(ProxyFault::DelayAnswer) {
+                if pending_fault == Some(ProxyFault::DelayAnswer) {
                     until_disarmed(&state).await;
                 }
+                pending_fault = None; // A fault affects only one answer.
                 client.write_all(answer).await?;
             }
         }
@@ -180,7 +183,7 @@ async fn relay(
 
 /// Records a message of the client, and returns the armed fault if it hits this message. Messages
 /// are counted over all connections.
-fn record_message(
+fn record_and_trigger_fault(
     state: &watch::Sender<State>,
     connection: u64,
     message: &[u8],

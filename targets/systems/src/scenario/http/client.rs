@@ -40,7 +40,8 @@ pub(crate) struct OwnClient {
     pub(crate) has_misread: bool,
 }
 
-enum RequestOutcome {
+/// What a client does after one HTTP request.
+enum NextStep {
     /// The operation is over.
     End(Ending),
     /// The request was not applied, so another node may be asked.
@@ -51,13 +52,18 @@ enum RequestOutcome {
     },
 }
 
-impl RequestOutcome {
+impl NextStep {
     fn retry_at_next_node(error: String) -> Self {
-        RequestOutcome::Retry {
+        NextStep::Retry {
             redirect: None,
             error,
         }
     }
+}
+
+/// Whether too little time is left before `deadline` for another attempt.
+fn is_too_late_to_retry(deadline: Instant) -> bool {
+    Instant::now() + PAUSE >= deadline
 }
 
 impl OwnClient {
@@ -83,7 +89,8 @@ impl OwnClient {
     }
 
     /// Sends `request` to the node at `node_index`. As long as it was certainly not applied, it is
-    /// retried at other nodes, until the deadline.
+    /// retried at other nodes, until the deadline. The reply says how the call ended, at which
+    /// node, and after how many attempts.
     async fn ask_with_retries(
         &mut self,
         mut node_index: usize,
@@ -95,30 +102,25 @@ impl OwnClient {
         let mut redirects_in_a_row = 0;
         loop {
             attempts += 1;
-            let (outcome, response) = self.ask(node_index, call, request, deadline).await;
-            match outcome {
-                RequestOutcome::End(result) => {
-                    return self.reply(attempts, node_index, result, response);
+            let (next_step, http_response) = self.ask(node_index, call, request, deadline).await;
+            let (redirect, error) = match next_step {
+                NextStep::End(ending) => {
+                    return self.reply(attempts, node_index, ending, http_response);
                 }
-                RequestOutcome::Retry { redirect, error } => {
-                    let next_index = self
-                        .redirect_or_back_off(
-                            node_index,
-                            redirect,
-                            &mut redirects_in_a_row,
-                            deadline,
-                        )
-                        .await;
+                NextStep::Retry { redirect, error } => (redirect, error),
+            };
 
-                    // Give up if too little time is left for another attempt.
-                    if Instant::now() + PAUSE >= deadline {
-                        let reported_node = self.node_to_report(node_index, next_index);
-                        let failure = Ending::Fail(error.into());
-                        return self.reply(attempts, reported_node, failure, response);
-                    }
-                    node_index = next_index;
-                }
+            let next_index = self
+                .redirect_or_back_off(node_index, redirect, &mut redirects_in_a_row, deadline)
+                .await;
+            if is_too_late_to_retry(deadline) {
+                // Report the node that was asked. Only replays of old tests report the next one,
+                // to reproduce their recorded output.
+                let reported_node = self.node_to_report(node_index, next_index);
+                let ending = Ending::Fail(error.into());
+                return self.reply(attempts, reported_node, ending, http_response);
             }
+            node_index = next_index;
         }
     }
 
@@ -160,7 +162,7 @@ impl OwnClient {
         call: &Call,
         request: &Request,
         deadline: Instant,
-    ) -> (RequestOutcome, Option<Heard>) {
+    ) -> (NextStep, Option<Heard>) {
         let (node, url) = &self.nodes[node_index];
         let (raw_response, location) = match timeout_at(deadline, self.exchange(url, request)).await
         {
@@ -188,14 +190,14 @@ impl OwnClient {
         meaning: Meaning,
         response: &Heard,
         location_header: Option<&str>,
-    ) -> RequestOutcome {
+    ) -> NextStep {
         match meaning {
             Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
                 self.decode_answer(call, &request.operation, meaning, response)
             }
-            Meaning::Failed => RequestOutcome::End(Ending::Fail(status_error(response).into())),
-            Meaning::Elsewhere => RequestOutcome::retry_at_next_node(status_error(response)),
-            Meaning::Redirect => RequestOutcome::Retry {
+            Meaning::Failed => NextStep::End(Ending::Fail(status_error(response).into())),
+            Meaning::Elsewhere => NextStep::retry_at_next_node(status_error(response)),
+            Meaning::Redirect => NextStep::Retry {
                 redirect: location_header.and_then(|url| self.index_of_node_at(url)),
                 error: status_error(response),
             },
@@ -211,9 +213,9 @@ impl OwnClient {
         operation: &Operation,
         meaning: Meaning,
         response: &Heard,
-    ) -> RequestOutcome {
+    ) -> NextStep {
         let error = match answer::answer(call, self.workload, operation, meaning, response) {
-            Ok(answer) => return RequestOutcome::End(Ending::Ok(answer)),
+            Ok(answer) => return NextStep::End(Ending::Ok(answer)),
             Err(error) => error,
         };
         self.has_misread = true;
@@ -322,8 +324,8 @@ impl OwnClient {
 }
 
 /// The outcome is unknown, unless the call changes nothing: such a call certainly had no effect.
-fn unknown_outcome(call: &Call, error: &str) -> RequestOutcome {
-    RequestOutcome::End(if only_reads(call) {
+fn unknown_outcome(call: &Call, error: &str) -> NextStep {
+    NextStep::End(if only_reads(call) {
         Ending::Fail(error.into())
     } else {
         Ending::Info(error.into())
@@ -332,10 +334,10 @@ fn unknown_outcome(call: &Call, error: &str) -> RequestOutcome {
 
 /// The outcome of a request that got no response. Only a failure to connect proves that the request
 /// did not arrive.
-fn transport_error_outcome(call: &Call, error: &reqwest::Error) -> RequestOutcome {
+fn transport_error_outcome(call: &Call, error: &reqwest::Error) -> NextStep {
     if error.is_connect() {
         let why = tls_error(error).unwrap_or("refused".to_owned());
-        return RequestOutcome::retry_at_next_node(why);
+        return NextStep::retry_at_next_node(why);
     }
     let why = tls_error(error).unwrap_or("connection-lost".to_owned());
     unknown_outcome(call, &why)
