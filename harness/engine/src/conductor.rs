@@ -72,7 +72,7 @@ pub struct Conductor {
     deadline: Nanos,
     /// The planned length of the warm-up. It is set only while the run waits for its first
     /// completed operation.
-    least_warm_up: Option<Duration>,
+    planned_warm_up: Option<Duration>,
     workload: Workload,
     processes: Processes,
     pace: Pace,
@@ -95,16 +95,16 @@ pub struct Conductor {
     settled_at: BTreeMap<NodeName, Nanos>,
     /// The nodes through which an update has completed since the last heal. A read counts if the
     /// workload has no updates.
-    served: BTreeSet<NodeName>,
+    recovered_nodes: BTreeSet<NodeName>,
     /// When each node got its first update after the last heal, or its first call that failed.
-    asked: BTreeMap<NodeName, Nanos>,
+    first_request_at: BTreeMap<NodeName, Nanos>,
     /// The outcomes of the workload's reads, which can add final reads. `None` for a stored plan
     /// whose run must not get further final reads.
     past_reads: Option<PastReads>,
     /// The final reads, once the workload's last calls have ended.
     final_reads: Option<FinalReads>,
     /// The time of the pending [`Command::WakeAt`], if there is one.
-    armed: Option<Nanos>,
+    next_wake_up: Option<Nanos>,
     interruptions: u32,
     /// Whether the faults are to end at the next step, whatever the schedule says.
     ends_faults: bool,
@@ -125,45 +125,62 @@ impl Conductor {
         Conductor::of(&RunSpec::of(plan))
     }
 
-    /// A conductor whose run has not begun. This is [`new`](Self::new) for a typed plan.
+    /// Creates the state machine that drives the test run `spec`: it makes client calls, injects
+    /// faults, heals them, and finally reads all data. The run begins with [`Signal::Started`].
     pub fn of(spec: &RunSpec) -> Self {
+        // The monitor may require more time for recovery, so it comes with an adjusted plan.
         let (plan, monitor) = &monitoring::prepare(spec);
-        let keys = spec.keys();
+        let settings = spec.keys();
+        // Plans stored by old versions must replay unchanged, so they get no extra final reads.
+        let may_add_final_reads = spec.has_whole_ending();
 
         Conductor {
+            // What to run.
             plan: plan.clone(),
             behaviours: spec.behaviours(),
             nodes: plan.node_names(),
+
+            // How far the run has come.
             phase: Phase::Starting,
             now: Nanos::ZERO,
             started_at: Nanos::ZERO,
             deadline: Nanos::ZERO,
-            least_warm_up: None,
+            planned_warm_up: None,
+            next_wake_up: None,
+            interruptions: 0,
+            real_time: None,
+
+            // Which calls the clients make.
             workload: spec.generator(),
             has_program: spec.workload_program().is_some(),
             processes: Processes::new(plan),
-            pace: Pace::new(plan),
-            focus: Focus::new(spec),
-            load: LoadLimit::new(spec),
-            lower_rate: LowerRate::new(spec),
             calls: Calls::new(spec),
+            updates_until: settings.updates_until,
+            is_quiet: false,
+
+            // How fast they make them.
+            pace: Pace::new(plan),   // Spaces out the bursts of calls.
+            focus: Focus::new(spec), // Slows down between faults.
+            load: LoadLimit::new(spec),
+            lower_rate: LowerRate::new(spec), // Relieves an overloaded cluster.
+
+            // The faults.
             injections: Injections::new(spec),
+            tempo: settings.tempo.clone(), // Prolongs a fault until the cluster reacts.
+            ends_faults: false,
+
+            // What is known of the cluster and its recovery.
             status: None,
             leader: None,
             healed_at: None,
             recovered_after: None,
             settled_at: BTreeMap::new(),
-            served: BTreeSet::new(),
-            asked: BTreeMap::new(),
-            past_reads: spec.has_whole_ending().then(PastReads::default),
+            recovered_nodes: BTreeSet::new(),
+            first_request_at: BTreeMap::new(),
+
+            // The final reads and the results.
+            past_reads: may_add_final_reads.then(PastReads::default),
             final_reads: None,
-            armed: None,
-            interruptions: 0,
-            ends_faults: false,
-            updates_until: keys.updates_until,
-            is_quiet: false,
-            tempo: keys.tempo.clone(),
-            real_time: None,
             monitor: monitor.clone(),
             summary: tally::blank(spec),
         }
@@ -184,7 +201,7 @@ impl Conductor {
             self.deadline = self.deadline + now.since(self.now);
         }
         self.now = self.now.max(now);
-        self.armed = self.armed.filter(|armed| *armed > self.now);
+        self.next_wake_up = self.next_wake_up.filter(|armed| *armed > self.now);
         if self.phase == Phase::Done {
             return Vec::new();
         }
@@ -309,7 +326,9 @@ impl Conductor {
     /// Forgets the requested wake-up if it is due. A timer may round down, so one that is slightly
     /// early counts too.
     fn clear_expired_timer(&mut self) {
-        self.armed = self.armed.filter(|armed| *armed > self.now + WAKE_MIN);
+        self.next_wake_up = self
+            .next_wake_up
+            .filter(|armed| *armed > self.now + WAKE_MIN);
     }
 
     /// Notes that a fault has taken effect, and has the clients read recent updates back.
@@ -389,7 +408,7 @@ impl Conductor {
         // Only a call that began after the last heal shows that the node has recovered.
         let began_after_heal = self.healed_at.is_some_and(|at| request.invoked_at >= at);
         if has_served && began_after_heal {
-            self.served.insert(request.node);
+            self.recovered_nodes.insert(request.node);
         }
 
         // A call whose outcome is unknown may still take effect, so its process makes no other.
@@ -629,7 +648,9 @@ impl Conductor {
     fn invoke(&mut self, caller: &Caller, call: Call, purpose: Purpose) -> Command {
         tally::invoked(&mut self.summary, &call);
         if self.healed_at.is_some() && self.shows_service(&call) {
-            self.asked.entry(caller.node.clone()).or_insert(self.now);
+            self.first_request_at
+                .entry(caller.node.clone())
+                .or_insert(self.now);
         }
         self.processes.begin(caller, &call, self.now, purpose);
         Command::Invoke {
@@ -650,10 +671,10 @@ impl Conductor {
         } else {
             self.now + WAKE_MIN
         };
-        if self.armed.is_some_and(|armed| armed <= next) {
+        if self.next_wake_up.is_some_and(|armed| armed <= next) {
             return None;
         }
-        self.armed = Some(next);
+        self.next_wake_up = Some(next);
         Some(Command::WakeAt(next))
     }
 

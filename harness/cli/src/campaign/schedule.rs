@@ -66,10 +66,10 @@ impl fmt::Display for RunId {
 }
 
 impl FirstRun {
-    pub(crate) const MEASURING: [FirstRun; 2] = [FirstRun::Failover, FirstRun::LongFailover];
+    pub(crate) const FAILOVER_LABELS: [FirstRun; 2] = [FirstRun::Failover, FirstRun::LongFailover];
 
     pub(crate) fn is_without_faults(self) -> bool {
-        !FirstRun::MEASURING.contains(&self)
+        !FirstRun::FAILOVER_LABELS.contains(&self)
     }
 }
 

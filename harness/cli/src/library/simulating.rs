@@ -184,7 +184,7 @@ impl TestEnvironment {
             }),
             keep_going: test.keeps_going,
             shrinking: match variety {
-                Variety::Drawn if test.shrinks => Shrinking::IfNew(SHRINKING),
+                Variety::Drawn if test.shrinks => Shrinking::WithOwnBudget(SHRINKING),
                 Variety::Drawn | Variety::Seeds => Shrinking::Never,
             },
             no_regressions: variable(SEED).is_some(),

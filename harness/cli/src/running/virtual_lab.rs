@@ -101,7 +101,7 @@ impl VirtualRun {
     /// `judge` for a verdict.
     ///
     /// If `may_replay` is set, a failed run is replayed to confirm it and to collect backtraces.
-    pub(crate) fn perform(
+    pub(crate) fn run_and_judge(
         &self,
         folder: &RunFolder,
         may_replay: bool,
@@ -113,18 +113,18 @@ impl VirtualRun {
         if let Ending::FoundLoop(address) = &execution.ending {
             let retry = self.with_loop(address);
             folder.start_over(&retry.plan)?;
-            return retry.perform(folder, may_replay, judge);
+            return retry.run_and_judge(folder, may_replay, judge);
         }
 
         // Save the run's hash and dependencies, so that later replays can be compared with it.
         let mut fingerprint = self.save_execution(folder, &execution);
 
         // Collect the evidence of any crash first, because the verdict quotes it.
-        let mut failure = take_failure(folder);
+        let mut error_report = take_error_report(folder);
         if may_replay && !self.was_interrupted() {
-            self.add_crash_backtraces(folder, failure.as_mut(), &execution);
+            self.add_crash_backtraces(folder, error_report.as_mut(), &execution);
         }
-        let result = self.prepare_for_judging(folder, &execution, failure)?;
+        let result = self.prepare_for_judging(folder, &execution, error_report)?;
         let mut verdict = judge(result)?;
 
         // The user will want to reproduce a violation, so confirm it and keep the files it needs.
@@ -134,12 +134,14 @@ impl VirtualRun {
             }
             console::warn_on_error(self.copy_files_for_replay(&fingerprint, folder));
         }
+
+        // The report tells how to replay the run, so it needs the plan with the final fingerprint.
         let final_plan = self.write_plan(folder, &fingerprint);
         verdict.complete(final_plan)?;
 
-        // If holding a thread back provoked the violation, show that thread's stack frames.
+        // The sandbox pauses threads to provoke races. If that exposed the bug, show where.
         if may_replay && self.is_uninterrupted_violation(&verdict) {
-            self.add_frames_of_hold(&mut verdict, &execution);
+            self.add_backtrace_of_paused_thread(&mut verdict, &execution);
         }
         Ok(verdict)
     }
@@ -363,7 +365,9 @@ impl VirtualRun {
             .map(|node| format!("nodes/{node}/data").into())
             .collect();
         settings.project.clone_from(&self.surroundings.project);
-        settings.shown.clone_from(&self.surroundings.shown);
+        settings
+            .shown
+            .clone_from(&self.surroundings.visible_temp_paths);
     }
 
     fn run_in_box(
@@ -436,7 +440,7 @@ fn supervisor() -> Result<Command, Failure> {
 
 /// Reads and removes the failure that the harness left inside the box, and translates its paths to
 /// this machine's.
-fn take_failure(folder: &RunFolder) -> Option<StoredFailure> {
+fn take_error_report(folder: &RunFolder) -> Option<StoredFailure> {
     // The warnings in this file have been printed already.
     let _ = fs::remove_file(folder.file(paths::OUTPUT));
     let mut failure = StoredFailure::take(&folder.file(stored::FILE))?;

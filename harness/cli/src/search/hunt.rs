@@ -38,7 +38,7 @@ use crate::shell::{console, limits};
 use cost::CostMeter;
 use examples::{Examples, RunTrouble};
 use findings::FirstFinding;
-use real_time::FindLabs;
+use real_time::FindRealTimeSetups;
 use runs::HuntRuns;
 use setup::{HuntOptions, HuntSetup, RunsMin};
 
@@ -64,34 +64,37 @@ pub(crate) type ShowFinding<'a> = dyn FnMut(&Review<'_>, &FirstFinding) + 'a;
 
 /// Searches for bugs with many randomized test runs, and shrinks the first failure to a small
 /// example. The result files are up to date after each step.
+///
+/// `find_real_time_setups` is called only if some runs need the real clock, not a simulated one.
 pub(crate) fn run<'a>(
     setup: &mut HuntSetup<'a>,
-    real_time: &FindLabs<'a>,
+    find_real_time_setups: &FindRealTimeSetups<'a>,
     show_finding: &mut ShowFinding<'_>,
 ) -> Result<FinishedHunt, Failure> {
     setup.announce();
     let options = setup.options;
     let mut hunter = Hunter::new(setup)?;
-    hunter.make_runs(setup, real_time)?;
+    hunter.make_runs(setup, find_real_time_setups)?;
 
     // Finding no bug means little if there were too few runs, or the system never answered.
     hunter.require_enough_runs(options.runs_min);
     let why_nothing_ran = hunter.why_system_never_answered();
 
-    let first_finding = hunter.keep_findings(&options)?;
+    let first_finding = hunter.save_findings_and_get_first(&options)?;
     let mut shrunk = None;
     if let Some(finding) = &first_finding {
         // Tell the user about the bug and its effect on clients first, as shrinking can be slow.
-        hunter.look_for_harm(setup, finding);
-        show_finding(&Review::new(hunter.sweep.results()), finding);
+        hunter.test_effect_on_clients(setup, finding);
+        show_finding(&hunter.review_results(), finding);
         shrunk = hunter.shrink(&options, finding);
     }
 
     // Save the final results, with the command that would continue the search.
-    hunter.conclude(setup.longer_hunt.clone());
+    hunter.conclude(setup.follow_up_command.clone());
+    let all_runs = hunter.sweep;
     Ok(FinishedHunt {
-        files: hunter.sweep.files.clone(),
-        results: hunter.sweep.into_results(),
+        files: all_runs.files.clone(),
+        results: all_runs.into_results(),
         first: first_finding,
         shrunk,
         why_nothing_ran,
@@ -106,10 +109,10 @@ struct Hunter {
     is_regression: bool,
 }
 
-/// How many of a hunt's seeds are run in one go.
+/// How many of a hunt's random tests, one for each seed, are run in one go.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum SeedShare {
-    OneForEachJob,
+enum TestCount {
+    OnePerWorker,
     AllThatAreLeft,
 }
 
@@ -145,7 +148,7 @@ impl Hunter {
     fn make_runs<'a>(
         &mut self,
         setup: &mut HuntSetup<'a>,
-        real_time: &FindLabs<'a>,
+        real_time: &FindRealTimeSetups<'a>,
     ) -> Result<(), Failure> {
         let mut runs = HuntRuns::new(setup.options, &self.sweep, real_time);
         self.try_regressions(setup)?;
@@ -155,12 +158,12 @@ impl Hunter {
 
         // Record the statistics even after an error.
         if let Some(run) = runs.failed_control.take() {
-            self.count(setup, run);
+            self.add_to_results(setup, run);
         }
         self.note(|facts| {
             facts.processor_seconds = cost.processor_seconds(setup);
             facts.trials = runs.trials().clone();
-            facts.is_out_of_time = runs.is_too_late();
+            facts.is_out_of_time = runs.is_past_deadline();
             facts.dropped = runs.dropped().iter().map(ToString::to_string).collect();
         });
 
@@ -183,7 +186,7 @@ impl Hunter {
         };
         self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
         calibration?;
-        self.run_seeds(setup, runs, SeedShare::AllThatAreLeft)
+        self.run_random_tests(setup, runs, TestCount::AllThatAreLeft)
     }
 
     /// Why the system has not answered a single call, if it has not.
@@ -191,17 +194,22 @@ impl Hunter {
         self.examples.why_nothing_ran(self.sweep.results()).cloned()
     }
 
-    fn run_seeds(
+    /// Groups the results so far by their causes.
+    fn review_results(&self) -> Review<'_> {
+        Review::new(self.sweep.results())
+    }
+
+    fn run_random_tests(
         &mut self,
         setup: &HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
-        share: SeedShare,
+        share: TestCount,
     ) -> Result<(), Failure> {
-        if self.is_decided(setup.options) {
+        if self.should_stop_searching(setup.options) {
             return Ok(());
         }
         if !self.sweep.has_begun() {
-            if runs.is_too_late() {
+            if runs.is_past_deadline() {
                 return Ok(());
             }
             console::progress(&format!(
@@ -215,7 +223,7 @@ impl Hunter {
         self.sweep.run(&make, &mut |results, run| {
             tell(setup, results, &run);
             self.examples.offer(results, run);
-            share == SeedShare::AllThatAreLeft && !self.examples.is_hopeless(results)
+            share == TestCount::AllThatAreLeft && !self.examples.is_hopeless(results)
         })
     }
 
@@ -262,8 +270,8 @@ impl Hunter {
     }
 
     /// Saves the results for the last time, with the command that goes on after a pass.
-    fn conclude(&mut self, mut longer_hunt: Option<NextStep>) {
-        if let Some(step) = &mut longer_hunt {
+    fn conclude(&mut self, mut follow_up_command: Option<NextStep>) {
+        if let Some(step) = &mut follow_up_command {
             let results = self.sweep.results();
             let first_unjudged = match results.unfinished().first() {
                 Some(seed) => *seed,
@@ -271,7 +279,8 @@ impl Hunter {
             };
             step.option("seed", &first_unjudged.to_string());
         }
-        self.sweep.amend(|results| results.after_pass = longer_hunt);
+        self.sweep
+            .amend(|results| results.after_pass = follow_up_command);
     }
 
     fn note(&mut self, change: impl FnOnce(&mut HuntFacts)) {
@@ -279,7 +288,7 @@ impl Hunter {
             .amend(|results| change(results.own().hunt.get_or_insert_default()));
     }
 
-    fn is_decided(&self, options: HuntOptions<'_>) -> bool {
+    fn should_stop_searching(&self, options: HuntOptions<'_>) -> bool {
         let results = self.sweep.results();
         let has_found = results.count(RunOutcome::Violation) > 0 && !options.keep_going;
         has_found || results.is_interrupted() || self.examples.is_hopeless(results)
@@ -336,7 +345,7 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
         commits: checkout::commit().into_iter().collect(),
         scope: scope::fingerprint_keys(setup),
         left_out: hunt.left_out().iter().map(ToString::to_string).collect(),
-        weaker_lab: setup.weaker_lab.clone(),
+        weaker_lab: setup.lab_fallback_warnings.clone(),
         known_entries: hunt
             .known_findings()
             .iter()

@@ -34,7 +34,7 @@ use crate::judge::decided_run::DecidedRun;
 use crate::running::runner::Runner;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
-use allowance::Allowance;
+use allowance::ShrinkBudget;
 
 /// The most smaller plans that are tried, unless `--tries` gives another number.
 pub(crate) const SHRINK_TRIES: u64 = 20_000;
@@ -69,10 +69,10 @@ impl ShrinkOptions {
     }
 
     /// Starts the clock. `usual` is the lab's default for the time limit.
-    fn allowance(&self, usual: Duration) -> Allowance {
+    fn start_budget(&self, usual: Duration) -> ShrinkBudget {
         let within = self.within.unwrap_or(usual);
         let within = self.time_left.map_or(within, |left| left.min(within));
-        Allowance::new(self.tries, within)
+        ShrinkBudget::new(self.tries, within)
     }
 }
 
@@ -127,12 +127,12 @@ fn conclude(
         );
         return Err(Failure::Broken(why));
     }
-    Ok(with_story(summary, &again))
+    Ok(result_with_timeline(summary, &again))
 }
 
 /// Builds the result of shrinking: the summary, followed by the folder, the timeline and the
 /// finding of the shrunk run.
-fn with_story(summary: ShrinkSummary, shrunk_run: &DecidedRun) -> Shrunk {
+fn result_with_timeline(summary: ShrinkSummary, shrunk_run: &DecidedRun) -> Shrunk {
     let mut brief_text = summary.text;
     let _ = writeln!(
         brief_text,
@@ -220,7 +220,7 @@ impl ShrinkSummary {
         finding: &str,
         before: &Size,
         after: &Size,
-        allowance: &Allowance,
+        allowance: &ShrinkBudget,
         caller: Caller,
     ) -> Self {
         let mut tries = allowance.in_words(caller);

@@ -170,7 +170,7 @@ impl Conductor {
         // cannot call an update.
         let is_after_heal = self.healed_at.is_some_and(|heal| open.invoked_at >= heal);
         if is_after_heal && !matches!(ending, Ending::Ok(_)) {
-            self.asked
+            self.first_request_at
                 .entry(open.node.clone())
                 .or_insert(open.invoked_at);
         }

@@ -51,7 +51,7 @@ impl Conductor {
             reads_end: Nanos::ZERO,
         });
         self = self.needing_an_answer();
-        if self.least_warm_up.is_some() {
+        if self.planned_warm_up.is_some() {
             self.plan.warm_up = self.plan.warm_up.max(least_limit(first_start));
         }
         self

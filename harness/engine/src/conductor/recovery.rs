@@ -26,7 +26,7 @@ impl Conductor {
         self.phase = Phase::Healing;
         self.summary.worked = self.now.since(self.started_at);
         let warm_up = self
-            .least_warm_up
+            .planned_warm_up
             .map_or(self.plan.warm_up, |least| least.max(self.summary.worked));
         // Leave out the time by which the schedule was postponed, since nodes were down for most of
         // it.
@@ -204,7 +204,7 @@ impl Conductor {
     /// awaited, since the run has its finding.
     pub(super) fn unserved_nodes(&self) -> Vec<NodeName> {
         let mut silent = self.remaining();
-        let has_served = |name: &NodeName| self.has_program || self.served.contains(name);
+        let has_served = |name: &NodeName| self.has_program || self.recovered_nodes.contains(name);
         silent.retain(|name| !(has_served(name) && self.is_present(name)));
         if self.real_time.is_some() && self.monitor.has_crash() {
             silent.retain(|name| !self.monitor.has_died(name));
@@ -223,7 +223,10 @@ impl Conductor {
     /// have been if clients did not still wait for answers. A node that is not asked cannot answer.
     pub(super) fn was_asked_in_time(&self, node: &NodeName) -> bool {
         let half = self.deadline - self.plan.recovery / 2;
-        let asked = self.asked.get(node).is_some_and(|asked| *asked <= half);
+        let asked = self
+            .first_request_at
+            .get(node)
+            .is_some_and(|asked| *asked <= half);
         self.has_program || asked || self.processes.any_open_since(half)
     }
 }

@@ -17,7 +17,7 @@ impl Conductor {
     #[must_use]
     pub fn needing_an_answer(mut self) -> Self {
         if !self.plan.warm_up.is_zero() && self.calls.is_none() && !self.has_program {
-            self.least_warm_up = Some(self.plan.warm_up);
+            self.planned_warm_up = Some(self.plan.warm_up);
             self.plan.warm_up = self.plan.warm_up.max(PATIENCE);
         }
         self
@@ -26,14 +26,17 @@ impl Conductor {
     /// Ends the warm-up once its time is over, and begins the faults. Ends the run instead if it
     /// has waited in vain for a completed operation.
     pub(super) fn warm_up(&mut self) -> Vec<Command> {
-        if let Some(least) = self.least_warm_up.take_if(|_| self.summary.completed() > 0) {
+        if let Some(least) = self
+            .planned_warm_up
+            .take_if(|_| self.summary.completed() > 0)
+        {
             self.plan.warm_up = least.max(self.now.since(self.started_at));
             self.deadline = self.started_at + self.plan.warm_up;
         }
         if !self.is_late() {
             return Vec::new();
         }
-        if self.least_warm_up.is_some() {
+        if self.planned_warm_up.is_some() {
             return self.give_up();
         }
         self.phase = Phase::Faults;

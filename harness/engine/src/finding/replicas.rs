@@ -97,7 +97,7 @@ pub(super) struct Replicas {
     pub(super) equal_after: Option<Duration>,
     /// Whether the status fields that `findings.agree` lists are compared, in place of the
     /// replicas' data.
-    pub(super) are_statuses: bool,
+    pub(super) compares_status_fields: bool,
     /// Whether the run repeats one that could not finish this comparison. An unreadable replica is
     /// then a violation, and so gets the whole time limit.
     pub(super) is_repeat: bool,
@@ -199,47 +199,54 @@ impl Replicas {
 
     /// Checks whether the replicas have converged after all faults and updates have stopped.
     /// The caller polls this with freshly read `states` for as long as it returns `Pending`.
+    ///
+    /// `guarantees` says how closely each node must match the others. Replicas that differ fail
+    /// once they have not changed for `limit`, from which the other timeouts are derived too.
     pub(super) fn settle(
         &mut self,
         now: Nanos,
-        nodes: &BTreeMap<NodeName, Convergence>,
+        guarantees: &BTreeMap<NodeName, Convergence>,
         states: &States,
-        clock: &Patience,
+        pausing_clock: &Patience,
         limit: Duration,
     ) -> Settling {
         let read_timeout = self.read_timeout(limit);
         let cause = self.divergence_cause();
 
         // Remember each node's latest state, because not every node answers every poll.
-        let timer = clock.begin(now);
-        let seen = self.final_states.get_or_insert(FinalStates::new(timer));
-        seen.update(states, timer);
-        let elapsed = seen.elapsed(now);
+        let timer_from_now = pausing_clock.begin(now);
+        let seen = self
+            .final_states
+            .get_or_insert(FinalStates::new(timer_from_now));
+        seen.update(states, timer_from_now);
+
+        // Timers pause while the machine is overloaded, so a deadline in real time backs them up.
+        let total_time = seen.elapsed(now);
         let is_past_deadline = now >= seen.deadline(limit);
 
         // Compare nothing until every node has answered once.
-        let unread = seen.unread_nodes(nodes);
+        let unread = seen.unread_nodes(guarantees);
         if !unread.is_empty() {
-            if is_past_deadline || clock.waited(seen.since_first, now) >= read_timeout {
-                return Settling::Failed(unread_finding(now, unread, self.are_statuses));
+            if is_past_deadline || pausing_clock.waited(seen.since_first, now) >= read_timeout {
+                return Settling::Failed(unread_finding(now, unread, self.compares_status_fields));
             }
-            return Settling::Pending(elapsed);
+            return Settling::Pending(total_time);
         }
 
-        let comparison = StateComparison::new(&seen.latest, nodes);
+        let comparison = StateComparison::new(&seen.latest, guarantees);
         if comparison.has_converged() {
-            self.equal_after = comparison.has_compared_any().then_some(elapsed);
+            self.equal_after = comparison.has_compared_any().then_some(total_time);
             return Settling::Equal;
         }
 
         // A replica that still changes may be catching up, so only a lasting difference is a bug.
-        let has_stopped_changing = clock.waited(seen.since_change, now) >= limit;
+        let has_stopped_changing = pausing_clock.waited(seen.since_change, now) >= limit;
         if has_stopped_changing && comparison.is_difference_confirmed_by(states) {
             Settling::Failed(comparison.lasting_difference(now, limit).because(cause))
         } else if is_past_deadline {
             Settling::Failed(comparison.inconclusive_difference(now))
         } else {
-            Settling::Pending(elapsed)
+            Settling::Pending(total_time)
         }
     }
 
@@ -254,7 +261,7 @@ impl Replicas {
 
     /// The cause that the finding for a lasting difference names.
     fn divergence_cause(&self) -> &'static str {
-        if self.are_statuses {
+        if self.compares_status_fields {
             "status"
         } else {
             "no convergence"
@@ -358,15 +365,15 @@ fn divergence_finding(now: Nanos, states: &States, when: &str) -> Finding {
     Finding::new(FindingKind::Divergence, now, odd, text)
 }
 
-fn unread_finding(now: Nanos, nodes: Vec<NodeName>, are_statuses: bool) -> Finding {
+fn unread_finding(now: Nanos, nodes: Vec<NodeName>, compares_status_fields: bool) -> Finding {
     let names = listed(&nodes);
-    let text = if are_statuses {
+    let text = if compares_status_fields {
         format!("The status of {names} lacks a field of `findings.agree`, or could not be read.")
     } else {
         format!("The replica of {names} could not be read.")
     };
     let finding = Finding::new(FindingKind::Divergence, now, nodes, text);
-    let symptom = if are_statuses {
+    let symptom = if compares_status_fields {
         Symptom::UnreadStatus
     } else {
         Symptom::UnreadReplica

@@ -49,7 +49,7 @@ const HOLD_PERCENTS: &[u32] = &[15, 30, 60];
 /// The percentages of faults at rare events that hit several nodes at once.
 const GROUP_PERCENTS: &[u32] = &[0, 0, 30];
 /// The percentage of runs with brief chains, unless the opening has another.
-const BRIEF_PERCENT: u32 = 15;
+const SHORT_EPISODE_PERCENT: u32 = 15;
 
 /// The percentages of syncs and of renames before which a trigger strikes.
 #[derive(Clone, Copy)]
@@ -71,9 +71,9 @@ pub(super) struct Chain<'a> {
     /// The percentage of strikes at whose end the faults stay.
     hold_percent: u32,
     /// The percentage of runs in which only a few faults follow the first of an episode.
-    pub(super) brief_percent: u32,
+    pub(super) short_episode_percent: u32,
     /// How often to strike before disk calls, if that is not drawn.
-    pub(super) at_disk_calls: Option<DiskCallPercents>,
+    pub(super) disk_call_percents: Option<DiskCallPercents>,
 }
 
 impl<'a> Chain<'a> {
@@ -83,15 +83,16 @@ impl<'a> Chain<'a> {
         Chain::with_requests(run, |_| run.hunt.repertoire.declared_strikes(run.nodes))
     }
 
-    /// Picks the random faults that one test run may inject: network cuts, node kills, and the
-    /// admin requests (such as a leader transfer) that `draw_requests` returns.
+    /// Picks the kinds of faults ("strikes") that one test run may chain together: network cuts,
+    /// node kills, and the admin requests (such as a leader transfer) from `draw_requests`.
     pub(super) fn with_requests(
         run: &'a Run<'a>,
         draw_requests: impl FnOnce(&mut Chance) -> Vec<Strike>,
     ) -> Self {
+        // Use a random generator of its own, so that the run's other draws do not affect these.
         let mut chance = run.chance("hunt chains");
         let mut cuts = draw_suitable_cuts(run, &mut chance);
-        let kills = kills(|fault| run.allows(*fault), &mut chance);
+        let kills = draw_kills(|fault| run.allows(*fault), &mut chance);
 
         // Undoing a fault cures most stalls, so some runs hold faults in place to expose those.
         let mut hold_percent = 0;
@@ -113,8 +114,10 @@ impl<'a> Chain<'a> {
             requests,
             starts_with_kill,
             hold_percent,
-            brief_percent: BRIEF_PERCENT,
-            at_disk_calls: None,
+            // The caller may override these defaults: how many runs have only short series of
+            // faults, and how often a fault precedes a disk call (`None` draws that at random).
+            short_episode_percent: SHORT_EPISODE_PERCENT,
+            disk_call_percents: None,
         }
     }
 
@@ -279,7 +282,7 @@ impl<'a> Chain<'a> {
         const SHORTEST_DOWNTIME: RangeInclusive<u64> = 80..=600;
         const SHORTEST_CUT: RangeInclusive<u64> = 800..=3_000;
 
-        let is_brief = self.chance.percent(self.brief_percent);
+        let is_brief = self.chance.percent(self.short_episode_percent);
         let possible_times = if is_brief { BRIEF_TIMES } else { LONG_TIMES };
         let times = self.chance.log_uniform_u32_in(possible_times);
         let downtime = self.draw_duration_range(SHORTEST_DOWNTIME);
@@ -407,7 +410,7 @@ impl<'a> Chain<'a> {
         const RENAME_PERCENT: u32 = 50;
 
         let faults = self.draw_faults_for_disk_calls();
-        let percents = self.at_disk_calls.unwrap_or_else(|| DiskCallPercents {
+        let percents = self.disk_call_percents.unwrap_or_else(|| DiskCallPercents {
             syncs: self.chance.log_uniform_u32_in(SYNC_PERCENT),
             renames: RENAME_PERCENT,
         });
@@ -459,7 +462,7 @@ fn draw_suitable_cuts(run: &Run<'_>, chance: &mut Chance) -> Vec<Strike> {
 
 /// Whether faults may outlast their durations. A scenario that limits durations forbids that.
 fn may_hold_faults(run: &Run<'_>) -> bool {
-    run.recipe.holds && run.hunt.bounds.are_open()
+    run.recipe.holds && run.hunt.bounds.are_unrestricted()
 }
 
 /// One of the percentages if the run `is_allowed` any, and else 0. The later draws of a seed depend
@@ -491,7 +494,7 @@ fn cuts(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
     }
 }
 
-fn kills(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
+fn draw_kills(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
     let (one_node, all_nodes) = if chance.percent(POWER_LOSS_PERCENT) && allows(&Strike::PowerLoss)
     {
         (Strike::PowerLoss, Strike::PowerLossAll)

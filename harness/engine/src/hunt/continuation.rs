@@ -76,7 +76,7 @@ impl Hunt {
 fn allowed_faults(run: &Run<'_>) -> Option<Vec<Strike>> {
     let mut faults = STRIKES.to_vec();
     faults.retain(|fault| run.allows(*fault));
-    if faults.is_empty() || !run.hunt.bounds.are_open() {
+    if faults.is_empty() || !run.hunt.bounds.are_unrestricted() {
         return None;
     }
     Some(faults)

@@ -67,7 +67,7 @@ impl Hunt {
     }
 
     fn deposing_runs(&self, seed: u64) -> Vec<Scenario> {
-        let faults = self.repertoire.deposing(self.few_nodes);
+        let faults = self.repertoire.deposing(self.small_cluster_nodes);
         let scenario = self.without_triggers(seed);
         let mut runs = failover::runs(&scenario, &self.usual, &self.bounds, &faults);
         for run in &mut runs {
@@ -82,7 +82,7 @@ impl Hunt {
     fn without_triggers(&self, seed: u64) -> Scenario {
         let mut scenario = self.scenario.clone();
         scenario.draft.seed = Some(seed);
-        scenario.draft.nodes = Some(self.few_nodes);
+        scenario.draft.nodes = Some(self.small_cluster_nodes);
         scenario.keys.triggers.clear();
         scenario
     }

@@ -56,7 +56,7 @@ pub struct Hunt {
     usual: RunSpec,
     /// The size of a small cluster: three, unless the scenario or the target needs another. Among
     /// three nodes, each vote counts.
-    few_nodes: u32,
+    small_cluster_nodes: u32,
     keys: HuntKeys,
     /// The entries of `hunt.known` that are only a pattern.
     known_patterns: Vec<LinePattern>,
@@ -84,7 +84,7 @@ impl Hunt {
         // Hide what is known about the target's bugs, so that the search has to find them unaided.
         Hunt::blind(&mut target);
         let mut scenario = Scenario::from_draft(scenario);
-        scenario.add_own_test(&mut target);
+        scenario.register_custom_faults_and_workload(&mut target);
         let mut hunt_config = take_hunt_section(&mut scenario)?;
 
         // Plan one run without variations, to learn the defaults. Any fixed seed will do.
@@ -92,22 +92,24 @@ impl Hunt {
         let baseline = scenario.clone().resolve(&target)?;
 
         // Work out what may vary from run to run: settings, cluster sizes and kinds of faults.
-        space_out_faults_if_excused(&mut scenario);
+        leave_time_to_judge_between_faults(&mut scenario);
         let profile = target.profile_of(baseline.mode.as_deref());
         merge_choices(&mut hunt_config, choices, &scenario, &profile);
-        let few_nodes = Hunt::small_cluster_size(&scenario, &target, &baseline, &hunt_config.nodes);
+        let small_cluster_nodes =
+            Hunt::small_cluster_size(&scenario, &target, &baseline, &hunt_config.nodes);
         let allowed_faults = Repertoire::new(&scenario, &target, &baseline);
 
         let hunt = Hunt {
             known_patterns: patterns_of_known_findings(&hunt_config),
-            few_nodes,
+            small_cluster_nodes,
             load: Load::new(&scenario, &target, &baseline),
             bounds: Bounds::new(&scenario.draft, &allowed_faults),
             repertoire: allowed_faults,
             scenario,
             target,
-            usual: baseline,
-            keys: hunt_config,
+            usual: baseline,   // Supplies whatever a run does not vary.
+            keys: hunt_config, // The keys of the `[hunt]` section.
+            // The caller says later which extra conditions the target promises to survive.
             promises: Promises::default(),
         };
         hunt.check_choices()?;
@@ -269,9 +271,9 @@ impl Hunt {
     fn sizes(&self) -> Vec<u32> {
         match self.keys.nodes[..] {
             [] => vec![
-                self.few_nodes,
-                self.few_nodes,
-                self.few_nodes,
+                self.small_cluster_nodes,
+                self.small_cluster_nodes,
+                self.small_cluster_nodes,
                 self.usual.nodes,
             ],
             ref declared => declared.to_vec(),
@@ -329,7 +331,7 @@ fn take_hunt_section(scenario: &mut Scenario) -> Result<HuntKeys, PlanError> {
 }
 
 /// Makes drawn faults keep their distance from an excuse, so that some time is left to judge.
-fn space_out_faults_if_excused(scenario: &mut Scenario) {
+fn leave_time_to_judge_between_faults(scenario: &mut Scenario) {
     let findings = &mut scenario.keys.findings;
     if !findings.excuses.is_empty() && scenario.draft.injections.is_none() {
         findings.spaced = true;

@@ -131,7 +131,7 @@ impl<'a> Run<'a> {
                     || (self.needs_power_losses() && self.recipe.moment != StrikeAt::DiskCall)
             }
         };
-        !self.hunt.may_add_triggers() || (needs_schedule && !self.hunt.bounds.are_open())
+        !self.hunt.may_add_triggers() || (needs_schedule && !self.hunt.bounds.are_unrestricted())
     }
 
     /// Faults at answers need leaders to depose, and no limits on their times, because each ends
@@ -140,7 +140,7 @@ impl<'a> Run<'a> {
         match moment {
             StrikeAt::Service => {
                 self.nodes >= 3
-                    && self.hunt.bounds.are_open()
+                    && self.hunt.bounds.are_unrestricted()
                     && !self.hunt.target.leaderless
                     && self.allows(Strike::Isolate)
             }
@@ -244,7 +244,7 @@ impl<'a> Run<'a> {
     /// `overlap` is a chance.
     fn fit_schedule(&self, scenario: &mut Scenario) -> Result<(), PlanError> {
         let bounds = &self.hunt.bounds;
-        if scenario.draft.injections.is_none() && !bounds.are_open() {
+        if scenario.draft.injections.is_none() && !bounds.are_unrestricted() {
             let plan = scenario.clone().resolve(&self.hunt.target)?;
             let fitted = bounds.fit_injections(plan.injections.clone(), plan.time);
             scenario.draft.injections = Some(fitted);

@@ -27,7 +27,7 @@ impl Run<'_> {
         let may_not_strike = triggers.is_empty() || self.hunt.usual.workload_program().is_some();
         if may_not_strike || self.recipe.calls == CallMix::Watches {
             self.nemesis()
-        } else if self.needs_power_losses() && self.hunt.bounds.are_open() {
+        } else if self.needs_power_losses() && self.hunt.bounds.are_unrestricted() {
             Some(self.power_losses())
         } else {
             Some(NemesisDraft::only([]))

@@ -46,7 +46,7 @@ impl Hunt {
         let mut names = self.promises.quick_failover.keys();
         let has_own_times = self.keys.failover.is_some()
             || !self.has_lengths()
-            || !self.bounds.are_open()
+            || !self.bounds.are_unrestricted()
             || names.any(|name| {
                 draft.settings.contains_key(name) || self.keys.settings.contains_key(name)
             });

@@ -29,7 +29,7 @@ impl Scenario {
     pub(crate) fn resolve(mut self, target: &TargetInfo) -> Result<RunSpec, PlanError> {
         self.check_readable()?;
         let mut target = target.clone();
-        self.add_own_test(&mut target);
+        self.register_custom_faults_and_workload(&mut target);
 
         let (name, mode) = target_and_mode(&self.draft, &target)?;
         let profile = profile(&self.draft, mode.as_deref(), &target)?;

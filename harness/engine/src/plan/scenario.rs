@@ -51,7 +51,7 @@ impl Scenario {
 
     /// Adds the declared faults and workload to those that the target offers, and chooses that
     /// workload.
-    pub(crate) fn add_own_test(&mut self, target: &mut TargetInfo) {
+    pub(crate) fn register_custom_faults_and_workload(&mut self, target: &mut TargetInfo) {
         let kinds = self.declared_faults().kinds();
         target.faults.extend(&kinds);
         for profile in target

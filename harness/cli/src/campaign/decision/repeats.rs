@@ -23,7 +23,7 @@ pub(crate) enum Next {
 pub(crate) struct Repeat {
     /// Whether the repeat has to be in real time, because the virtual lab may have caused the
     /// symptom.
-    pub(crate) leaves_the_box: bool,
+    pub(crate) needs_real_time: bool,
     /// The condition for a pass that the earlier run did not meet. If the repeat misses it too,
     /// that is a finding.
     pub(crate) accuses: Option<Proof>,
@@ -83,7 +83,7 @@ pub(crate) fn next(runs: &[Proofs], has_control: &dyn Fn(Proof) -> bool) -> Next
     }
     let is_suspect = matches!(last.blame, Blame::Unknown | Blame::Lab);
     Next::Repeat(Repeat {
-        leaves_the_box: symptoms.iter().any(|open| open.blame == Blame::Lab),
+        needs_real_time: symptoms.iter().any(|open| open.blame == Blame::Lab),
         accuses: (is_suspect && has_control(last.proof)).then_some(last.proof),
     })
 }

@@ -31,7 +31,7 @@ fn next_step(runs: &str, has_control: bool) -> String {
         Next::Repeat(repeat) => repeat,
     };
     let mut words = "repeat".to_owned();
-    words.extend(repeat.leaves_the_box.then_some(" in real time"));
+    words.extend(repeat.needs_real_time.then_some(" in real time"));
     words.extend(repeat.accuses.map(|proof| format!(", accusing {proof:?}")));
     words
 }

@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u
     // Prepare the command to suggest if no bug is found. It is based on the usual test plan, which
     // the random runs vary.
     let base_plan = setup.usual.clone();
-    setup.longer_hunt = next_test::longer_hunt(arguments, &base_plan);
+    setup.follow_up_command = next_test::longer_hunt(arguments, &base_plan);
 
     // Search for bugs. Some runs may use a lab with a real clock, to find races.
     let find_real_time_labs = || lab_choice.set_up_real_time_labs(&base_plan);
@@ -109,7 +109,7 @@ fn print_results(
     if finished.first.is_none() {
         write_for_ci(output, &review, None);
     }
-    if !setup.names_a_system {
+    if !setup.has_user_chosen_system {
         output.warn(scenario_file::BUNDLED);
     }
 
@@ -177,7 +177,7 @@ fn start_again_in(setup: &HuntSetup<'_>) -> Result<u8, Failure> {
     let mut options = vec![format!("--lab={}", setup.lab)];
     options.extend(
         setup
-            .weaker_lab
+            .lab_fallback_warnings
             .iter()
             .map(|why| format!("--weaker-lab={why}")),
     );

@@ -33,23 +33,27 @@ pub(crate) enum Threads {
 /// A lab that is ready to run a plan in real time.
 pub(crate) struct Session {
     threads: Threads,
-    start: Start,
+    run_to_end: RunToEnd,
 }
 
-type Start = Box<dyn FnOnce(&Runtime, &Plan, LabOptions) -> Result<Ended, LabError>>;
+type RunToEnd = Box<dyn FnOnce(&Runtime, &Plan, LabOptions) -> Result<Ended, LabError>>;
 
 impl Session {
     pub(crate) fn new(
         threads: Threads,
         run: impl AsyncFnOnce(&Plan, LabOptions) -> Result<Ended, LabError> + 'static,
     ) -> Self {
-        let start: Start = Box::new(|runtime, plan, options| runtime.block_on(run(plan, options)));
-        Session { threads, start }
+        let run_to_end: RunToEnd =
+            Box::new(|runtime, plan, options| runtime.block_on(run(plan, options)));
+        Session {
+            threads,
+            run_to_end,
+        }
     }
 }
 
-/// Runs a test of real programs and records it in `folder`. If it fails midway, the folder keeps
-/// what was recorded until then.
+/// Runs a test of real programs in the test environment ("lab") of `session`, and records it in
+/// `folder`. If it fails midway, the folder keeps what was recorded until then.
 pub(crate) fn run(
     plan: &RunSpec,
     session: Session,
@@ -69,17 +73,19 @@ pub(crate) fn run(
     };
     runtime.spawn(forward_interrupts(interrupter, interrupt_message(plan)));
 
-    // Block until the test is over.
-    let result = (session.start)(&runtime, plan, options);
+    let result = (session.run_to_end)(&runtime, plan, options);
     let mut run_end = RunEnd {
         stopped_early: checker.and_then(StopOnViolation::end),
         ..RunEnd::default()
     };
 
+    // An error is fatal, unless a resource such as disk space ran out after a violation was found.
     match result {
         Ok(ended) => run_end.summary = ended.summary,
-        Err(error) => record_error_or_fail(error, &mut run_end, folder)?,
+        Err(error) => fail_unless_violation_stands(error, &mut run_end, folder)?,
     }
+
+    // A replay resolves relative paths from the directory that the command was called in.
     run_end.called_in = working_directory_for_replay(plan);
     Ok(run_end)
 }
@@ -129,7 +135,7 @@ fn build_runtime(threads: Threads) -> Result<Runtime, Failure> {
 }
 
 /// Notes a lab's error in `run_end` if the run can still be judged, and fails otherwise.
-fn record_error_or_fail(
+fn fail_unless_violation_stands(
     error: LabError,
     run_end: &mut RunEnd,
     folder: &Path,

@@ -26,7 +26,7 @@ pub(super) fn perform(
         let virtual_lab = VirtualRun::prepare(&spec, earlier)?;
         return runner.record(&virtual_lab.plan, |runner, folder| {
             virtual_lab
-                .perform(folder, runner.repeats_findings, |end| {
+                .run_and_judge(folder, runner.repeats_findings, |end| {
                     buffering::warn(&spec, folder.path());
                     runner.judge(folder, end)
                 })

@@ -52,7 +52,11 @@ pub(super) fn record(account: &Account, folder: &RunFolder) -> Result<(), Failur
 
 impl VirtualRun {
     /// Has gdb look at the hold that the report names, in a replay that stops there.
-    pub(super) fn add_frames_of_hold(&self, decided: &mut DecidedRun, account: &Account) {
+    pub(super) fn add_backtrace_of_paused_thread(
+        &self,
+        decided: &mut DecidedRun,
+        account: &Account,
+    ) {
         let Some(index) = decided.report().named_hold() else {
             return;
         };

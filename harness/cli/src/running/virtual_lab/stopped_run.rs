@@ -13,7 +13,7 @@ use testimony_engine::NodeName;
 
 use super::breakpoints::{self, node_on};
 use super::watcher::Watcher;
-use super::{VirtualRun, dependencies, holds, run_end, supervisor, take_failure};
+use super::{VirtualRun, dependencies, holds, run_end, supervisor, take_error_report};
 use crate::files::run_folder::RunFolder;
 use crate::running::secrets;
 use crate::running::stopping::{self, Occasion, When};
@@ -81,7 +81,7 @@ impl VirtualRun {
         account: &Account,
         limits: &Limits,
     ) -> Result<Occasion, Failure> {
-        let mut failure = take_failure(folder);
+        let mut failure = take_error_report(folder);
         let mut crash = None;
         if let Some(failure) = &mut failure {
             // The scratch folder is about to be removed, so the failure must not point to it.

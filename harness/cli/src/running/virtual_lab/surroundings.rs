@@ -43,7 +43,7 @@ pub(super) struct Surroundings {
     pub(super) project: Option<Project>,
     /// The entries of the machine's temporary folders that the plan names, which the box makes
     /// visible.
-    pub(super) shown: Vec<PathBuf>,
+    pub(super) visible_temp_paths: Vec<PathBuf>,
     /// Whether the project is the copy in the folder of an earlier run.
     pub(super) is_carried: bool,
 }
@@ -62,12 +62,14 @@ pub(super) fn fixed_environment() -> BTreeMap<String, String> {
 }
 
 impl Surroundings {
-    /// Decides which files and environment variables a sandboxed test run gets from this machine.
-    /// Also returns a copy of `plan` that records the choice, so that replays get the same.
+    /// Decides which files and environment variables the sandbox ("virtual lab") gets from this
+    /// machine. Also returns a copy of `plan` that records the choice, so replays get the same.
+    ///
+    /// In a replay, `earlier_fingerprint` lists the files and programs that `earlier_run` used.
     pub(super) fn find(
         plan: &RunSpec,
         earlier_run: Option<&RunFolder>,
-        earlier_dependencies: Option<&Fingerprint>,
+        earlier_fingerprint: Option<&Fingerprint>,
     ) -> Result<(Self, RunSpec), Failure> {
         // A built-in target needs none of the user's project files.
         let is_built_in_target = plan.system.is_none();
@@ -77,13 +79,15 @@ impl Surroundings {
 
         let mut settings = plan.virtual_lab().clone();
         let is_first_run = settings.folder.is_none();
+
+        // The project has to include the paths that the plan mentions, so search the plan's text.
         let plan_text = toml_without_generated_paths(plan);
         let project = locate_project(&mut settings, &plan_text)?;
 
         // A replay keeps the first run's environment, unless its programs are no longer there.
         if is_first_run {
             record_first_run_settings(&mut settings, plan, &project);
-        } else if earlier_dependencies.is_some_and(lacks_programs) {
+        } else if earlier_fingerprint.is_some_and(lacks_programs) {
             use_current_search_paths(&mut settings, &project);
         }
 
@@ -96,7 +100,8 @@ impl Surroundings {
         // The sandbox hides temporary files, so show those that the run refers to.
         let mut surroundings = Surroundings::from_project_or_saved_copy(project, earlier_run);
         let variable_values = settings.environment.values().map(String::as_str);
-        surroundings.shown = named_temporary_entries(variable_values.chain([plan_text.as_str()]));
+        surroundings.visible_temp_paths =
+            named_temporary_entries(variable_values.chain([plan_text.as_str()]));
 
         let updated_plan = plan.with_virtual_lab(|old_settings| *old_settings = settings);
         Ok((surroundings, updated_plan))
@@ -116,7 +121,7 @@ impl Surroundings {
         }
         Surroundings {
             project: Some(project),
-            shown: Vec::new(),
+            visible_temp_paths: Vec::new(),
             is_carried,
         }
     }
@@ -140,9 +145,9 @@ impl Surroundings {
             }
         });
         let values = plan.virtual_lab().environment.values().map(String::as_str);
-        let shown = named_temporary_entries(values.chain(server));
+        let visible_temp_paths = named_temporary_entries(values.chain(server));
         let surroundings = Surroundings {
-            shown,
+            visible_temp_paths,
             ..Surroundings::default()
         };
         (surroundings, plan)

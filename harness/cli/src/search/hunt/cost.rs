@@ -74,7 +74,8 @@ impl CostMeter {
 fn cheaper_lab(setup: &HuntSetup<'_>, cost: Cost) -> Option<LabKind> {
     let is_virtual = setup.lab.row().has_interleavings;
     // A hunt that has passed over the virtual lab has said why.
-    let has_choice = is_virtual || (program::has_virtual_lab() && setup.weaker_lab.is_empty());
+    let has_choice =
+        is_virtual || (program::has_virtual_lab() && setup.lab_fallback_warnings.is_empty());
     if !has_choice || !cost.is_other_time_cheaper(is_virtual) {
         return None;
     }

@@ -40,7 +40,7 @@ pub(crate) struct FirstFinding {
 impl Hunter {
     /// Saves the smallest run of each distinct failure to disk, for the results page to link to.
     /// Returns the first finding, if there is one.
-    pub(super) fn keep_findings(
+    pub(super) fn save_findings_and_get_first(
         &mut self,
         options: &HuntOptions<'_>,
     ) -> Result<Option<FirstFinding>, Failure> {
@@ -110,11 +110,12 @@ impl Hunter {
             ..ShrinkOptions::of(folder.as_ref(), &options.storage.out, options.limits)
         };
 
-        // It either has a time budget of its own, or gets what the search for bugs has left over.
-        if let Shrinking::IfNew(own_budget) = options.shrinking {
+        if let Shrinking::WithOwnBudget(own_budget) = options.shrinking {
+            // This budget replaces the default time limit for shrinking.
             shrink_options.within = Some(own_budget);
             console::progress(&format!("shrinking {folder}"));
         } else {
+            // The default limit stays, capped by the time that the search for bugs has left over.
             shrink_options.time_left = self.time_left();
             if shrink_options.time_left == Some(Duration::ZERO) {
                 console::progress("the time of --for is used up, so the finding is not shrunk");
@@ -207,7 +208,7 @@ fn mark_latest_and_check_determinism(
 fn should_shrink(options: &HuntOptions<'_>, finding: &FirstFinding) -> bool {
     let is_wanted = match options.shrinking {
         Shrinking::Never => false,
-        Shrinking::IfNew(_) => !finding.is_regression,
+        Shrinking::WithOwnBudget(_) => !finding.is_regression,
         Shrinking::InTimeLeft => true,
     };
     is_wanted && !finding.is_erratic && interrupts::count() == 0

@@ -10,11 +10,12 @@ use testimony_engine::{CodeSample, Draft, span};
 use testimony_report::RunOutcome;
 
 use super::cost::CostMeter;
-use super::remembered::Remembered;
+use super::real_time::RealTimeLab;
+use super::remembered::MeasurementCache;
 use super::repeating::FIRST_RUNS_SEED;
 use super::runs::{FIRST_RUNS_MIN, HuntRuns};
 use super::setup::HuntSetup;
-use super::{Hunter, SeedShare, tell};
+use super::{Hunter, TestCount, tell};
 use crate::campaign::account::hunt_facts::{NoFailover, RaceFacts};
 use crate::campaign::account::trials::TrialKind;
 use crate::campaign::races::Candidates;
@@ -37,52 +38,63 @@ impl Hunter {
     pub(super) fn make_first_runs(
         &mut self,
         setup: &mut HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
+        runner: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
         // Run without faults first, to learn the system's speed and its normal behaviour.
-        let baseline = self.measure_pace(setup, runs)?;
-        let mut cache = Remembered::read(setup, baseline.as_ref());
+        let baseline = self.measure_pace(setup, runner)?;
+        let mut cache = MeasurementCache::read(setup, baseline.as_ref());
         if let Some(run) = baseline {
-            self.record_baseline(setup, runs, run);
+            self.record_baseline(setup, runner, run);
         }
 
-        // Measure the failover time now, unless that would keep the actual tests waiting too long.
+        // Measure the failover time now, unless that would keep the random tests waiting too long.
         let is_failover_postponed = cache.failover().is_none() && self.is_slow_to_start(setup);
         if !is_failover_postponed {
-            self.measure_failover(setup, runs, &mut cache)?;
+            self.measure_failover(setup, runner, &mut cache)?;
         }
 
         // The search for data races needs a sample of the code that the system executes.
         let searches_for_races = setup.sample_steps() > 0;
-        let needs_sample = searches_for_races && !self.recall_sample(setup, runs, &cache);
+        let cached_sample = cache.sample(setup.sample_steps(), setup.sample_time());
+        let needs_sample = searches_for_races && cached_sample.is_none();
+        if searches_for_races && let Some(sample) = cached_sample {
+            self.use_sample(runner, sample);
+        }
 
-        // Actual tests find more bugs than measurements do, so run a few before any slow one.
+        // Random tests find more bugs than measurements do, so run a few before any slow one.
         let has_slow_measurements = is_failover_postponed || needs_sample;
-        if self.runs_seeds_early(setup) && has_slow_measurements {
-            self.run_seeds(setup, runs, SeedShare::OneForEachJob)?;
+        if self.may_run_random_tests_early(setup) && has_slow_measurements {
+            self.run_random_tests(setup, runner, TestCount::OnePerWorker)?;
         }
 
         if is_failover_postponed {
-            self.measure_failover(setup, runs, &mut cache)?;
+            self.measure_failover(setup, runner, &mut cache)?;
         }
         if needs_sample {
-            self.take_sample(setup, runs, &mut cache)?;
+            self.take_sample(setup, runner, &mut cache)?;
         }
-        if setup.covers_real_time {
-            self.try_real_time(setup, runs)?;
+
+        // Virtual time can hide bugs, so find an environment for some tests on the real clock.
+        if setup.adds_real_time_runs {
+            self.find_usable_real_time_lab(setup, runner)?;
         }
         Ok(())
     }
 
     /// Counts the run without faults, and keeps what it has shown for comparison with later runs.
-    fn record_baseline(&mut self, setup: &HuntSetup<'_>, runs: &HuntRuns<'_, '_>, run: RunResult) {
-        runs.control.get_or_init(|| run.proofs.clone());
-        self.count(setup, run);
+    fn record_baseline(
+        &mut self,
+        setup: &HuntSetup<'_>,
+        runner: &HuntRuns<'_, '_>,
+        run: RunResult,
+    ) {
+        runner.control.get_or_init(|| run.proofs.clone());
+        self.add_to_results(setup, run);
     }
 
     /// Whether seeds come before the costly measurements. Without faults they would only repeat
     /// the first run, and a hunt of certain seeds has to draw each as it did before.
-    fn runs_seeds_early(&self, setup: &HuntSetup<'_>) -> bool {
+    fn may_run_random_tests_early(&self, setup: &HuntSetup<'_>) -> bool {
         let has_faults = !setup.hunt.fault_kinds().is_empty();
         has_faults && self.sweep.seeds().count.is_none() && !setup.lab.is_simulated()
     }
@@ -94,7 +106,7 @@ impl Hunter {
         };
         let allowed = (duration / BEFORE_SEEDS_PARTS).max(FIRST_RUNS_MIN);
         let expected = self.sweep.watch.seconds() * WITH_FAILOVER_FACTOR;
-        self.runs_seeds_early(setup) && expected > allowed.as_secs_f64()
+        self.may_run_random_tests_early(setup) && expected > allowed.as_secs_f64()
     }
 
     /// Makes a run without faults and returns it. If the system cannot keep up with the rate of
@@ -102,10 +114,10 @@ impl Hunter {
     fn measure_pace(
         &mut self,
         setup: &mut HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
+        runner: &HuntRuns<'_, '_>,
     ) -> Result<Option<RunResult>, Failure> {
         let cost = CostMeter::start();
-        let Some(run) = self.make_run_without_faults(setup, runs)? else {
+        let Some(run) = self.make_run_without_faults(setup, runner)? else {
             return Ok(None);
         };
         cost.tell(setup, &run);
@@ -116,9 +128,9 @@ impl Hunter {
         let tested_too_little = run.outcome == RunOutcome::Broken && run.proofs.open.is_none();
         if is_rate_lowered
             && tested_too_little
-            && let Some(slower_run) = self.make_run_without_faults(setup, runs)?
+            && let Some(slower_run) = self.make_run_without_faults(setup, runner)?
         {
-            runs.note_trial(TrialKind::TooFast, &run);
+            runner.record_uncounted_run(TrialKind::TooFast, &run);
             return Ok(Some(slower_run));
         }
         Ok(Some(run))
@@ -127,23 +139,24 @@ impl Hunter {
     fn make_run_without_faults(
         &mut self,
         setup: &HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
+        runner: &HuntRuns<'_, '_>,
     ) -> Result<Option<RunResult>, Failure> {
         let Some(draft) = setup.hunt.first_run_without_faults(FIRST_RUNS_SEED) else {
             return Ok(None);
         };
-        self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults)
+        self.make_first_run(setup, runner, &draft, FirstRun::WithoutFaults)
     }
 
     /// Finds out how long the cluster takes to replace its leader, and stores that time in `setup`.
     fn measure_failover(
         &mut self,
         setup: &mut HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
-        cache: &mut Remembered,
+        runner: &HuntRuns<'_, '_>,
+        cache: &mut MeasurementCache,
     ) -> Result<(), Failure> {
-        let experiments = setup.hunt.first_runs(FIRST_RUNS_SEED);
-        if experiments.is_empty() {
+        // There is nothing to measure if the user gave the time, or no leader can be deposed.
+        let failover_experiments = setup.hunt.first_runs(FIRST_RUNS_SEED);
+        if failover_experiments.is_empty() {
             return Ok(());
         }
 
@@ -158,14 +171,17 @@ impl Hunter {
 
         // Each experiment disables the leader for longer. Stop as soon as another node takes over.
         let mut last_wait = None;
-        for (experiment, name) in experiments.into_iter().zip(FirstRun::MEASURING) {
-            let Some(run) = self.make_first_run(setup, runs, &experiment, name)? else {
+        for (experiment, label) in failover_experiments
+            .into_iter()
+            .zip(FirstRun::FAILOVER_LABELS)
+        {
+            let Some(run) = self.make_first_run(setup, runner, &experiment, label)? else {
                 // The run was skipped, for example because time is up.
                 return Ok(());
             };
             let measured = run.failover;
             last_wait = completed_wait(&experiment, &run);
-            self.count(setup, run);
+            self.add_to_results(setup, run);
 
             if let Some(failover) = measured {
                 setup.hunt.set_failover(failover);
@@ -194,49 +210,35 @@ impl Hunter {
         self.note(|facts| facts.no_failover = Some(wait));
     }
 
-    /// Uses the sample of an earlier hunt, and returns whether there is one.
-    fn recall_sample(
-        &mut self,
-        setup: &HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
-        memory: &Remembered,
-    ) -> bool {
-        let Some(sample) = memory.sample(setup.sample_steps(), setup.sample_time()) else {
-            return false;
-        };
-        self.use_sample(runs, sample);
-        true
-    }
-
     /// Single-steps a run without faults, so that the seeds can get breakpoints.
     fn take_sample(
         &mut self,
         setup: &HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
-        memory: &mut Remembered,
+        runner: &HuntRuns<'_, '_>,
+        cache: &mut MeasurementCache,
     ) -> Result<(), Failure> {
         let Some(draft) = setup.hunt.control_run(FIRST_RUNS_SEED) else {
             return Ok(());
         };
-        let Some(run) = self.make_first_run(setup, runs, &draft, FirstRun::Sample)? else {
+        let Some(run) = self.make_first_run(setup, runner, &draft, FirstRun::Sample)? else {
             return Ok(());
         };
 
         if let Some(sample) = &run.sample
             && run.has_answered()
         {
-            self.use_sample(runs, sample);
+            self.use_sample(runner, sample);
             // A run that was cut short has only a part of its sample.
             if run.outcome == RunOutcome::Pass {
-                memory.keep_sample(sample, setup.sample_steps(), setup.sample_time());
+                cache.keep_sample(sample, setup.sample_steps(), setup.sample_time());
             }
         }
 
-        self.count(setup, run);
+        self.add_to_results(setup, run);
         Ok(())
     }
 
-    fn use_sample(&mut self, runs: &HuntRuns<'_, '_>, sample: &CodeSample) {
+    fn use_sample(&mut self, runner: &HuntRuns<'_, '_>, sample: &CodeSample) {
         let races = RaceFacts {
             instructions: sample.candidates.len() as u64,
             has_generated_code: sample.has_generated_code,
@@ -249,41 +251,41 @@ impl Hunter {
 
         let mut candidates = Candidates::default();
         candidates.add(sample);
-        runs.candidates.get_or_init(|| candidates);
+        runner.candidates.get_or_init(|| candidates);
     }
 
     /// Looks for a real-time test environment ("lab") in which the system works, by trying a run
     /// without faults in each. Runs in unusable labs do not count towards the results.
-    fn try_real_time(
+    fn find_usable_real_time_lab(
         &mut self,
         setup: &HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
+        runner: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
-        if self.is_decided(setup.options) {
+        if self.should_stop_searching(setup.options) {
             return Ok(());
         }
 
-        for lab in runs.real_time.all(&setup.hunt) {
-            let Some(plan) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
+        for lab in runner.real_time.all(&setup.hunt) {
+            let Some(fault_free_plan) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
+                // Without such a plan, there is nothing to try the lab with.
                 continue;
             };
-            let Some(run) = self.make_first_run(&lab.setup, runs, &plan, FirstRun::RealTime)?
+            let Some(run) =
+                self.make_first_run(&lab.setup, runner, &fault_free_plan, FirstRun::RealTime)?
             else {
                 // The run was skipped, for example because time is up.
                 return Ok(());
             };
 
-            // Keep a working run as the baseline for later runs in this lab.
             let system_works = run.has_answered();
-            let baseline = system_works.then_some(&run.proofs);
-            lab.control.get_or_init(|| baseline.cloned());
+            record_whether_lab_is_usable(lab, &run);
 
             // A run that was cut short is no evidence against the lab, so it ends the search too.
             if system_works || was_cut_short(&run) {
-                self.count(setup, run);
+                self.add_to_results(setup, run);
                 return Ok(());
             }
-            report_unusable_lab(&lab.setup, runs, run);
+            report_unusable_lab(&lab.setup, runner, run);
         }
         Ok(())
     }
@@ -292,21 +294,21 @@ impl Hunter {
     fn make_first_run(
         &mut self,
         setup: &HuntSetup<'_>,
-        runs: &HuntRuns<'_, '_>,
+        runner: &HuntRuns<'_, '_>,
         draft: &Draft,
         purpose: FirstRun,
     ) -> Result<Option<RunResult>, Failure> {
-        if self.is_decided(setup.options) || runs.is_too_late() {
+        if self.should_stop_searching(setup.options) || runner.is_past_deadline() {
             return Ok(None);
         }
-        if would_delay_seeds(runs, draft, purpose) {
+        if would_delay_seeds(runner, draft, purpose) {
             self.note(|facts| facts.lacks_first_runs = true);
             return Ok(None);
         }
 
         let activity = describe_activity(setup, purpose);
         let id = RunId::of_first(purpose, FIRST_RUNS_SEED);
-        let run = self.run_with_progress(&activity, || runs.perform(setup, id, draft))?;
+        let run = self.run_with_progress(&activity, || runner.perform(setup, id, draft))?;
         Ok(Some(run))
     }
 
@@ -326,11 +328,18 @@ impl Hunter {
         result.into_inner().expect("the job has set it")
     }
 
-    pub(super) fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
+    pub(super) fn add_to_results(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
         self.sweep.count(&run);
         tell(setup, self.sweep.results(), &run);
         self.examples.offer(self.sweep.results(), run);
     }
+}
+
+/// Marks `lab` as usable if the system answered in its `run` without faults, and keeps the
+/// conditions for a pass that the run met. Otherwise marks it as unusable.
+fn record_whether_lab_is_usable(lab: &RealTimeLab<'_>, run: &RunResult) {
+    let baseline = run.has_answered().then_some(&run.proofs);
+    lab.control.get_or_init(|| baseline.cloned());
 }
 
 /// Whether a run was stopped before its end.
@@ -368,20 +377,20 @@ fn completed_wait(draft: &Draft, run: &RunResult) -> Option<NoFailover> {
 }
 
 /// Records that the system answered no call in the lab of `setup`, and tells the user why.
-fn report_unusable_lab(setup: &HuntSetup<'_>, runs: &HuntRuns<'_, '_>, run: RunResult) {
-    runs.note_trial(TrialKind::UnusableLab, &run);
+fn report_unusable_lab(setup: &HuntSetup<'_>, runner: &HuntRuns<'_, '_>, run: RunResult) {
+    runner.record_uncounted_run(TrialKind::UnusableLab, &run);
     let why = run.cause.map(|(_, why)| why).unwrap_or_default();
     let name = setup.lab;
     console::tell(&format!("the system does not run in the {name} lab: {why}"));
 }
 
 /// Whether a preliminary run has to be skipped, to leave enough time for the seeds.
-fn would_delay_seeds(runs: &HuntRuns<'_, '_>, draft: &Draft, purpose: FirstRun) -> bool {
+fn would_delay_seeds(runner: &HuntRuns<'_, '_>, draft: &Draft, purpose: FirstRun) -> bool {
     match purpose {
         FirstRun::WithoutFaults => false,
-        FirstRun::RealTime => runs.is_time_for_seeds(draft.time.unwrap_or_default()),
+        FirstRun::RealTime => runner.is_time_for_seeds(draft.time.unwrap_or_default()),
         // The runs that measure a failover end as soon as they have seen one.
-        _ => runs.is_time_for_seeds(Duration::ZERO),
+        _ => runner.is_time_for_seeds(Duration::ZERO),
     }
 }
 

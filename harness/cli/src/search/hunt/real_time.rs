@@ -13,10 +13,10 @@ const SEEDS_APART: u64 = 10;
 
 /// Sets up the hunt in each real-time lab that works on this machine, the most promising first.
 /// Probing a lab takes seconds, so this is called only on demand.
-pub(crate) type FindLabs<'a> = dyn Fn() -> Vec<HuntSetup<'a>> + Sync + 'a;
+pub(crate) type FindRealTimeSetups<'a> = dyn Fn() -> Vec<HuntSetup<'a>> + Sync + 'a;
 
 pub(super) struct RealTimeLabs<'a, 'b> {
-    find: &'b FindLabs<'a>,
+    find: &'b FindRealTimeSetups<'a>,
     labs: OnceLock<Vec<RealTimeLab<'a>>>,
 }
 
@@ -29,7 +29,7 @@ pub(super) struct RealTimeLab<'a> {
 }
 
 impl<'a, 'b> RealTimeLabs<'a, 'b> {
-    pub(super) fn new(find: &'b FindLabs<'a>) -> Self {
+    pub(super) fn new(find: &'b FindRealTimeSetups<'a>) -> Self {
         RealTimeLabs {
             find,
             labs: OnceLock::new(),

@@ -19,7 +19,7 @@ const AGE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// The measurements of one scenario, which a file beside its runs holds.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Remembered {
+pub(super) struct MeasurementCache {
     /// A simulation measures quickly, and has no file.
     #[serde(skip)]
     file: Option<PathBuf>,
@@ -37,29 +37,29 @@ struct RememberedSample {
     time: Duration,
 }
 
-impl Remembered {
+impl MeasurementCache {
     /// Reads what earlier hunts have measured of the program that `first_run` has run.
     pub(super) fn read(setup: &HuntSetup<'_>, first_run: Option<&RunResult>) -> Self {
         if setup.lab.is_simulated() {
-            return Remembered::default();
+            return MeasurementCache::default();
         }
         // A hunt draws other runs, and measures under other settings, if these keys are set.
         let fixed_keys: String = setup.fixed_keys().collect();
         let scenario = xxh64((setup.usual.to_toml() + &fixed_keys).as_bytes(), 0);
         let name = format!(".measured-{scenario:016x}");
         let file = setup.options.storage.out.join(name);
-        Remembered::read_file(file, first_run.and_then(program_hash))
+        MeasurementCache::read_file(file, first_run.and_then(program_hash))
     }
 
     fn read_file(file: PathBuf, program: Option<u64>) -> Self {
         let bytes = fs::read(&file).unwrap_or_default();
-        let mut stored: Remembered = serde_json::from_slice(&bytes).unwrap_or_default();
+        let mut stored: MeasurementCache = serde_json::from_slice(&bytes).unwrap_or_default();
 
         let is_current = stored.program == program && (program.is_some() || is_recent(&file));
         if !is_current {
-            stored = Remembered::default();
+            stored = MeasurementCache::default();
         }
-        Remembered {
+        MeasurementCache {
             file: Some(file),
             program,
             ..stored
@@ -136,7 +136,7 @@ mod tests {
     fn a_failover_holds_for_its_program_and_without_a_hash_for_a_day() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("f");
-        let read = |program| Remembered::read_file(file.clone(), program);
+        let read = |program| MeasurementCache::read_file(file.clone(), program);
         for (program, when_old) in [(Some(1), Some(FAILOVER)), (None, None)] {
             assert_eq!(read(program).failover(), None);
             read(program).keep_failover(FAILOVER);
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn a_sample_serves_only_its_program_and_no_hunt_that_can_afford_a_larger_one() {
         let folder = tempfile::tempdir().unwrap();
-        let read = |program| Remembered::read_file(folder.path().join("f"), program);
+        let read = |program| MeasurementCache::read_file(folder.path().join("f"), program);
         let time = Some(Duration::from_secs(9));
 
         read(None).keep_sample(&CodeSample::default(), 100, time);

@@ -27,13 +27,16 @@ impl HuntRuns<'_, '_> {
     /// Repeats a suspicious test run, to learn whether its symptom is a bug or a fluke.
     ///
     /// Returns the first repeat that shows a violation, or else `original` with the conclusion.
+    /// `scenario` is the test description from which `original` was planned.
     pub(super) fn repeat_until_settled(
         &self,
         setup: &HuntSetup<'_>,
-        draft: &Draft,
+        scenario: &Draft,
         mut original: RunResult,
     ) -> Result<RunResult, Failure> {
+        // A run's evidence ("proofs") says which of the conditions for a pass it has met.
         let mut evidence_per_run = vec![original.proofs.clone()];
+        // Simulated runs are too quick to need progress messages.
         let mut shows_progress = !setup.lab.is_simulated();
 
         let conclusion = loop {
@@ -42,24 +45,27 @@ impl HuntRuns<'_, '_> {
                 Next::Repeat(repeat) => repeat,
             };
 
-            // Announce each repeat, up to the first one that runs outside the sandbox.
             if shows_progress {
                 announce_repeat(&original);
-                shows_progress = !repeat.leaves_the_box;
             }
-            let Some(rerun) = self.repeat(setup, draft, &original, repeat)? else {
+            // One message covers a repeat in real time and all those after it.
+            if repeat.needs_real_time {
+                shows_progress = false;
+            }
+
+            let Some(rerun) = self.repeat(setup, scenario, &original, repeat)? else {
                 break Settlement::Unsettled;
             };
 
-            // A violation replaces the original as the result, so the original is the extra run.
+            // Only one run counts as the result: a repeat with a violation, or else the original.
             if rerun.outcome == RunOutcome::Violation {
-                self.note_trial(TrialKind::Repeat, &original);
+                self.record_uncounted_run(TrialKind::Repeat, &original);
                 return Ok(rerun);
             }
-            self.note_trial(TrialKind::Repeat, &rerun);
+            self.record_uncounted_run(TrialKind::Repeat, &rerun);
 
             // Draw no conclusion from a run that may have been cut short.
-            if rerun.is_interrupted || self.is_too_late() {
+            if rerun.is_interrupted || self.is_past_deadline() {
                 break Settlement::Unsettled;
             }
             evidence_per_run.push(rerun.proofs);
@@ -84,7 +90,7 @@ impl HuntRuns<'_, '_> {
         let is_seen_in_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
 
         match repeats::next(evidence_per_run, &is_seen_in_control) {
-            Next::Repeat(_) if self.is_too_late() || interrupts::count() > 0 => {
+            Next::Repeat(_) if self.is_past_deadline() || interrupts::count() > 0 => {
                 Next::Settle(Settlement::Unsettled)
             }
             next => next,
@@ -99,7 +105,7 @@ impl HuntRuns<'_, '_> {
         original: &RunResult,
         repeat: Repeat,
     ) -> Result<Option<RunResult>, Failure> {
-        if repeat.leaves_the_box {
+        if repeat.needs_real_time {
             let seed = original.id.seed;
             let Some((lab, plan)) = self.find_real_time_lab(setup, draft, seed) else {
                 return Ok(None);
@@ -166,7 +172,7 @@ impl HuntRuns<'_, '_> {
         let mut run = self.run(setup, id, plan).ok()?;
         let proofs = run.has_answered().then(|| run.proofs.clone());
 
-        self.note_trial(TrialKind::Control, &run);
+        self.record_uncounted_run(TrialKind::Control, &run);
         evidence::look_past_known(setup, &mut run);
         if run.counts_as() == RunOutcome::Violation {
             self.failed_control.get_or_init(|| run);

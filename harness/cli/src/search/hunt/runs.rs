@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use super::real_time::{FindLabs, RealTimeLabs};
+use super::real_time::{FindRealTimeSetups, RealTimeLabs};
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::subject::Variety;
 use crate::judge::decided_run::proofs::Proofs;
@@ -56,7 +56,11 @@ pub(super) struct HuntRuns<'a, 'b> {
 }
 
 impl<'a, 'b> HuntRuns<'a, 'b> {
-    pub(super) fn new(options: HuntOptions<'a>, sweep: &Sweep, find: &'b FindLabs<'a>) -> Self {
+    pub(super) fn new(
+        options: HuntOptions<'a>,
+        sweep: &Sweep,
+        find: &'b FindRealTimeSetups<'a>,
+    ) -> Self {
         HuntRuns {
             real_time: RealTimeLabs::new(find),
             control: OnceLock::new(),
@@ -83,7 +87,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     }
 
     /// Whether a run that began now would be ended at once.
-    pub(super) fn is_too_late(&self) -> bool {
+    pub(super) fn is_past_deadline(&self) -> bool {
         self.is_past(self.end())
     }
 
@@ -111,7 +115,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     }
 
     /// Records a run in whose place another is counted.
-    pub(super) fn note_trial(&self, kind: TrialKind, run: &RunResult) {
+    pub(super) fn record_uncounted_run(&self, kind: TrialKind, run: &RunResult) {
         self.trials()
             .count(kind, 1, format!("{}: {}", run.id, run.in_brief()));
     }
@@ -130,7 +134,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         setup: &HuntSetup<'_>,
         id: RunId,
     ) -> Result<RunResult, Failure> {
-        let lab = if setup.covers_real_time {
+        let lab = if setup.adds_real_time_runs {
             self.real_time.of_seed(id.seed)
         } else {
             None
@@ -202,7 +206,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         } else {
             run.is_unfinished = true;
             if run.id.first_run.is_some() {
-                self.note_trial(TrialKind::Unfinished, run);
+                self.record_uncounted_run(TrialKind::Unfinished, run);
             }
         }
     }
@@ -279,7 +283,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             if !self.trials().has(TrialKind::RefusedValue) {
                 console::tell("the system has refused a long text, so the hunt keeps values small");
             }
-            self.note_trial(TrialKind::RefusedValue, &run);
+            self.record_uncounted_run(TrialKind::RefusedValue, &run);
         }
         plan.change_keys(|keys| keys.value_size = own_size);
         self.workers.perform_until(id, plan, &stop_request)

@@ -46,7 +46,7 @@ pub(super) fn fingerprint_keys(setup: &HuntSetup<'_>) -> BTreeMap<String, String
         }
     }
     plan.insert("--no-audit".to_owned(), setup.options.no_audit.into());
-    plan.insert("--lab".to_owned(), setup.covers_real_time.into());
+    plan.insert("--lab".to_owned(), setup.adds_real_time_runs.into());
     // Also record which keys are set. A hunt randomizes an absent key, so that differs from setting
     // it to its default.
     for key in setup.fixed_keys() {

@@ -79,7 +79,7 @@ pub(crate) enum Shrinking {
     /// In what is left of the hunt's time.
     InTimeLeft,
     /// In a time of its own, unless the finding is that of a regression, which is small already.
-    IfNew(Duration),
+    WithOwnBudget(Duration),
 }
 
 /// A scenario in the lab that was chosen for it.
@@ -94,15 +94,15 @@ pub(crate) struct HuntSetup<'a> {
     /// The first seed, if the command line or the scenario gives one.
     pub(crate) first_seed: Option<u64>,
     pub(crate) scenario: Option<PathBuf>,
-    pub(crate) names_a_system: bool,
+    pub(crate) has_user_chosen_system: bool,
     /// Whether the hunt also makes some runs in real time, as it does when it chose the virtual lab
     /// itself.
-    pub(crate) covers_real_time: bool,
+    pub(crate) adds_real_time_runs: bool,
     /// For each stronger lab that the hunt could not use, a sentence with the reason, the lost
     /// coverage and the remedy.
-    pub(crate) weaker_lab: Vec<String>,
+    pub(crate) lab_fallback_warnings: Vec<String>,
     /// The command that goes on after a pass. The hunt adds the seed at which it has stopped.
-    pub(crate) longer_hunt: Option<NextStep>,
+    pub(crate) follow_up_command: Option<NextStep>,
     unused_keys: Vec<String>,
     draft: Draft,
 }
@@ -127,7 +127,7 @@ impl<'a> HuntSetup<'a> {
         mut target: TargetInfo,
         setting_choices: Choices,
     ) -> Result<Self, Failure> {
-        // Hide what is known about the target's planted bugs, so that the search gets no hints.
+        // Make this a blind test: the search gets no hints about the target's planted bugs.
         Hunt::blind(&mut target);
 
         // Each run gets a seed of its own, so take the user's seed out and leave a placeholder.
@@ -136,7 +136,7 @@ impl<'a> HuntSetup<'a> {
         // Resolve the unvaried plan first, so that a mistake in the file is reported with its line.
         let resolved = planning::resolved(draft.clone(), &target, scenario_path.as_deref())?;
         let base_plan = planning::overridden(resolved, options.overrides)?;
-        let names_a_system = scenario_file::names_a_system(&draft);
+        let has_user_chosen_system = scenario_file::names_a_system(&draft);
 
         // Keep all variations in the base plan's test environment (lab).
         draft.lab = Some(base_plan.lab.clone());
@@ -145,18 +145,23 @@ impl<'a> HuntSetup<'a> {
         Ok(HuntSetup {
             options,
             lab: base_plan.lab_kind(),
-            // Warn only of settings for other labs, since a variation may use any workload's.
+            // Variations may change the workload, so only other labs' settings are surely unused.
             unused_keys: base_plan.keys_of_other_labs(&draft),
+
+            // The usual values are those that a run has before anything is varied.
             usual_settings: hunt.settings_in(&base_plan),
+            usual: base_plan,
+
             hunt,
             draft,
-            usual: base_plan,
             first_seed,
             scenario: scenario_path,
-            names_a_system,
-            covers_real_time: false,
-            weaker_lab: Vec::new(),
-            longer_hunt: None,
+            has_user_chosen_system,
+
+            // The caller fills these in once it has settled on a lab.
+            adds_real_time_runs: false,
+            lab_fallback_warnings: Vec::new(),
+            follow_up_command: None,
         })
     }
 
@@ -170,7 +175,7 @@ impl<'a> HuntSetup<'a> {
     }
 
     pub(crate) fn announce(&self) {
-        if !self.names_a_system {
+        if !self.has_user_chosen_system {
             console::warn(scenario_file::BUNDLED);
         }
         for sentence in &self.unused_keys {
@@ -188,7 +193,7 @@ impl<'a> HuntSetup<'a> {
         let lab = self.lab;
         let system = self.unnamed_scenario().unwrap_or(format!("{name}{file}"));
         console::progress(&format!("hunting {system} in the {lab} lab"));
-        for sentence in &self.weaker_lab {
+        for sentence in &self.lab_fallback_warnings {
             console::warn(sentence);
         }
     }

@@ -8,7 +8,7 @@ use crate::shell::interrupts;
 use crate::shell::stopwatch::Stopwatch;
 
 /// How many tries are left.
-pub(super) struct Allowance {
+pub(super) struct ShrinkBudget {
     left: u64,
     pub(super) made: u64,
     /// How many tries had been made when the plan last became smaller.
@@ -21,9 +21,9 @@ pub(super) struct Allowance {
     pub(super) watch: Stopwatch,
 }
 
-impl Allowance {
+impl ShrinkBudget {
     pub(super) fn new(tries: u64, within: Duration) -> Self {
-        Allowance {
+        ShrinkBudget {
             left: tries,
             made: 0,
             made_at_gain: 0,
@@ -103,13 +103,13 @@ mod tests {
 
     const HOUR: Duration = Duration::from_secs(3_600);
 
-    fn take_all(allowance: &mut Allowance) -> usize {
+    fn take_all(allowance: &mut ShrinkBudget) -> usize {
         (0..1_000).take_while(|_| allowance.take()).count()
     }
 
     #[test]
     fn fruitless_tries_end_only_their_stage_and_the_summary_counts_them() {
-        let mut allowance = Allowance::new(100, HOUR);
+        let mut allowance = ShrinkBudget::new(100, HOUR);
         allowance.begin_stage(5);
         assert!(allowance.take());
         allowance.note_gain();
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn the_limit_ends_all_stages() {
-        let mut allowance = Allowance::new(4, HOUR);
+        let mut allowance = ShrinkBudget::new(4, HOUR);
         assert_eq!(take_all(&mut allowance), 4);
         allowance.begin_stage(3);
         assert!(!allowance.take());

@@ -13,10 +13,10 @@ use testimony_engine::shrink::{likely_cuts, with_only_injections};
 use testimony_engine::{Plan, RunSpec};
 
 use super::symptom::Symptom;
-use super::tries::Tries;
+use super::tries::ShrinkSearch;
 use super::{
     ShrinkOptions, ShrinkSummary, Shrunk, Size, TryResult, breakpoints, conclude, guesses,
-    held_calls, smallest, with_story, with_strikes,
+    held_calls, result_with_timeline, smallest, with_strikes,
 };
 use crate::campaign::subject::caller::Caller;
 use crate::files::disk;
@@ -26,7 +26,7 @@ use crate::judge::rate::Rate;
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
 
-const WITHIN: Duration = Duration::from_secs(600);
+const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(600);
 /// How often each candidate plan is tried in each successive round. A round in real time takes
 /// minutes.
 const VIRTUAL_ROUNDS: [u64; 4] = [1, 2, 4, 8];
@@ -46,15 +46,15 @@ const PATIENCE_MAX: u64 = 100;
 /// Minimises a failed test run of real programs: runs ever smaller versions of the test, and
 /// returns the smallest one that still fails in the same way.
 pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shrunk, Failure> {
-    let budget = options.allowance(WITHIN);
+    let budget = options.start_budget(DEFAULT_TIME_LIMIT);
     let original = DecidedRun::load(failed_run.clone(), &options.limits)?;
     let symptom = Symptom::of(&original)?;
     let size_before = size_of(&original);
-    let is_deterministic = original.plan().lab_kind().row().repeatable;
+    let is_deterministic = replays_exactly(&original);
 
     // Each try is slow, so resume from an earlier attempt at shrinking if there is one.
     let start = load_earlier_best(failed_run, &symptom, options).unwrap_or(original);
-    let mut search = Tries::new(options, failed_run, symptom, start, budget)?;
+    let mut search = ShrinkSearch::new(options, failed_run, symptom, start, budget)?;
 
     let mut failure_rate_note = String::new();
     if is_deterministic {
@@ -67,7 +67,7 @@ pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shr
 
     // If nothing smaller was found, there is no new run to save.
     if !search.has_shrunk {
-        return Ok(with_story(summary, &search.best));
+        return Ok(result_with_timeline(summary, &search.best));
     }
 
     // Only a deterministic run can be confirmed by repeating it.
@@ -79,15 +79,20 @@ pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shr
     }
 }
 
+/// Whether the lab of `run` gives the same run each time for the same plan.
+fn replays_exactly(run: &DecidedRun) -> bool {
+    run.plan().lab_kind().row().repeatable
+}
+
 /// Shrinks in coarse steps only, because each try runs the cluster in real time.
-fn shrink_in_real_time(tries: &mut Tries<'_>) -> Result<(), Failure> {
+fn shrink_in_real_time(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
     console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
     try_named_faults(tries)?;
     shrink_coarsely(tries, &REAL_ROUNDS)
 }
 
 /// Says how much smaller the best plan is, and how many tries that took.
-fn summarize(tries: &Tries<'_>, size_before: &Size) -> ShrinkSummary {
+fn summarize(tries: &ShrinkSearch<'_>, size_before: &Size) -> ShrinkSummary {
     let size_after = size_of(&tries.best);
     let finding = &tries.symptom.signature;
     let caller = Caller::of(tries.best.plan());
@@ -96,7 +101,7 @@ fn summarize(tries: &Tries<'_>, size_before: &Size) -> ShrinkSummary {
 
 /// Runs the best plan once more, to see whether it is repeatable, and keeps only the new run.
 fn confirm_and_save_best(
-    tries: &Tries<'_>,
+    tries: &ShrinkSearch<'_>,
     options: &ShrinkOptions,
     summary: ShrinkSummary,
 ) -> Result<Shrunk, Failure> {
@@ -107,13 +112,13 @@ fn confirm_and_save_best(
 
 /// Writes the report of the best run, and marks that run as the latest.
 fn save_best(
-    tries: &mut Tries<'_>,
+    tries: &mut ShrinkSearch<'_>,
     options: &ShrinkOptions,
     summary: ShrinkSummary,
 ) -> Result<Shrunk, Failure> {
     tries.best.write();
     tries.best_folder()?.point_latest_here(&options.out);
-    Ok(with_story(summary, &tries.best))
+    Ok(result_with_timeline(summary, &tries.best))
 }
 
 /// The smallest run of an earlier `shrink`, from which this one can go on.
@@ -138,7 +143,7 @@ pub(super) fn size_of(run: &DecidedRun) -> Size {
 
 /// Goes through the stages of the virtual lab. Returns a line about the finding's rate, if that is
 /// worth one.
-fn shrink_in_virtual_time(tries: &mut Tries<'_>) -> Result<String, Failure> {
+fn shrink_in_virtual_time(tries: &mut ShrinkSearch<'_>) -> Result<String, Failure> {
     try_named_faults(tries)?;
     // A finding that needs no breakpoint would recur with any, which would then get the blame.
     if let Some(without) = breakpoints::without_any(&tries.best) {
@@ -169,7 +174,7 @@ fn shrink_in_virtual_time(tries: &mut Tries<'_>) -> Result<String, Failure> {
 }
 
 /// Tries the plan with only the faults that its report names.
-fn try_named_faults(tries: &mut Tries<'_>) -> Result<(), Failure> {
+fn try_named_faults(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
     let named = tries.best.named_injections();
     let log = tries.best.strike_log.as_ref();
 
@@ -187,7 +192,7 @@ fn try_named_faults(tries: &mut Tries<'_>) -> Result<(), Failure> {
 }
 
 /// The best plan, ending soon after its finding.
-fn until_finding(tries: &Tries<'_>) -> Plan {
+fn until_finding(tries: &ShrinkSearch<'_>) -> Plan {
     let best = tries.best.plan();
     match tries.symptom.end_in(&tries.best) {
         Some(end) => best.until(end),
@@ -205,7 +210,7 @@ fn patience(best: &DecidedRun, times: u64) -> u64 {
 
 /// Shrinks the best plan in coarse steps, such as fewer faults or less time. Whenever no candidate
 /// fails, each is tried as often as the next entry of `rounds` says, until those run out.
-fn shrink_coarsely(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
+fn shrink_coarsely(tries: &mut ShrinkSearch<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
     // The kinds of cuts that have lost the finding go last, or each gain would cost them again.
     let mut fruitless = BTreeSet::new();
@@ -233,7 +238,7 @@ fn shrink_coarsely(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure>
 }
 
 /// The candidates for one coarse step, the likeliest first.
-fn coarse_cuts(tries: &Tries<'_>) -> Result<Vec<(&'static str, Plan)>, Failure> {
+fn coarse_cuts(tries: &ShrinkSearch<'_>) -> Result<Vec<(&'static str, Plan)>, Failure> {
     let best = tries.best.plan();
     let brief = until_finding(tries);
     let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
@@ -249,7 +254,7 @@ fn coarse_cuts(tries: &Tries<'_>) -> Result<Vec<(&'static str, Plan)>, Failure> 
 
 /// Looks for one held thread that is enough for the finding. Its hold lasts for another time in
 /// each interleaving.
-fn single_out_hold(tries: &mut Tries<'_>) -> Result<(), Failure> {
+fn single_out_hold(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
     let plans = breakpoints::single_holds(&tries.best);
     // Only one of the plans may have the right hold, so the misses of the others say nothing.
     tries.allowance.begin_stage(u64::MAX);
@@ -276,7 +281,7 @@ fn without_failed_faults(plan: &Plan, run: &DecidedRun) -> Option<Plan> {
 
 /// Shrinks the best plan by removing single operations, and tries each candidate as often as the
 /// finding's rate requires. Returns a line about that rate.
-fn shrink_operations_by_rate(tries: &mut Tries<'_>) -> Result<String, Failure> {
+fn shrink_operations_by_rate(tries: &mut ShrinkSearch<'_>) -> Result<String, Failure> {
     let Rate {
         hits,
         runs: samples,
@@ -297,7 +302,7 @@ fn shrink_operations_by_rate(tries: &mut Tries<'_>) -> Result<String, Failure> {
 }
 
 /// Shrinks the best plan by removing single operations, and tries each candidate so many `times`.
-fn shrink_operations(tries: &mut Tries<'_>, times: u64) -> Result<(), Failure> {
+fn shrink_operations(tries: &mut ShrinkSearch<'_>, times: u64) -> Result<(), Failure> {
     tries.allowance.begin_stage(patience(&tries.best, times));
 
     // Once the plan lists its operations, each can be removed without moving the others.
@@ -313,7 +318,7 @@ fn shrink_operations(tries: &mut Tries<'_>, times: u64) -> Result<(), Failure> {
 
 /// Runs delta debugging on the best plan. `likely_subsets` of its operations may suffice.
 fn remove_unneeded_parts(
-    tries: &mut Tries<'_>,
+    tries: &mut ShrinkSearch<'_>,
     likely_subsets: &[Vec<usize>],
     times: u64,
 ) -> Result<(), Failure> {

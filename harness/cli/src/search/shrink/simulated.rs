@@ -13,7 +13,7 @@ use testimony_engine::{Chance, Plan, RunSpec};
 use testimony_history::Event;
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
-use super::allowance::Allowance;
+use super::allowance::ShrinkBudget;
 use super::fairness;
 use super::symptom::Symptom;
 use super::{
@@ -44,7 +44,7 @@ const MISSES_MAX: u32 = 1_500;
 /// Shrinking stops after this many tries in a row have gained nothing. The engine's search among
 /// random subsets of the injections may take 16,000, and the times are shortened only after it.
 const PATIENCE: u64 = 18_000;
-const WITHIN: Duration = Duration::from_secs(120);
+const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// Minimises a failed simulation: removes faults and operations from its plan for as long as it
 /// fails in the same way, and records the smallest plan as a new run.
@@ -75,14 +75,14 @@ struct SimulatedTrials<'a> {
     /// The number of operations, and the size in words, of the last plan that showed the finding.
     calls: usize,
     size: String,
-    allowance: Allowance,
+    allowance: ShrinkBudget,
     silence: Stopwatch,
 }
 
 impl<'a> SimulatedTrials<'a> {
     /// Starts the clock for shrinking a plan of this `size`.
     fn new(options: &'a ShrinkOptions, symptom: Symptom, size: &Size) -> Self {
-        let mut allowance = options.allowance(WITHIN);
+        let mut allowance = options.start_budget(DEFAULT_TIME_LIMIT);
         allowance.begin_stage(PATIENCE);
         SimulatedTrials {
             limits: &options.limits,

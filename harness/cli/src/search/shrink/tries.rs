@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tempfile::TempDir;
 use testimony_engine::{Plan, RunSpec};
 
-use super::allowance::Allowance;
+use super::allowance::ShrinkBudget;
 use super::fairness;
 use super::recorded::size_of;
 use super::symptom::Symptom;
@@ -27,7 +27,7 @@ use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, limits, pool};
 
-pub(super) struct Tries<'a> {
+pub(super) struct ShrinkSearch<'a> {
     options: &'a ShrinkOptions,
     /// The folder of the run being shrunk. Each better run is noted there, so that a later `shrink`
     /// can resume.
@@ -36,11 +36,11 @@ pub(super) struct Tries<'a> {
     pub(super) best: DecidedRun,
     /// Whether a smaller plan has been found, so that `best` is no longer the starting run.
     pub(super) has_shrunk: bool,
-    pub(super) allowance: Allowance,
+    pub(super) allowance: ShrinkBudget,
     /// The seconds that are kept back for a second run of the best plan.
-    reserved_seconds: f64,
+    seconds_reserved_for_final_run: f64,
     /// How many interleavings have been tried besides a plan's own.
-    interleavings: u64,
+    thread_interleavings_tried: u64,
     workers: Workers<'a>,
     jobs: usize,
     since_last_message: Stopwatch,
@@ -59,33 +59,34 @@ struct Hit {
 /// The state that the threads share while they try a list of plans.
 struct Batch<'a, P> {
     plans: P,
-    allowance: &'a mut Allowance,
+    allowance: &'a mut ShrinkBudget,
     hits: Vec<Hit>,
     failure: Option<Failure>,
 }
 
-impl<'a> Tries<'a> {
+impl<'a> ShrinkSearch<'a> {
     /// Sets up the workers that search for a smaller run than `best` with the same `symptom`.
     pub(super) fn new(
         options: &'a ShrinkOptions,
         original: &'a RunFolder,
         symptom: Symptom,
         best: DecidedRun,
-        allowance: Allowance,
+        allowance: ShrinkBudget,
     ) -> Result<Self, Failure> {
-        // Catch Ctrl-C, so that an interrupted search still reports its best run.
+        // Only count each Ctrl-C instead of exiting, so that the search still reports its best run.
         interrupts::listen(OnSecondInterrupt::Count);
 
-        // Most runs are thrown away, so put them in a temporary folder and do not confirm them.
+        // Most runs are thrown away, so put them in a temporary folder and do not repeat them.
         fs::create_dir_all(&options.out)?;
         let scratch = tempfile::tempdir_in(&options.out)?;
-        let mut runner = Runner::new(Runs::unlimited(scratch.path()), &options.limits);
+        let storage_without_pruning = Runs::unlimited(scratch.path());
+        let mut runner = Runner::new(storage_without_pruning, &options.limits);
         runner.repeats_findings = false;
 
         let jobs = parallel_run_count(options, best.plan());
         let workers = Workers::in_processes(runner, Some(RunFolder::open(best.folder())?), jobs);
 
-        Ok(Tries {
+        Ok(ShrinkSearch {
             options,
             original,
             symptom,
@@ -93,8 +94,8 @@ impl<'a> Tries<'a> {
             best,
             has_shrunk: false,
             allowance,
-            reserved_seconds: 0.0,
-            interleavings: 0,
+            seconds_reserved_for_final_run: 0.0,
+            thread_interleavings_tried: 0,
             jobs,
             since_last_message: Stopwatch::start(),
             _scratch: scratch,
@@ -180,7 +181,7 @@ impl<'a> Tries<'a> {
 
         // Keep back the time that the best plan needs for its second run.
         if self.best.plan().lab_kind().row().repeatable {
-            self.reserved_seconds = hit.seconds;
+            self.seconds_reserved_for_final_run = hit.seconds;
         }
         Ok(())
     }
@@ -204,8 +205,8 @@ impl<'a> Tries<'a> {
 
     /// Reserves `count` unused interleaving numbers, and returns the offset at which they begin.
     fn reserve_interleavings(&mut self, count: u64) -> u64 {
-        self.interleavings += count;
-        self.interleavings - count
+        self.thread_interleavings_tried += count;
+        self.thread_interleavings_tried - count
     }
 
     /// Runs test plans in parallel until `hits_wanted` of them have reproduced the bug, or the
@@ -218,7 +219,7 @@ impl<'a> Tries<'a> {
         // Stop early enough to leave time for confirming the final result.
         let cutoff = Cutoff {
             stopwatch: self.allowance.watch,
-            seconds: self.allowance.seconds_max - self.reserved_seconds,
+            seconds: self.allowance.seconds_max - self.seconds_reserved_for_final_run,
         };
 
         // All threads take their plans from this batch, and put their results into it.
@@ -291,7 +292,7 @@ fn print_progress_if_due<P>(
     best: &Size,
 ) {
     if since_last_message.seconds() > PROGRESS_SECONDS {
-        let Allowance { made, watch, .. } = *lock(batch).allowance;
+        let ShrinkBudget { made, watch, .. } = *lock(batch).allowance;
         let now = watch.seconds();
         console::progress(&format!(
             "{now:.0} s: {made} tries; the smallest so far has {best}"

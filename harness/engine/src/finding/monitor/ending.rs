@@ -143,7 +143,7 @@ impl Monitor {
     /// Makes [`settle`](Self::settle) compare the status fields that `findings.agree` lists from
     /// now on, in place of the replicas' data.
     pub fn turn_to_statuses(&mut self) {
-        self.statuses.get_or_insert_default().are_statuses = true;
+        self.statuses.get_or_insert_default().compares_status_fields = true;
     }
 
     /// The run has ended before [`settle`](Self::settle) came to a result.
@@ -418,6 +418,8 @@ impl Monitor {
 
     /// Decides whether to keep waiting for unresponsive `nodes` to recover, and reports them if
     /// they have run out of time. Returns the delay until the next check, or `None` to stop.
+    ///
+    /// `silence` describes the outage, and `excuse` says why the system may not be to blame for it.
     fn wait_or_report_silence(
         &mut self,
         now: Nanos,
@@ -426,6 +428,8 @@ impl Monitor {
         excuse: Option<Excuse>,
         silence: &Silence,
     ) -> Option<Duration> {
+        // The countdown pauses while the machine is overloaded, except after a panic: a node with
+        // a dead thread often spins, and so causes the load itself.
         let panic_report = self.reportable_panic_among(&nodes);
         let time_left = self.recovery_time_left(now, limit, panic_report.as_ref());
         let has_time_left = !time_left.is_zero();
@@ -435,8 +439,9 @@ impl Monitor {
             return None;
         }
 
-        // The countdown pauses while the machine is overloaded, so a hard deadline bounds the wait.
-        let hard_deadline = self.recovery.unwrap_or_default().end(limit);
+        // The countdown could pause forever, so a hard deadline bounds the wait.
+        let recovery_timer = self.recovery.unwrap_or_default();
+        let hard_deadline = recovery_timer.end(limit);
         if has_time_left && now < hard_deadline {
             self.tell_user_of_wait(&nodes, limit);
             return Some(time_left.min(RECOVERY_POLL_INTERVAL));

@@ -43,8 +43,7 @@ impl Bounds {
         schedule: Vec<PlannedInjection>,
         run_time: Duration,
     ) -> Vec<PlannedInjection> {
-        let has_no_limits = self.are_open();
-        if has_no_limits {
+        if self.are_unrestricted() {
             return schedule;
         }
 
@@ -52,11 +51,12 @@ impl Bounds {
         let mut new_schedule = Vec::new();
         for original in schedule {
             let start = self.adjusted_start(&original, new_schedule.last(), &timeline);
-            let duration = self.length_of(&original);
+            let duration = self.adjusted_duration(&original);
 
             // Stop at the end of the run. Less than a third of a fault is only worth keeping if the
             // schedule would otherwise be empty.
-            let time_left = nemesis::last_end(run_time).saturating_sub(start);
+            let latest_fault_end = nemesis::last_end(run_time);
+            let time_left = latest_fault_end.saturating_sub(start);
             let is_worth_keeping = time_left >= duration / 3 || new_schedule.is_empty();
             if time_left.is_zero() || !is_worth_keeping {
                 break;
@@ -91,7 +91,7 @@ impl Bounds {
 
     /// The injection's duration, clamped to the scenario's limits. Instant faults and the steps of
     /// a series are brief by nature, so they are only ever shortened.
-    fn length_of(&self, injection: &PlannedInjection) -> Duration {
+    fn adjusted_duration(&self, injection: &PlannedInjection) -> Duration {
         let nearest = self.nearest(injection.kind, injection.duration);
         let is_step = is_series(injection) && !matches!(injection.fault, Fault::Ambush { .. });
         if is_step || injection.fault.is_instant() {

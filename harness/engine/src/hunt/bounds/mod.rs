@@ -62,7 +62,7 @@ impl Bounds {
     }
 
     /// Whether the hunt may time its faults as it likes.
-    pub(super) fn are_open(&self) -> bool {
+    pub(super) fn are_unrestricted(&self) -> bool {
         self.durations.is_empty() && !self.keep_faults_apart()
     }
 

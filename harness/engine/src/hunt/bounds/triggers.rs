@@ -14,7 +14,7 @@ const STRIKE_MIN: Duration = Duration::from_millis(1);
 impl Bounds {
     /// Gives the triggers the lengths and the spacing that the bounds allow.
     pub(in crate::hunt) fn fit_triggers(&self, triggers: &mut [Trigger], chance: &mut Chance) {
-        if self.are_open() {
+        if self.are_unrestricted() {
             return;
         }
         for trigger in triggers {

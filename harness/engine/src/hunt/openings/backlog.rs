@@ -53,7 +53,7 @@ pub(super) fn is_asked_for(run: &Run<'_>) -> bool {
 
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let mut chain = Chain::new(run);
-    chain.at_disk_calls = Some(AT_DISK_CALLS);
+    chain.disk_call_percents = Some(AT_DISK_CALLS);
     let calm = EventPattern::Calm(run.time / CALM_PARTS);
     let keeps_away = Trigger {
         times: Some(1),

@@ -30,7 +30,7 @@ pub(super) fn is_due(run: &Run<'_>) -> bool {
 }
 
 pub(super) fn fits(run: &Run<'_>) -> bool {
-    run.allows(Strike::Remove) && run.hunt.may_add_triggers() && run.hunt.bounds.are_open()
+    run.allows(Strike::Remove) && run.hunt.may_add_triggers() && run.hunt.bounds.are_unrestricted()
 }
 
 /// Adds triggers to the scenario that keep changing the cluster's members. Each episode of faults

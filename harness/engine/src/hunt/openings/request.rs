@@ -11,7 +11,7 @@ use crate::trigger::Strike;
 /// a request during a failover is as likely to go wrong.
 const ONLY_REQUESTS_PERCENT: u32 = 50;
 /// The percentage of runs with brief chains of faults. Long chains leave a run few requests.
-const BRIEF_PERCENT: u32 = 60;
+const SHORT_EPISODE_PERCENT: u32 = 60;
 
 pub(super) fn fits(run: &Run<'_>) -> bool {
     !run.hunt.repertoire.requests(run.nodes).is_empty()
@@ -19,7 +19,7 @@ pub(super) fn fits(run: &Run<'_>) -> bool {
 
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let mut chain = Chain::with_requests(run, |chance| some_requests(run, chance));
-    chain.brief_percent = BRIEF_PERCENT;
+    chain.short_episode_percent = SHORT_EPISODE_PERCENT;
     let triggers = if chain.chance.percent(ONLY_REQUESTS_PERCENT) {
         let requests = chain.requests.clone();
         chain.starting_with(requests)

@@ -133,7 +133,7 @@ fn may_end_without_updates(run: &Run<'_>) -> bool {
         && matches!(run.recipe.calls, CallMix::Appends | CallMix::Mixed)
         && !Staging { run }.always_requests()
         && usual.keys().updates_until.is_none()
-        && run.hunt.bounds.are_open()
+        && run.hunt.bounds.are_unrestricted()
 }
 
 /// Prolongs the faults while no update completes. A stall shows only if its faults stay, and a

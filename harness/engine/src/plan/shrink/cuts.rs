@@ -13,9 +13,10 @@ use crate::plan::{Plan, RunSpec};
 /// that is longer.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// Lists smaller versions of a failing test plan, those most likely to still fail first. Each has
+/// Lists cut-down versions of a failing test plan, those most likely to still fail first. Each has
 /// a label for what was reduced. `plan` should end soon after its failure.
 pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
+    // The spec is the same plan with its additional settings parsed.
     let spec = RunSpec::of(plan);
     // Keys and clients can be reduced only if neither a script nor a program dictates the calls.
     let generates_calls = plan.script.is_none() && spec.workload_program().is_none();
@@ -35,10 +36,12 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     for smaller in without_each_chunk_of_faults(&spec) {
         candidates.push(("injections", smaller));
     }
+    // Remove two nodes at once, so that a cluster of odd size stays odd.
     if let Some(smaller) = without_last_two_nodes(plan) {
         candidates.push(("nodes", smaller));
     }
     if generates_calls {
+        // Each client is a "process" in the recorded history, hence the label.
         let mut fewer_clients = plan.clone();
         fewer_clients.clients /= 2;
         candidates.push(("processes", fewer_clients));

@@ -64,7 +64,7 @@ impl<'a> LabChoice<'a> {
         // The lab is named, or none fits. In that case the target's default lab gives the clearest
         // error.
         let mut setup = self.setup(self.draft.clone())?;
-        setup.weaker_lab = self.weaker_lab.to_vec();
+        setup.lab_fallback_warnings = self.weaker_lab.to_vec();
         Ok(setup)
     }
 
@@ -80,7 +80,7 @@ impl<'a> LabChoice<'a> {
         if failed.lab.is_simulated() {
             return None;
         }
-        let mut passed_over = failed.weaker_lab.clone();
+        let mut passed_over = failed.lab_fallback_warnings.clone();
         passed_over.push(loss(failed.lab, &Obstacle::System(trouble)));
         self.in_first_of(&labs[place + 1..], passed_over)
     }
@@ -117,8 +117,8 @@ impl<'a> LabChoice<'a> {
                 passed_over.push(loss(lab, &Obstacle::Machine(why)));
                 continue;
             }
-            setup.covers_real_time = lab.row().has_interleavings;
-            setup.weaker_lab = passed_over;
+            setup.adds_real_time_runs = lab.row().has_interleavings;
+            setup.lab_fallback_warnings = passed_over;
             return Some(setup);
         }
         None

@@ -27,7 +27,7 @@ struct BrokenRun {
 impl Hunter {
     /// If a finding is only a broken internal invariant, tests whether further faults turn it into
     /// a wrong answer to a client, and adds the outcome to the results.
-    pub(in crate::search::hunt) fn look_for_harm(
+    pub(in crate::search::hunt) fn test_effect_on_clients(
         &mut self,
         setup: &HuntSetup<'_>,
         finding: &FirstFinding,
