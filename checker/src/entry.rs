@@ -55,7 +55,7 @@ pub fn decide<'a, M: Model>(
     history: &'a History<M::Input, M::Output>,
     budget: &Budget,
 ) -> Decision<'a, M::Input, M::Output> {
-    decide_in(Box::new(TypedJudge { model }), history, budget)
+    decide_linearizability(Box::new(TypedJudge { model }), history, budget)
 }
 
 /// The first half of [`check_recorded`]: finds the verdict.
@@ -204,13 +204,14 @@ fn decide_by<'a, B: Object>(
     budget: &Budget,
 ) -> Decision<'a> {
     match RecordedJudge::<B>::new(kind, initial) {
-        Ok(judge) => decide_in(Box::new(judge), history, budget),
+        Ok(judge) => decide_linearizability(Box::new(judge), history, budget),
         Err(problem) => undecided(history.operations().len(), Reason::NotCovered(problem)),
     }
 }
 
 /// Checks whether a history is linearizable, by searching for a valid order of its operations.
-fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
+/// Returns the verdict with statistics; a counterexample is only computed on demand.
+fn decide_linearizability<'a, I: Clone + Eq, O: Clone + Eq>(
     checker: Box<dyn Judge<I, O> + 'a>,
     history: &'a History<I, O>,
     budget: &Budget,
@@ -221,6 +222,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
         Err(unsupported) => return undecided(operation_count, Reason::NotCovered(unsupported)),
     };
 
+    // Every verdict comes with the cost of the search: the steps taken and the states stored.
     let with_statistics = |verdict| Judgement {
         verdict,
         operations: operation_count,
@@ -244,10 +246,14 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
         // One key has no valid order. Shrinking it to a small counterexample is expensive, so put
         // that off until the caller asks for one.
         Solved::Illegal(key, stuck_at) => {
-            let placeholder = Verdict::Undecided(not_concluded(&key, stuck_at));
+            let preliminary = with_statistics(counterexample_pending(&key, stuck_at));
             let budget = budget.clone();
-            Decision::illegal(with_statistics(placeholder), move |log| {
-                shrink::find_counterexample(&*checker, history, None, &key, stuck_at, &budget, log)
+            Decision::illegal(preliminary, move |log| {
+                // `history` has not been simplified, so there is no separate original to quote.
+                let original = None;
+                shrink::find_counterexample(
+                    &*checker, history, original, &key, stuck_at, &budget, log,
+                )
             })
         }
     }
@@ -318,11 +324,11 @@ fn undecided<'a, I, O>(operations: usize, reason: Reason) -> Decision<'a, I, O> 
 }
 
 /// The placeholder in a decision until its counterexample is found. It is never shown.
-fn not_concluded(key: &Option<Value>, furthest: Option<u32>) -> Exhausted {
+fn counterexample_pending<I, O>(key: &Option<Value>, furthest: Option<u32>) -> Verdict<I, O> {
     let reason = Reason::EvidenceFailed("the counterexample was not looked for".to_owned());
-    Exhausted {
+    Verdict::Undecided(Exhausted {
         key: key.clone(),
         furthest: furthest.map(u64::from),
         ..Exhausted::because(reason)
-    }
+    })
 }

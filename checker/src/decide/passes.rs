@@ -130,11 +130,13 @@ impl<C: Course> Passes<C> {
         let mut failed_passes = 0_u64;
         let mut last_progress_step = 0;
         while self.queued_moves > 0 && self.steps() - last_progress_step <= patience {
-            self.count_turn_and_check_limits(limits)?;
+            self.charge_one_iteration(limits)?;
 
-            // If no move has led to this level, an earlier guess was probably wrong, so back up.
+            // A level exists only once a move has led to it. If this one does not, the pass is
+            // stuck, so back up to revise an earlier guess.
             let known_depth = self.levels.len();
-            if level == known_depth {
+            let is_stuck = level == known_depth;
+            if is_stuck {
                 failed_passes += 1;
                 level = self.backtrack(failed_passes);
             }
@@ -145,6 +147,7 @@ impl<C: Course> Passes<C> {
                 return Ok(self.path_to(goal));
             }
 
+            // Expanding a move on the last level may have added a level, which is progress.
             let is_deeper_than_ever = self.levels.len() > known_depth;
             if is_deeper_than_ever {
                 failed_passes = 0;
@@ -152,11 +155,14 @@ impl<C: Course> Passes<C> {
             }
             level += 1;
         }
+
+        // The search leaves out unlikely moves, so running out of moves proves no more than
+        // running out of steps. Report both alike.
         Err(Reason::Steps)
     }
 
     /// Counts one iteration of the search, and fails if a limit is exhausted.
-    fn count_turn_and_check_limits(&mut self, limits: Limits<'_>) -> Result<(), Reason> {
+    fn charge_one_iteration(&mut self, limits: Limits<'_>) -> Result<(), Reason> {
         self.turns += 1;
         match limits.exhausted(self.steps(), self.turns, || self.bytes()) {
             Some(reason) => Err(reason),

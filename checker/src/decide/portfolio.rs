@@ -42,15 +42,15 @@ const GROWTH: u32 = 2;
 const FIRST_BREADTH_ROUND: u32 = 2;
 
 /// The verdict on one partition, from the last round it was in.
-pub(crate) struct Result {
+pub(crate) struct PortfolioResult {
     pub(crate) found: Found,
     pub(crate) algorithm: Algorithm,
 }
 
-impl Result {
+impl PortfolioResult {
     /// The result of a check that was told to stop before simplification.
     fn cancelled(stalled_at: Option<u32>) -> Self {
-        Result {
+        PortfolioResult {
             found: Found::gave_up(stalled_at, Reason::Stopped),
             algorithm: Algorithm::WindowedSearch,
         }
@@ -58,7 +58,7 @@ impl Result {
 
     /// The result when simplification shows that no order can explain `op`.
     fn illegal_at(op: u32) -> Self {
-        Result {
+        PortfolioResult {
             found: Found {
                 furthest: Some(op),
                 ..Found::impossible()
@@ -69,7 +69,7 @@ impl Result {
 }
 
 /// A search that runs before simplification. It gives `None` if it does not cover the partition.
-type FirstSearch<P> = fn(&P, Limits<'_>) -> Option<Result>;
+type FirstSearch<P> = fn(&P, Limits<'_>) -> Option<PortfolioResult>;
 
 /// One partition, and what is known of its object.
 pub(crate) struct Portfolio<'a, M: Model> {
@@ -91,7 +91,12 @@ impl<M: Model> Portfolio<'_, M> {
     ///
     /// `limits` applies to each search, and `total_steps` bounds the steps of all together.
     /// Operations in the answer are numbered as in the history.
-    pub(crate) fn decide(&self, round: u32, total_steps: u64, limits: Limits<'_>) -> Result {
+    pub(crate) fn decide(
+        &self,
+        round: u32,
+        total_steps: u64,
+        limits: Limits<'_>,
+    ) -> PortfolioResult {
         if let Some(result) = self.decide_without_search() {
             return result;
         }
@@ -128,7 +133,7 @@ impl<M: Model> Portfolio<'_, M> {
         stalled: &mut StalledSearches,
         total_steps: u64,
         limits: Limits<'_>,
-    ) -> Option<Result> {
+    ) -> Option<PortfolioResult> {
         // The search with lazy writes runs only once: on the rows, or else in the first round.
         let searches: &[FirstSearch<Self>] = if round == 0 && self.stall.is_none() {
             &[Self::search_unsimplified, Self::search_by_object]
@@ -152,7 +157,7 @@ impl<M: Model> Portfolio<'_, M> {
     }
 
     /// Runs the object's special algorithm. `None` if it has none that covers the partition.
-    fn decide_without_search(&self) -> Option<Result> {
+    fn decide_without_search(&self) -> Option<PortfolioResult> {
         let decided = equal_timestamps::decide(self.hints, self.model, self.ops)?;
         let found = Found {
             answer: decided
@@ -162,7 +167,7 @@ impl<M: Model> Portfolio<'_, M> {
             furthest: None,
             states: 0,
         };
-        Some(Result {
+        Some(PortfolioResult {
             found,
             algorithm: decided.algorithm,
         })
@@ -172,22 +177,22 @@ impl<M: Model> Portfolio<'_, M> {
     /// are, so that no simplification can lead it astray.
     fn fall_back_to_plain_search(
         &self,
-        mut others: Result,
+        mut others: PortfolioResult,
         total_steps: u64,
         limits: Limits<'_>,
-    ) -> Result {
+    ) -> PortfolioResult {
         let steps = limits
             .steps
             .min(total_steps.saturating_sub(others.found.work.steps));
         if !is_stalled(&others.found) || steps == 0 {
             return others;
         }
-        let ops = without_unseen_reads(self.model, self.ops.to_vec());
+        let ops = without_unanswered_reads(self.model, self.ops.to_vec());
         let problem = Problem::new(self.model, Vec::new(), &ops);
         let mut found = search_in_call_order(problem, Limits { steps, ..limits });
         found.work += others.found.work;
         if found.is_decided() {
-            return self.in_history_numbers(&ops, found, Algorithm::PlainSearch);
+            return self.with_original_indices(&ops, found, Algorithm::PlainSearch);
         }
         others.found.work = found.work;
         // Another round is worth its steps as long as one search has memory left.
@@ -198,46 +203,51 @@ impl<M: Model> Portfolio<'_, M> {
     }
 
     /// Runs the search with lazy writes on the partition as it is.
-    fn search_unsimplified(&self, limits: Limits<'_>) -> Option<Result> {
+    fn search_unsimplified(&self, limits: Limits<'_>) -> Option<PortfolioResult> {
         let (found, algorithm) =
             with_lazy_writes(Problem::new(self.model, Vec::new(), self.ops), limits)?;
-        Some(self.in_history_numbers(self.ops, found, algorithm))
+        Some(self.with_original_indices(self.ops, found, algorithm))
     }
 
     /// The search that suits the object, if there is one.
-    fn search_by_object(&self, limits: Limits<'_>) -> Option<Result> {
+    fn search_by_object(&self, limits: Limits<'_>) -> Option<PortfolioResult> {
         // An object's own search may visit every operation before it first checks its limits.
         if limits.steps < self.ops.len() as u64 {
             return None;
         }
         let (found, algorithm) =
             equal_timestamps::search(self.hints, self.model, self.ops, limits)?;
-        Some(self.in_history_numbers(self.ops, found, algorithm))
+        Some(self.with_original_indices(self.ops, found, algorithm))
     }
 
     /// Simplifies the operations to shrink the search space, and then looks for a valid order of
     /// them. `stalled_at` is the operation at which an earlier search got stuck, if any.
+    ///
+    /// Several searches are tried: `limits` applies to each, and `total_steps` to all together.
+    /// `round` counts the earlier tries, since later ones add a more expensive search.
     fn decide_simplified(
         &self,
         round: u32,
         stalled_at: Option<u32>,
         total_steps: u64,
         limits: Limits<'_>,
-    ) -> Result {
+    ) -> PortfolioResult {
         if limits.budget.stopped() {
-            return Result::cancelled(stalled_at);
+            return PortfolioResult::cancelled(stalled_at);
         }
 
         // Simplification may notice an operation that no order can explain, which saves the search.
-        let simplified = self.hints.simplify(self.model, self.ops, limits.budget);
+        let model_specific_rules = self.hints;
+        let simplified = model_specific_rules.simplify(self.model, self.ops, limits.budget);
         if let Some(op) = simplified.impossible {
-            return Result::illegal_at(op);
+            return PortfolioResult::illegal_at(op);
         }
 
-        let remaining_ops = without_unseen_reads(self.model, simplified.ops);
+        // A read without an answer fits into any order, so the searches can ignore it.
+        let remaining_ops = without_unanswered_reads(self.model, simplified.ops);
         let searches = Searches {
             model: simplified.model.as_ref().unwrap_or(self.model),
-            hints: self.hints,
+            hints: model_specific_rules,
             ops: &remaining_ops,
             total_steps,
             limits,
@@ -246,22 +256,22 @@ impl<M: Model> Portfolio<'_, M> {
         // Removing operations has shifted their indices, so translate on the way in and out.
         let stalled_index = stalled_at.and_then(|op| index_among(&remaining_ops, op));
         let (found, algorithm) = searches.run(round, stalled_index);
-        self.in_history_numbers(&remaining_ops, found, algorithm)
+        self.with_original_indices(&remaining_ops, found, algorithm)
     }
 
     /// Renumbers the operations of a result as in the history.
-    fn in_history_numbers(
+    fn with_original_indices(
         &self,
         ops: &[Op<M::Input, M::Output>],
         mut found: Found,
         algorithm: Algorithm,
-    ) -> Result {
+    ) -> PortfolioResult {
         let source = |op: u32| ops[op as usize].source;
         if let SearchAnswer::Order(order) = &mut found.answer {
             order.iter_mut().for_each(|op| *op = source(*op));
         }
         found.furthest = found.furthest.map(source);
-        Result { found, algorithm }
+        PortfolioResult { found, algorithm }
     }
 }
 
@@ -399,7 +409,7 @@ fn is_stalled(found: &Found) -> bool {
 }
 
 /// Drops pure operations whose answer is unknown: whether they happened makes no difference.
-fn without_unseen_reads<M: Model>(
+fn without_unanswered_reads<M: Model>(
     model: &M,
     mut ops: Vec<Op<M::Input, M::Output>>,
 ) -> Vec<Op<M::Input, M::Output>> {

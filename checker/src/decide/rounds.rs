@@ -9,7 +9,7 @@
 use testimony_core::Value;
 
 use super::hints::Hints;
-use super::portfolio::{Portfolio, Result};
+use super::portfolio::{Portfolio, PortfolioResult};
 use crate::parallel;
 use crate::search::{Limits, SearchAnswer, Work};
 use crate::sorting::sorted_once;
@@ -77,13 +77,13 @@ struct Schedule<'a> {
     key: &'a (dyn Fn(usize) -> Option<Value> + Sync),
     /// Decides a partition. The arguments are its index, the round, the steps spent on it so far,
     /// and how many partitions share the memory.
-    decide: &'a (dyn Fn(usize, u32, u64, u64) -> Result + Sync),
+    decide: &'a (dyn Fn(usize, u32, u64, u64) -> PortfolioResult + Sync),
     budget: &'a Budget,
 }
 
 impl Schedule<'_> {
     fn run(&self) -> Outcome {
-        let mut results: Vec<Option<Result>> = (0..self.count).map(|_| None).collect();
+        let mut results: Vec<Option<PortfolioResult>> = (0..self.count).map(|_| None).collect();
         let mut left: Vec<usize> = (0..self.count).collect();
         let mut spent = vec![Work::default(); self.count];
         for round in 0.. {
@@ -93,7 +93,7 @@ impl Schedule<'_> {
                     Some(earlier) => result.found.after(&earlier.found),
                     None => result.found,
                 };
-                results[part] = Some(Result { found, ..result });
+                results[part] = Some(PortfolioResult { found, ..result });
             }
             let illegal = left.iter().any(|&part| is_illegal(&results[part]));
             left.retain(|&part| {
@@ -107,7 +107,7 @@ impl Schedule<'_> {
         self.judge(&results, &spent)
     }
 
-    fn round(&self, parts: &[usize], round: u32, spent: &[Work]) -> Vec<Result> {
+    fn round(&self, parts: &[usize], round: u32, spent: &[Work]) -> Vec<PortfolioResult> {
         let shares = parallel::memory_shares(self.count);
         let decide = |part, spent, shares| (self.decide)(part, round, spent, shares);
         let mut results = parallel::map(self.budget.threads, parts, |&part| {
@@ -126,7 +126,7 @@ impl Schedule<'_> {
 
     /// Combines the partitions' results and costs. Of several illegal partitions it reports the one
     /// that took the fewest steps.
-    fn judge(&self, results: &[Option<Result>], spent: &[Work]) -> Outcome {
+    fn judge(&self, results: &[Option<PortfolioResult>], spent: &[Work]) -> Outcome {
         let fewest = |part: &usize| {
             results[*part]
                 .as_ref()
@@ -154,7 +154,11 @@ impl Schedule<'_> {
         }
     }
 
-    fn legal_or_undecided(&self, results: &[Option<Result>], spent: &[Work]) -> RoundFinding {
+    fn legal_or_undecided(
+        &self,
+        results: &[Option<PortfolioResult>],
+        spent: &[Work],
+    ) -> RoundFinding {
         let mut orders = Vec::with_capacity(results.len());
         let mut undecided = results
             .iter()
@@ -174,7 +178,12 @@ impl Schedule<'_> {
         RoundFinding::Orders(orders)
     }
 
-    fn exhausted(&self, part: usize, result: &Option<Result>, partitions: usize) -> Exhausted {
+    fn exhausted(
+        &self,
+        part: usize,
+        result: &Option<PortfolioResult>,
+        partitions: usize,
+    ) -> Exhausted {
         let reason = gave_up(result).cloned().unwrap_or(Reason::Stopped);
         let found = result.as_ref().map(|result| &result.found);
         Exhausted {
@@ -191,14 +200,14 @@ impl Schedule<'_> {
     }
 }
 
-fn gave_up(result: &Option<Result>) -> Option<&Reason> {
+fn gave_up(result: &Option<PortfolioResult>) -> Option<&Reason> {
     match &result.as_ref()?.found.answer {
         SearchAnswer::GaveUp(reason) => Some(reason),
         SearchAnswer::Order(_) | SearchAnswer::NoOrder => None,
     }
 }
 
-fn is_illegal(result: &Option<Result>) -> bool {
+fn is_illegal(result: &Option<PortfolioResult>) -> bool {
     result
         .as_ref()
         .is_some_and(|result| result.found.answer == SearchAnswer::NoOrder)

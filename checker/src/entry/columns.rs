@@ -29,7 +29,7 @@ use crate::spec::values::canonical;
 use crate::spec::verdict::{
     Algorithm, Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness,
 };
-use rest::Rest;
+use rest::UndecidedKeys;
 use search::{Searched, search};
 
 /// Decides a history in columns against the model that it is of; the same verdicts as
@@ -60,7 +60,7 @@ pub fn decide_compact<'a>(
         check.decide_registers()
     } else {
         let excused = vec![true; check.keys.len() as usize];
-        check.search_rows(excused, Vec::new())
+        check.decide_remaining_keys(excused, Vec::new())
     }
 }
 
@@ -82,7 +82,7 @@ impl<'a> ColumnCheck<'a> {
         let zones = columns::zones(self.history, &self.keys, initial, threads);
         if zones.excuse_all() {
             let excused = vec![true; self.keys.len() as usize];
-            return self.search_rows(excused, Vec::new());
+            return self.decide_remaining_keys(excused, Vec::new());
         }
         let Zoned {
             order,
@@ -97,8 +97,8 @@ impl<'a> ColumnCheck<'a> {
             return self.illegal(&excused, conflict);
         }
         match columns::replay::registers(self.history, &self.keys, initial, &excused, &order) {
-            Ok(()) => self.search_rows(excused, order),
-            Err(why) => self.gave_up(&excused, Reason::EvidenceFailed(why)),
+            Ok(()) => self.decide_remaining_keys(excused, order),
+            Err(why) => self.abort(&excused, Reason::EvidenceFailed(why)),
         }
     }
 
@@ -106,8 +106,12 @@ impl<'a> ColumnCheck<'a> {
     /// spares most keys the slower algorithms.
     ///
     /// `orders` holds the linearizations of the keys that are decided already.
-    fn search_rows(self, mut is_undecided: Vec<bool>, mut orders: Vec<Vec<u32>>) -> Decision<'a> {
-        let mut judgement = self.judgement(&is_undecided);
+    fn decide_remaining_keys(
+        self,
+        mut is_undecided: Vec<bool>,
+        mut orders: Vec<Vec<u32>>,
+    ) -> Decision<'a> {
+        let mut statistics = self.statistics_so_far(&is_undecided);
         let mut violations = Vec::new();
         let mut stuck_at = vec![None; is_undecided.len()];
 
@@ -115,7 +119,7 @@ impl<'a> ColumnCheck<'a> {
             let key = result.key as usize;
             if result.found.is_decided() {
                 is_undecided[key] = false;
-                add_statistics(&mut judgement, result.found.work, &[result.algorithm]);
+                add_statistics(&mut statistics, result.found.work, &[result.algorithm]);
             }
 
             match result.found.answer {
@@ -123,7 +127,7 @@ impl<'a> ColumnCheck<'a> {
                 SearchAnswer::NoOrder => violations.push(result),
                 // A failed self-check is a bug in the checker, so give no verdict.
                 SearchAnswer::GaveUp(reason @ Reason::EvidenceFailed(_)) => {
-                    return self.gave_up(&is_undecided, reason);
+                    return self.abort(&is_undecided, reason);
                 }
                 // Note how far the search got, as a hint for the slower algorithms.
                 SearchAnswer::GaveUp(_) => stuck_at[key] = where_search_got_stuck(&result.found),
@@ -131,9 +135,10 @@ impl<'a> ColumnCheck<'a> {
         }
 
         // One violation makes the whole history illegal, so the other keys then need no verdict.
+        // Report the one that was cheapest to find, because shrinking has to search it again.
         match found_in_fewest_steps(violations) {
-            Some(violation) => self.report_violation(judgement, violation),
-            None => self.decide_rest(judgement, &is_undecided, &stuck_at, orders),
+            Some(violation) => self.report_violation(statistics, violation),
+            None => self.decide_by_slow_algorithms(statistics, &is_undecided, &stuck_at, orders),
         }
     }
 
@@ -146,7 +151,7 @@ impl<'a> ColumnCheck<'a> {
     /// Declares the history illegal, because the search of one key found no order.
     fn report_violation(self, judgement: Judgement, violation: Searched) -> Decision<'a> {
         let key = self.keys.value(self.history, violation.key);
-        self.illegal_among(judgement, violation.numbers, key, violation.found.furthest)
+        self.report_illegal_key(judgement, violation.numbers, key, violation.found.furthest)
     }
 
     fn search<B: Object>(&self, excused: &[bool]) -> Option<Vec<Searched>> {
@@ -164,7 +169,7 @@ impl<'a> ColumnCheck<'a> {
 
     /// The decision that `key` is illegal among the operations `numbers`. `furthest` is an index
     /// into `numbers`.
-    fn illegal_among(
+    fn report_illegal_key(
         self,
         judgement: Judgement,
         numbers: Vec<u32>,
@@ -199,7 +204,7 @@ impl<'a> ColumnCheck<'a> {
 
     /// A judgement with the cost of the keys that the zone algorithm decided (those not `excused`),
     /// and a placeholder verdict.
-    fn judgement(&self, excused: &[bool]) -> Judgement {
+    fn statistics_so_far(&self, excused: &[bool]) -> Judgement {
         let judged = (0..self.keys.len()).filter(|&key| !excused[key as usize]);
         let steps: usize = judged.map(|key| self.keys.operations(key)).sum();
         let by_zones = excused.contains(&false).then_some(Algorithm::Zones);
@@ -213,8 +218,8 @@ impl<'a> ColumnCheck<'a> {
         }
     }
 
-    fn gave_up(&self, excused: &[bool], reason: Reason) -> Decision<'a> {
-        let mut judgement = self.judgement(excused);
+    fn abort(&self, excused: &[bool], reason: Reason) -> Decision<'a> {
+        let mut judgement = self.statistics_so_far(excused);
         judgement.verdict = Verdict::Undecided(undecided(reason, judgement.steps));
         Decision::concluded(judgement)
     }
@@ -222,7 +227,7 @@ impl<'a> ColumnCheck<'a> {
     /// The decision for a conflict that the zone algorithm found. Concluding it shrinks and
     /// explains only the conflict's operations.
     fn illegal(self, excused: &[bool], conflict: Conflict) -> Decision<'a> {
-        let judgement = self.judgement(excused);
+        let judgement = self.statistics_so_far(excused);
         let key = self.keys.value(self.history, conflict.register);
         let operations = self.keys.operations(conflict.register);
         let conclude = move |mut log: Option<&mut ShrinkLog>| {
@@ -242,37 +247,38 @@ impl<'a> ColumnCheck<'a> {
     ///
     /// `stuck_at` says where the fast search gave up on each key, and `fast_orders` holds the
     /// linearizations that were found so far.
-    fn decide_rest(
+    fn decide_by_slow_algorithms(
         self,
-        mut judgement: Judgement,
+        mut statistics: Judgement,
         is_undecided: &[bool],
         stuck_at: &[Option<Stall>],
         fast_orders: Vec<Vec<u32>>,
     ) -> Decision<'a> {
-        // Skip the slow algorithms if the check was cancelled, or if nothing is left for them.
         if self.budget.stopped() {
-            return self.gave_up(is_undecided, Reason::Stopped);
+            return self.abort(is_undecided, Reason::Stopped);
         }
+        // Skip the slow algorithms if nothing is left for them. An empty history still goes on,
+        // so that its initial value is validated.
         if has_keys_and_all_are_decided(is_undecided) {
-            return Decision::linearizable(judgement, move || self.witness(&fast_orders, &[]));
+            return Decision::linearizable(statistics, move || self.witness(&fast_orders, &[]));
         }
 
-        let remaining = Rest::new(self.history, &self.keys, is_undecided, stuck_at);
+        let remaining = UndecidedKeys::new(self.history, &self.keys, is_undecided, stuck_at);
         let solution = match remaining.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
-            Err(reason) => return inconclusive(judgement, Exhausted::because(reason)),
+            Err(error) => return could_not_check(statistics, error),
         };
-        add_statistics(&mut judgement, solution.work, &solution.algorithms);
+        add_statistics(&mut statistics, solution.work, &solution.algorithms);
 
         // All other keys are legal, so the verdict on these is the verdict on the whole history.
         match solution.decision {
             Solved::Orders(slow_orders) => {
-                Decision::linearizable(judgement, move || self.witness(&fast_orders, &slow_orders))
+                Decision::linearizable(statistics, move || self.witness(&fast_orders, &slow_orders))
             }
-            Solved::Undecided(reason) => inconclusive(judgement, reason),
+            Solved::Undecided(reason) => inconclusive(statistics, reason),
             Solved::Illegal(key, impossible_operation) => {
-                let operations = remaining.numbers;
-                self.illegal_among(judgement, operations, key, impossible_operation)
+                let operation_indices = remaining.numbers;
+                self.report_illegal_key(statistics, operation_indices, key, impossible_operation)
             }
         }
     }
@@ -331,6 +337,11 @@ fn found_in_fewest_steps(violations: Vec<Searched>) -> Option<Searched> {
 fn inconclusive<'a>(mut judgement: Judgement, reason: Exhausted) -> Decision<'a> {
     judgement.verdict = Verdict::Undecided(reason);
     Decision::concluded(judgement)
+}
+
+/// Ends a check whose input was invalid, or whose result failed a self-check.
+fn could_not_check<'a>(judgement: Judgement, error: Reason) -> Decision<'a> {
+    inconclusive(judgement, Exhausted::because(error))
 }
 
 /// As many threads as there is work for.

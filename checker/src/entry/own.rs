@@ -13,7 +13,7 @@ mod transitions;
 
 use testimony_core::RecordedHistory;
 
-use super::{Decision, decide_in, undecided};
+use super::{Decision, decide_linearizability, undecided};
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Exhausted, Reason, Verdict};
 use judge::OwnJudge;
@@ -29,7 +29,7 @@ impl OwnModel {
             threads: 1,
             ..budget.clone()
         };
-        let mut decision = decide_in(Box::new(OwnJudge::of(self)), history, &budget);
+        let mut decision = decide_linearizability(Box::new(OwnJudge::of(self)), history, &budget);
         if let Some(reason) = self.failure() {
             return undecided(history.operations().len(), reason);
         }

@@ -55,7 +55,7 @@ pub(crate) fn explain<S: Eq + Hash, I, O>(
         Some(number)
     };
     let state = |some: &[u32]| clause(either(some, &|state| in_words(states.borrow().get(state))));
-    by_numbers(&model, operations, sentence, step, &state)
+    explain_by_longest_order(&model, operations, sentence, step, &state)
 }
 
 /// Maps the numbers of a state and an operation to the number of the next state. Numbers let the
@@ -65,12 +65,13 @@ type NextState<'a> = &'a dyn Fn(u32, usize) -> Option<u32>;
 /// Explains to the user why no order of `operations` is legal, for example: "This order is legal:
 /// p1 wrote 1. Then the register is 1. This cannot come next: p2 read 2."
 ///
-/// The callbacks turn the indices of operations and states into text.
-fn by_numbers<I, O>(
+/// The callbacks turn the indices of operations and states into text. `describe_op` words an
+/// operation for a sentence of its own, and `describe_list_item` for the list of an order.
+fn explain_by_longest_order<I, O>(
     model: NextState<'_>,
     operations: &[Operation<I, O>],
     describe_op: &dyn Fn(usize) -> String,
-    describe_step: &dyn Fn(usize) -> String,
+    describe_list_item: &dyn Fn(usize) -> String,
     describe_states: &dyn Fn(&[u32]) -> String,
 ) -> Explanation {
     // Find the legal order that gets furthest, and the operations at which it gets stuck.
@@ -86,15 +87,16 @@ fn by_numbers<I, O>(
 
     // As evidence, show that order and what cannot follow it.
     let final_state = describe_states(&[search.best.state]);
-    let legal_order = describe_order(&search.best.order, describe_step, &final_state);
+    let legal_order = describe_order(&search.best.order, describe_list_item, &final_state);
     let mut sentences = vec![legal_order];
     sentences.extend(describe_stuck(&stuck, describe_op));
     sentences.push(search.note_on_other_orders().to_owned());
 
+    let calls_to_highlight = stuck.iter().map(|&op| operations[op].call.index).collect();
     Explanation {
         headline,
         sentences,
-        marked: stuck.iter().map(|&op| operations[op].call.index).collect(),
+        marked: calls_to_highlight,
         ..Explanation::default()
     }
 }

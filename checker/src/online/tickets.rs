@@ -10,14 +10,14 @@ use super::{Stream, Ticket};
 pub struct Tickets(FxHashMap<u64, Ticket>);
 
 impl Tickets {
-    /// Feeds a batch of events to the online checker `stream`, and leaves `paired` empty. Returns
+    /// Feeds a batch of events to the online checker `stream`, and leaves `events` empty. Returns
     /// how many operations completed successfully.
-    pub fn tell(&mut self, stream: &mut Stream, paired: &mut Vec<Paired>) -> u64 {
+    pub fn tell(&mut self, stream: &mut Stream, events: &mut Vec<Paired>) -> u64 {
         let Tickets(tickets) = self;
         let mut completed_count = 0;
         let mut ended_operations = Vec::new();
 
-        for event in paired.drain(..) {
+        for event in events.drain(..) {
             match event {
                 // An operation starts. Keep its ticket, the handle by which the checker knows it.
                 Paired::Call {
@@ -27,6 +27,8 @@ impl Tickets {
                     after: predecessors,
                     ..
                 } => {
+                    // Timestamps cannot order it after operations that ended at the same instant,
+                    // so those are passed explicitly.
                     let ticket = stream.call(process, &call, &look_up_all(tickets, &predecessors));
                     tickets.insert(operation, ticket);
                 }
@@ -40,6 +42,7 @@ impl Tickets {
                     if matches!(outcome, Outcome::Completed(_)) {
                         completed_count += 1;
                     }
+                    // Ignore an end whose call was never fed to the checker.
                     if let Some(&ticket) = tickets.get(&operation) {
                         stream.end(ticket, &call, &outcome, origin);
                         ended_operations.push(operation);
@@ -48,8 +51,8 @@ impl Tickets {
             }
         }
 
-        // Free the used tickets. No later batch refers to them, because at equal timestamps calls
-        // are sorted before ends.
+        // Free the used tickets. No later call needs one as a predecessor, because the calls of an
+        // instant are sorted before its ends.
         for operation in ended_operations {
             tickets.remove(&operation);
         }

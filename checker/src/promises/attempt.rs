@@ -156,7 +156,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// For each operation, whether it may have changed its object.
-    pub(super) fn updates(&self, operations: &[Recorded]) -> Vec<bool> {
+    pub(super) fn update_flags(&self, operations: &[Recorded]) -> Vec<bool> {
         let changed_nothing: &dyn Fn(&Recorded) -> bool = for_object!(self.model, B => {
             &|op| B::starting_as(None).is_ok_and(|object| is_pure(&object, op))
         });

@@ -53,7 +53,7 @@ pub(super) fn count_testing_operations(
     };
     let mut occasions = 0;
     for all in parts.iter().map(|part| part.operations()) {
-        let is_update = attempt.updates(all);
+        let is_update = attempt.update_flags(all);
         let fits = |op: usize, role| match role {
             SessionRole::Update => is_update[op],
             SessionRole::Read => {

@@ -81,16 +81,16 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
 
 /// A history that is ready to be judged by any promise.
 pub struct Inquiry<'a> {
-    /// Counts the steps of all attempts.
-    total_work: Attempt<'a>,
+    /// The model and the budget that all attempts share. It also counts their steps.
+    context: Attempt<'a>,
     source: HistorySource<'a>,
     /// How many operations were recorded, failed ones included.
     operations: usize,
     whole_history: RecordedHistory,
     keys: Vec<KeyPart>,
     witness: Witness,
-    moments: Moments,
-    known: RefCell<Vec<(Promise, Standing)>>,
+    likely_effect_times: Moments,
+    cached_verdicts: RefCell<Vec<(Promise, Standing)>>,
     /// Why the model cannot read the history.
     problem: Option<String>,
     /// Whether the budget was stopped before all keys had been looked at.
@@ -123,7 +123,7 @@ struct KeyPart {
 
 /// Keeps the operations that have an answer or may have an effect, and replaces each one's process
 /// by its client.
-fn with_clients_as_processes(history: RecordedHistory) -> RecordedHistory {
+fn with_one_process_per_client(history: RecordedHistory) -> RecordedHistory {
     let clients = Vec::from_iter(
         history
             .operations()
@@ -136,6 +136,25 @@ fn with_clients_as_processes(history: RecordedHistory) -> RecordedHistory {
     }
     operations.retain(counts);
     excerpt(operations)
+}
+
+/// A history without operations.
+fn empty_history() -> RecordedHistory {
+    excerpt(Vec::new())
+}
+
+/// The attempt from which all others take their model and budget. They run on one thread.
+fn shared_context<'a>(
+    model: Model,
+    initial: Option<&'a Value>,
+    budget: &Budget,
+    clock_error: u64,
+) -> Attempt<'a> {
+    let single_threaded = Budget {
+        threads: 1,
+        ..budget.clone()
+    };
+    Attempt::new(model, initial, single_threaded).with_clock_error(clock_error)
 }
 
 /// The next stronger promise, if it implies this one.
@@ -248,30 +267,29 @@ impl<'a> Inquiry<'a> {
         // A malformed history cannot be checked, so keep only its problem, to report that later.
         let problem = malformed(&history);
         let whole_history = match problem {
-            None => with_clients_as_processes(history),
-            Some(_) => excerpt(Vec::new()),
+            // Promises are made to a client, even if its process number changes.
+            None => with_one_process_per_client(history),
+            Some(_) => empty_history(),
         };
 
-        let single_threaded = Budget {
-            threads: 1,
-            ..budget.clone()
-        };
-        let mut inquiry = Inquiry {
-            total_work: Attempt::new(model, initial, single_threaded).with_clock_error(clock_error),
+        let mut checker = Self {
+            context: shared_context(model, initial, budget, clock_error),
             source,
             operations: operation_count,
             whole_history,
+            problem,
+
+            // The checks fill in these results.
             keys: Vec::new(),
             witness: Witness::default(),
-            moments: Moments::default(),
-            known: RefCell::default(),
-            problem,
+            likely_effect_times: Moments::default(),
+            cached_verdicts: RefCell::default(),
             is_stopped: false,
         };
 
         // Try linearizability up front, because a key that passes needs no weaker check of order.
-        inquiry.try_to_linearize_each_key(budget);
-        inquiry
+        checker.try_to_linearize_each_key(budget);
+        checker
     }
 
     /// Adds the keys one by one, each with a brief attempt at linearizability, until stopped.
@@ -285,7 +303,7 @@ impl<'a> Inquiry<'a> {
         }
 
         // The deciders look the moments up by a binary search.
-        self.moments.sort_unstable();
+        self.likely_effect_times.sort_unstable();
         self.witness
             .partitions
             .order_by_key(|partition| partition.key.clone());
@@ -294,7 +312,7 @@ impl<'a> Inquiry<'a> {
     /// Lets all further work heed another stop flag, as for [`others`](Self::others) after a
     /// verdict.
     pub fn stop_with(&mut self, budget: &Budget) {
-        self.total_work.stop_with(budget);
+        self.context.stop_with(budget);
     }
 
     fn select(&self, numbers: &[u32]) -> Vec<Recorded> {
@@ -352,24 +370,24 @@ impl<'a> Inquiry<'a> {
         if let Some(likely_order) = likely_order {
             assign_earliest_moments(likely_order, &calls, &mut moments);
         }
-        self.moments.extend(moments);
+        self.likely_effect_times.extend(moments);
     }
 
     /// A linearization of the updates alone of a counter or a log, to guide the search. Most weak
     /// systems still linearize their updates, and a search over sums hardly finds that order.
     fn order_of_updates(&mut self, key: &RecordedHistory) -> Option<Witness> {
-        Promise::Sequential.fitting(self.total_work.model).ok()?;
+        Promise::Sequential.fitting(self.context.model).ok()?;
         if !matches!(
-            self.total_work.model.contents(),
+            self.context.model.contents(),
             Contents::Number | Contents::Sequence
         ) {
             return None;
         }
-        let lagging = timed::backdated(&self.total_work, key, Duration::MAX).ok();
+        let lagging = timed::backdated(&self.context, key, Duration::MAX).ok();
         let all = key
             .operations()
             .iter()
-            .zip(self.total_work.updates(key.operations()));
+            .zip(self.context.update_flags(key.operations()));
         let updates = all.filter(|&(_, is_update)| is_update);
         let updates = excerpt(updates.map(|(op, _)| op.clone()).collect());
         let mut witness = lagging
@@ -386,8 +404,8 @@ impl<'a> Inquiry<'a> {
     }
 
     fn linearize(&mut self, key: &RecordedHistory) -> Option<Witness> {
-        let decision = self.total_work.briefly(key).linearize(key);
-        self.total_work.spend(decision.steps());
+        let decision = self.context.briefly(key).linearize(key);
+        self.context.spend(decision.steps());
         if decision.is_illegal() {
             return None;
         }
@@ -413,11 +431,11 @@ impl<'a> Inquiry<'a> {
     pub fn judge(&self, promise: Promise) -> Judgement {
         if one_pass::covers(promise) {
             let circumstances = Circumstances {
-                initial: self.total_work.initial,
-                clock_error: self.total_work.slack.unsigned_abs() / 2,
+                initial: self.context.initial,
+                clock_error: self.context.slack.unsigned_abs() / 2,
                 ..Circumstances::default()
             };
-            let history = CompactHistory::of(self.total_work.model, &self.source.operations());
+            let history = CompactHistory::of(self.context.model, &self.source.operations());
             let (judgement, _) = one_pass::judge(&history, promise, circumstances);
             return judgement;
         }
@@ -425,11 +443,8 @@ impl<'a> Inquiry<'a> {
             let across = self
                 .across_keys()
                 .filter(|judgement| matches!(judgement.verdict, Verdict::Illegal(_)));
-            return across.unwrap_or_else(|| {
-                self.total_work
-                    .linearize(&self.source.operations())
-                    .conclude()
-            });
+            return across
+                .unwrap_or_else(|| self.context.linearize(&self.source.operations()).conclude());
         }
         self.conclude(promise, self.find(promise, PromiseRole::Requested))
     }
@@ -451,7 +466,7 @@ impl<'a> Inquiry<'a> {
             // This verdict only says that the promise is kept, so it has no order to show.
             Ok(()) => Verdict::Linearizable(Witness::default()),
             Err((Failure::Undecided(reason), _)) => Verdict::Undecided(Exhausted {
-                steps: self.total_work.steps(),
+                steps: self.context.steps(),
                 ..Exhausted::because(reason)
             }),
             Err((Failure::Broken(suspects), key)) => {
@@ -464,7 +479,7 @@ impl<'a> Inquiry<'a> {
             verdict,
             operations: self.operations,
             partitions: self.keys.len(),
-            steps: self.total_work.steps(),
+            steps: self.context.steps(),
             stored: 0,
             algorithms: vec![Algorithm::Promise],
         }
@@ -477,18 +492,18 @@ impl<'a> Inquiry<'a> {
         part: &RecordedHistory,
         suspects: Suspects,
     ) -> Counterexample {
-        let shrunk = shrink::shrink(&self.total_work, self.decider(promise), part, suspects);
-        words::counterexample(&self.total_work, promise, shrunk, part)
+        let shrunk = shrink::shrink(&self.context, self.decider(promise), part, suspects);
+        words::counterexample(&self.context, promise, shrunk, part)
     }
 
     /// How the promises other than `asked` stand after a brief attempt, stronger ones first. Of the
     /// staleness bounds 1 ms, 10 ms, ... 100 s it gives the last broken and the first kept.
     pub fn others(&self, asked: Promise) -> Vec<(Promise, Standing)> {
         // The search across all keys may take what time is left, so the cheap promises go first.
-        let mut cheap = Vec::from_iter(Promise::all_for(self.total_work.model));
+        let mut cheap = Vec::from_iter(Promise::all_for(self.context.model));
         cheap.retain(|&promise| !spans_keys(promise) && stronger(promise).is_none());
         self.standings(cheap, asked);
-        self.standings(Promise::all_for(self.total_work.model), asked)
+        self.standings(Promise::all_for(self.context.model), asked)
     }
 
     fn standings(
@@ -523,7 +538,7 @@ impl<'a> Inquiry<'a> {
 
     fn standing(&self, promise: Promise) -> Standing {
         let known = self
-            .known
+            .cached_verdicts
             .borrow()
             .iter()
             .rfind(|&&(known, _)| known == promise)
@@ -542,7 +557,7 @@ impl<'a> Inquiry<'a> {
             Err((Failure::Broken(_), _)) => Standing::Broken,
             Err((Failure::Undecided(_), _)) => Standing::Undecided,
         };
-        self.known.borrow_mut().push((promise, standing));
+        self.cached_verdicts.borrow_mut().push((promise, standing));
         standing
     }
 
@@ -555,7 +570,7 @@ impl<'a> Inquiry<'a> {
     fn decider(&self, promise: Promise) -> Decider<'_> {
         Decider {
             promise,
-            moments: &self.moments,
+            moments: &self.likely_effect_times,
             wants_explanation: false,
         }
     }
@@ -602,7 +617,7 @@ impl<'a> Inquiry<'a> {
 
     /// Fails if the promise does not fit the model, or the history could not be prepared.
     fn ensure_checkable(&self, promise: Promise) -> Result<(), Failure> {
-        promise.fitting(self.total_work.model)?;
+        promise.fitting(self.context.model)?;
         if let Some(problem) = &self.problem {
             return Err(problem.clone().into());
         }
@@ -628,7 +643,7 @@ impl<'a> Inquiry<'a> {
             .parts_to_judge(promise)
             .into_iter()
             .map(|key| self.part(key));
-        let Some(why) = coverage::why_untested(&self.total_work, promise, parts) else {
+        let Some(why) = coverage::why_untested(&self.context, promise, parts) else {
             return Ok(());
         };
         if role == PromiseRole::Requested && self.stronger_promise_holds(promise) {
@@ -665,7 +680,7 @@ impl<'a> Inquiry<'a> {
         let budget = self.budget_for(promise, budget);
         let mut result = Ok(());
         for key in std::mem::take(undecided) {
-            if may_give_up_early && self.total_work.is_stopped() {
+            if may_give_up_early && self.context.is_stopped() {
                 return Err((Reason::Stopped.into(), None));
             }
             match self.decide_part(promise, role, budget, &self.part(key)) {
@@ -701,16 +716,16 @@ impl<'a> Inquiry<'a> {
         part: &RecordedHistory,
     ) -> Result<(), Failure> {
         let attempt = match budget {
-            RoundBudget::Brief => self.total_work.briefly(part),
-            RoundBudget::Full => self.total_work.within(u64::MAX),
-            RoundBudget::AcrossKeys => self.total_work.within(ACROSS_KEYS_STEPS),
+            RoundBudget::Brief => self.context.briefly(part),
+            RoundBudget::Full => self.context.within(u64::MAX),
+            RoundBudget::AcrossKeys => self.context.within(ACROSS_KEYS_STEPS),
         };
         let decider = Decider {
             wants_explanation: role == PromiseRole::Requested,
             ..self.decider(promise)
         };
         let result = decider.decide(&attempt, part);
-        self.total_work.spend(attempt.steps());
+        self.context.spend(attempt.steps());
         result
     }
 }

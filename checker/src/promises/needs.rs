@@ -57,30 +57,31 @@ impl OperationFacts {
 /// example, a read of 3 from a register needs a write of 3 as the last update that it sees.
 ///
 /// The result has an entry for every operation, but lists needs only where `is_wanted` says so.
-pub(super) fn facts(
-    attempt: &Attempt<'_>,
-    all: &[Recorded],
+/// `context` supplies the data model, its initial value, and the memory budget.
+pub(super) fn needs_by_operation(
+    context: &Attempt<'_>,
+    history: &[Recorded],
     is_wanted: &dyn Fn(u32) -> bool,
 ) -> Result<Vec<OperationFacts>, Failure> {
-    let make_interpreter = interpreter_factory(attempt.model)?;
-    let is_update = attempt.updates(all);
-    let mut facts = vec![OperationFacts::default(); all.len()];
+    let make_rules = rules_factory(context.model)?;
+    let is_update = context.update_flags(history);
+    let mut entries = vec![OperationFacts::default(); history.len()];
 
     // Go key by key, because an answer depends only on the updates of its own key.
-    for (key_number, operations) in (0..).zip(by_key(all)) {
+    for (key_number, operations) in (0..).zip(by_key(history)) {
         let key = Rc::new(KeyFacts::new(key_number, operations, &is_update));
-        let interpreter = make_interpreter(attempt.initial, all, &key.updates)?;
+        let model_rules = make_rules(context.initial, history, &key.updates)?;
 
         // Note how much each update adds to a counter, or to the length of a log.
         for &update in key.updates.iter() {
-            facts[update as usize].amount = interpreter.amount(&all[update as usize])?;
+            entries[update as usize].amount = model_rules.amount(&history[update as usize])?;
         }
-        let only_grows = key.only_grows(&facts);
+        let only_grows = key.only_grows(&entries);
 
         for &op in key.operations.iter().filter(|&&op| is_wanted(op)) {
-            let entry = &mut facts[op as usize];
+            let entry = &mut entries[op as usize];
             entry.key = Rc::clone(&key);
-            entry.needs = interpreter.needs(&all[op as usize])?.into();
+            entry.needs = model_rules.needs(&history[op as usize])?.into();
 
             // If the object never shrinks, its size tells how recent the answer is, so keep that.
             if only_grows {
@@ -88,15 +89,15 @@ pub(super) fn facts(
             }
 
             // The needs can be large, so stop as soon as they exceed the budget.
-            charge_memory(attempt, &entry.needs);
-            attempt.may_go_on()?;
+            charge_memory(context, &entry.needs);
+            context.may_go_on()?;
         }
     }
-    Ok(facts)
+    Ok(entries)
 }
 
-/// Returns the constructor of the model's interpreter of answers. Fails if the model has none.
-fn interpreter_factory(model: Model) -> Result<MakeReader, String> {
+/// Returns the constructor of the model's rules for answers. Fails if the model has none.
+fn rules_factory(model: Model) -> Result<MakeReader, String> {
     for_object!(model, B => B::NEEDS).ok_or_else(|| format!("the model {model} has no views"))
 }
 
@@ -138,7 +139,7 @@ fn exact_size(needs: &[Rc<Need>]) -> Option<i128> {
 /// Charges the budget for the memory of one operation with these `needs`.
 fn charge_memory(attempt: &Attempt<'_>, needs: &[Rc<Need>]) {
     // Operations may share a need, which is charged only at its first use: when just the
-    // interpreter and this operation hold it.
+    // model's rules and this operation hold it.
     if let Some(first) = needs.first()
         && let Need::Ending(ending) = first.as_ref()
         && Rc::strong_count(first) <= 2

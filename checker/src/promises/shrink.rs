@@ -8,7 +8,7 @@ use testimony_core::{Function, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects, blind, excerpt};
 use super::decide::Decider;
-use super::needs::{OperationFacts, facts};
+use super::needs::{OperationFacts, needs_by_operation};
 use super::timed::{is_refusal, is_renewal, matching_acquires};
 use super::views::rules::heeds_real_time;
 use crate::spec::operations::Recorded;
@@ -66,7 +66,7 @@ fn prepare_cutter<'a>(
     let facts = match decider.promise {
         // Queues and locks are shrunk without those dependencies.
         Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Vec::new(),
-        _ => facts(&attempt.within(u64::MAX), all, &is_candidate)?,
+        _ => needs_by_operation(&attempt.within(u64::MAX), all, &is_candidate)?,
     };
     Ok(Cutter {
         attempt,

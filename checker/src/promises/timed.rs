@@ -67,7 +67,7 @@ pub(super) fn backdated(
 ) -> Result<RecordedHistory, String> {
     let all = history.operations();
     let spans = times(attempt, history)?;
-    let is_update = attempt.updates(all);
+    let is_update = attempt.update_flags(all);
     let mut moved: Vec<MovedCall> = Vec::with_capacity(all.len());
     for (number, op) in all.iter().enumerate() {
         let mut op = op.clone();
@@ -134,7 +134,7 @@ pub(super) fn in_stale_sessions(
     all: &[Recorded],
     lag: Duration,
 ) -> Vec<Pair> {
-    let is_update = attempt.updates(all);
+    let is_update = attempt.update_flags(all);
     let mut clients: FxHashMap<u64, ClientOperations> = FxHashMap::default();
     let mut pairs = Vec::new();
     for (number, op) in (0u32..).zip(all) {

@@ -17,7 +17,7 @@ use testimony_core::{Answer, Contents, Function, Outcome, Promise, Value};
 
 use super::attempt::{Attempt, Failure, blind};
 use super::joint::Pair;
-use super::needs::facts;
+use super::needs::needs_by_operation;
 use crate::consistency::need::Need;
 use crate::objects::for_object;
 use crate::spec::decode::{Decode, decode_one};
@@ -78,7 +78,7 @@ fn derive_rules<'a>(
     promise: Promise,
     all: &'a [Recorded],
 ) -> Result<PromiseRules<'a>, Failure> {
-    let mut facts = facts(attempt, all, &|_| true)?;
+    let mut facts = needs_by_operation(attempt, all, &|_| true)?;
     // Under a session guarantee, an update that returns no result puts no condition on what it saw.
     for (op, op_facts) in all.iter().zip(&mut facts) {
         if !spans_keys(promise) && answer(op) == Some(&Answer::default()) {

@@ -6,7 +6,7 @@ use testimony_core::{Function, Origin, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, MissedOperation, by_key};
 use super::cycle;
-use super::needs::{OperationFacts, facts};
+use super::needs::{OperationFacts, needs_by_operation};
 use super::shrink::BrokenPromise;
 use super::timed::{has_renewed, is_refusal};
 use crate::explain::words::Words;
@@ -169,7 +169,7 @@ fn explain_violation(
 
 /// Finds the updates that each answer may depend on. The list is empty if that fails.
 fn all_dependencies(attempt: &Attempt<'_>, operations: &[Recorded]) -> Vec<OperationFacts> {
-    facts(&attempt.within(u64::MAX), operations, &|_| true).unwrap_or_default()
+    needs_by_operation(&attempt.within(u64::MAX), operations, &|_| true).unwrap_or_default()
 }
 
 /// Prepares to describe the operations of `shrunk` as `original` has them, in the model's terms.
@@ -287,7 +287,7 @@ fn is_impossible_in(attempt: &Attempt<'_>, history: &[Recorded], op: &Recorded) 
         .iter()
         .position(|other| other.call.index == op.call.index)?;
     let is_wanted = |other: u32| other as usize == position;
-    let history_facts = facts(&attempt.within(u64::MAX), history, &is_wanted).ok()?;
+    let history_facts = needs_by_operation(&attempt.within(u64::MAX), history, &is_wanted).ok()?;
     Some(history_facts[position].is_impossible())
 }
 

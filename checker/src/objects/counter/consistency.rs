@@ -17,7 +17,7 @@ type KeyedCounterOp = Operation<KeyedInput<CounterInput>, CounterOutput>;
 
 /// An operation that may have happened.
 #[derive(Clone, Copy, Debug)]
-struct CounterAct {
+struct TimedCounterOp {
     source: u32,
     start: Moment,
     end: Option<Moment>,
@@ -27,7 +27,7 @@ struct CounterAct {
     observed: Option<i128>,
     /// Whether the adds called before this operation returned cannot explain the value that it
     /// found.
-    wrong: bool,
+    has_impossible_value: bool,
 }
 
 /// An add that returned. It sorts by the time of its return.
@@ -40,14 +40,14 @@ struct CompletedAdd {
 
 /// The operations of one counter.
 #[derive(Debug)]
-pub(crate) struct CounterKey {
+pub(crate) struct CounterOperations {
     /// The operations, in the order of their calls.
-    operations: Vec<CounterAct>,
+    operations: Vec<TimedCounterOp>,
     /// Whether the counter both grows and shrinks, so that staleness cannot be measured.
     goes_both_ways: bool,
 }
 
-impl CounterKey {
+impl CounterOperations {
     /// Prepares one counter's operations for the search for stale reads. `indices` selects them
     /// from `history`, in call order, and `spans` has the start and end time of every operation.
     pub(super) fn new(
@@ -60,40 +60,41 @@ impl CounterKey {
         let shrinks = amounts_added(history, indices).any(i128::is_negative);
 
         // Normalise the values, so that later steps can assume a counter that grows from zero.
+        // One that goes both ways is never checked for staleness, so its sign does not matter.
         let sign = if shrinks { -1 } else { 1 };
         let mut operations = Vec::with_capacity(indices.len());
         for &index in indices {
             let operation = &history.operations()[index as usize];
             let (start, end) = spans[index as usize];
-            operations.push(CounterAct {
+            operations.push(TimedCounterOp {
                 source: index,
                 start,
                 end,
                 amount: sign * amount(operation),
                 observed: observed(operation).map(|value| sign * (value - counter.initial())),
-                wrong: false,
+                has_impossible_value: false,
             });
         }
 
         // Flag the values that the counter cannot have had, so that they do not count as stale.
-        let mut prepared = CounterKey {
+        let mut prepared = CounterOperations {
             operations,
             goes_both_ways: grows && shrinks,
         };
-        prepared.mark_wrong_answers();
+        prepared.flag_impossible_values();
         prepared
     }
 
     /// Marks the answers below the initial value, or above the sum of all adds called by then.
-    fn mark_wrong_answers(&mut self) {
+    fn flag_impossible_values(&mut self) {
         let mut called = vec![0];
         let mut sum = 0;
-        for act in &self.operations {
-            sum += act.amount;
+        for op in &self.operations {
+            sum += op.amount;
             called.push(sum);
         }
         for number in 0..self.operations.len() {
-            let CounterAct {
+            let TimedCounterOp {
                 observed,
                 end,
                 amount,
@@ -102,17 +103,17 @@ impl CounterKey {
             let (Some(observed), Some(end), false) = (observed, end, self.goes_both_ways) else {
                 continue;
             };
-            let most = called[self.operations.partition_point(|act| act.start <= end)] - amount;
-            self.operations[number].wrong = observed < 0 || observed > most;
+            let most = called[self.operations.partition_point(|op| op.start <= end)] - amount;
+            self.operations[number].has_impossible_value = observed < 0 || observed > most;
         }
     }
 
     /// Counts the answers that can be examined, that are ambiguous, and that nothing explains.
     pub(super) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
-        for act in self.operations.iter().filter(|act| act.observed.is_some()) {
+        for op in self.operations.iter().filter(|op| op.observed.is_some()) {
             answers.all += 1;
-            match (self.goes_both_ways, act.wrong) {
+            match (self.goes_both_ways, op.has_impossible_value) {
                 (true, _) => answers.ambiguous += 1,
                 (false, true) => answers.unexplained += 1,
                 (false, false) => answers.asked += 1,
@@ -122,11 +123,11 @@ impl CounterKey {
     }
 
     /// The value that an operation observed, if it can be examined.
-    fn examined_value(&self, act: &CounterAct) -> Option<i128> {
-        if act.wrong || self.goes_both_ways {
+    fn examined_value(&self, op: &TimedCounterOp) -> Option<i128> {
+        if op.has_impossible_value || self.goes_both_ways {
             None
         } else {
-            act.observed
+            op.observed
         }
     }
 
@@ -186,7 +187,7 @@ impl AddsByReturn {
 
     /// Measures how far the value that `read` observed lags behind the adds that returned before
     /// its call. Returns `None` if the value is high enough to include them all.
-    fn staleness(&self, read: &CounterAct, observed: i128) -> Option<Stale> {
+    fn staleness(&self, read: &TimedCounterOp, observed: i128) -> Option<Stale> {
         let expected_adds = self.adds.partition_point(|add| add.end < read.start);
         let sums = &self.prefix_sums[..expected_adds];
         let included_adds = sums.partition_point(|&sum| sum <= observed);
@@ -233,7 +234,7 @@ pub(super) fn examine(
 ) -> Result<Counted, String> {
     let counter = Counter::starting_as(initial)?;
     findings.each_key::<Counter>(|findings, key, all, numbers| {
-        let sum = CounterKey::new(&counter, all, numbers, findings.spans);
+        let sum = CounterOperations::new(&counter, all, numbers, findings.spans);
         findings.add_answers(key, &sum.answers(), sum.stale());
     })?;
     Ok(Counted::Adds)

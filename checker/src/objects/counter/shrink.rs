@@ -45,7 +45,7 @@ impl Reductions for Counter {
     }
 
     fn folded(&self, operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
-        join_additions(operations, apart)
+        merge_adds(operations, apart)
     }
 
     /// Suggests operations for the shrinker to try first: an answer that no sum of the amounts can
@@ -65,19 +65,16 @@ struct MergedAdds {
 /// Shortens a counter's history by merging the adds between two consecutive reads. For example,
 /// `read, add 1, add 2, read` becomes `read, add 3, read`.
 ///
-/// The add whose call has the index `exempt_call` stays as it is. Returns `None` if nothing can be
-/// merged, or if a sum overflows.
-fn join_additions(
-    operations: &[Recorded],
-    exempt_call: Option<u64>,
-) -> Option<Folded<Call, Answer>> {
+/// `initial_add` is the call index of an add that sets up the starting value, and so must stay as
+/// it is. Returns `None` if nothing can be merged, or if a sum overflows.
+fn merge_adds(operations: &[Recorded], initial_add: Option<u64>) -> Option<Folded<Call, Answer>> {
     let reads = ObservationTimes::new(operations);
 
     // Group the adds by how many reads precede them, because no read can tell such adds apart.
     let mut groups: FxHashMap<usize, MergedAdds> = FxHashMap::default();
     let mut keep = vec![true; operations.len()];
     for (index, operation) in operations.iter().enumerate() {
-        let Some(add) = as_mergeable_add(operation, &reads, exempt_call) else {
+        let Some(add) = as_mergeable_add(operation, &reads, initial_add) else {
             continue;
         };
         if let Some(group) = groups.get_mut(&add.earlier_reads) {
@@ -92,12 +89,18 @@ fn join_additions(
     if nothing_was_merged {
         return None;
     }
-    Some(Folded {
-        operations: with_merged_amounts(operations, groups.into_values())?,
+    let merged = with_merged_amounts(operations, groups.into_values())?;
+    Some(shortened_history(merged, keep))
+}
+
+/// Wraps merged adds for the shrinker. Merging changes no verdict, so it needs no new check.
+fn shortened_history(operations: Vec<Recorded>, keep: Vec<bool>) -> Folded<Call, Answer> {
+    Folded {
+        operations,
         keep,
         text: JOINED,
         exact: true,
-    })
+    }
 }
 
 impl MergedAdds {
@@ -132,9 +135,9 @@ struct MergeableAdd {
 fn as_mergeable_add(
     operation: &Recorded,
     reads: &ObservationTimes,
-    exempt_call: Option<u64>,
+    initial_add: Option<u64>,
 ) -> Option<MergeableAdd> {
-    if Some(operation.call.index) == exempt_call {
+    if Some(operation.call.index) == initial_add {
         return None;
     }
     Some(MergeableAdd {

@@ -189,7 +189,7 @@ impl ZonedRegister {
     /// A write has returned. If its value was read, that says nothing new.
     fn write_returned(&mut self, op: u64, value: &Value, called: RegisterMoment) -> Judged {
         let now = self.now + 1;
-        if let Some(written) = self.close_write(op, value)
+        if let Some(written) = self.stop_awaiting_reply(op, value)
             && written.zone_start.is_none()
         {
             written.zone_start = Some(now);
@@ -199,7 +199,7 @@ impl ZonedRegister {
     }
 
     /// Marks the write `op` as no longer open. Returns `None` if its value has been forgotten.
-    fn close_write(&mut self, op: u64, value: &Value) -> Option<&mut Written> {
+    fn stop_awaiting_reply(&mut self, op: u64, value: &Value) -> Option<&mut Written> {
         let written = self.values.get_mut(value)?;
         (written.writer == Some(op)).then(|| {
             written.writer = None;
@@ -316,6 +316,8 @@ impl ZonedRegister {
     }
 
     /// Records the outcome of a read or a write, and judges whether it fits the history so far.
+    ///
+    /// An answer of the wrong type gives `NotCovered`, which leaves it to the general checker.
     fn apply_outcome(
         &mut self,
         op: u64,
@@ -343,9 +345,9 @@ impl ZonedRegister {
                     self.values.remove(value);
                     Judged::Legal
                 }
-                // The write may still take effect, so keep its value.
+                // No reply will come, but the write may still take effect, so keep its value.
                 Outcome::Unknown => {
-                    self.close_write(op, value);
+                    self.stop_awaiting_reply(op, value);
                     Judged::Legal
                 }
             },

@@ -187,11 +187,10 @@ impl<'a> BriefCheck<'a> {
         } else {
             self.keys.iter().collect()
         };
-        let tested = coverage::count_testing_operations(&inquiry.total_work, promise, &parts);
+        let tested = coverage::count_testing_operations(&inquiry.context, promise, &parts);
         let is_implied = self.follows_from_sequential && !heeds_real_time(promise);
         let is_meaningful = is_implied
-            || coverage::why_untested(&inquiry.total_work, promise, parts.iter().copied())
-                .is_none();
+            || coverage::why_untested(&inquiry.context, promise, parts.iter().copied()).is_none();
 
         let why = if !self.is_whole {
             Doubt::TooLong
@@ -220,7 +219,7 @@ impl<'a> BriefCheck<'a> {
         }
 
         let step_limit = self.step_limit_for(part, steps_left);
-        let attempt = self.inquiry.total_work.within(step_limit);
+        let attempt = self.inquiry.context.within(step_limit);
         let result = self.inquiry.decider(promise).decide(&attempt, part);
         attempts.steps += attempt.steps();
 
@@ -270,7 +269,7 @@ impl<'a> BriefCheck<'a> {
     /// Shrinks a `part` of the history that breaks the promise to a small example for the report.
     fn example(&self, promise: Promise, part: &RecordedHistory, suspects: Suspects) -> Example {
         let decider = self.inquiry.decider(promise);
-        let shrunk = shrink(&self.inquiry.total_work, decider, part, suspects);
+        let shrunk = shrink(&self.inquiry.context, decider, part, suspects);
         let mut operations = self.with_recorded_answers(&shrunk.history);
         let key = common_key(&operations);
 

@@ -3,7 +3,7 @@
 use testimony_core::{Model, RecordedHistory, Value};
 
 use crate::promises::attempt::{Attempt, counts, excerpt};
-use crate::promises::needs::facts;
+use crate::promises::needs::needs_by_operation;
 use crate::promises::shrink::with_sources;
 use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
@@ -42,7 +42,7 @@ fn nearby_operations_with_sources(
         .map(|suspect| operations.partition_point(|op| op.called < suspect.called))
         .collect();
     let is_near = |op: u32| is_within_reach(op as usize, &suspect_indices);
-    let dependencies = facts(attempt, &operations, &is_near).ok()?;
+    let dependencies = needs_by_operation(attempt, &operations, &is_near).ok()?;
 
     // An answer that is a sum depends on all updates of its key, so give up if those are many.
     let mut needs = dependencies.iter().flat_map(|facts| &facts.needs);

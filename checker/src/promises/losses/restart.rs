@@ -16,9 +16,9 @@ use super::registers::{has_computed_values, initial_value, is_acknowledged_write
 use super::{Losses, Updates, by_key};
 use crate::promises::timed::{call_time, return_time};
 
-/// The writes to one key that survived the kill, according to later answers.
+/// What later answers show about one key: the writes that survived the kill, and the old reads.
 #[derive(Default)]
-struct Survivors {
+struct RestartEvidence {
     /// The latest call and the latest return of a write whose value was seen again.
     last_call: Option<Position>,
     last_return: Option<Position>,
@@ -27,32 +27,39 @@ struct Survivors {
     old_reads: Vec<u32>,
 }
 
-/// Counts the register writes that a kill and restart may have lost, if there are any. `calm` is
-/// the time from the kill until a fault begins that can make a read stale. O(n).
+/// Counts the register writes that a kill and restart may have lost, if there are any. O(n).
+///
+/// `fault_free_time` starts at the kill. Reads after its end prove no loss, because another fault
+/// may have made them stale.
 pub fn lost_in_restart(
     history: &CompactHistory,
-    setting: Setting<'_>,
-    calm: &Range<u64>,
+    test_setup: Setting<'_>,
+    fault_free_time: &Range<u64>,
 ) -> Option<Losses> {
-    if !is_of_plain_registers(history) {
+    if !has_one_register_per_key(history) {
         return None;
     }
-    let kill_time = calm.start;
+    let kill_time = fault_free_time.start;
 
-    // Find the writes whose values were still seen after the kill. Only newer ones count as lost.
-    let keys = by_key(history, setting);
-    let survivors_by_key: Vec<_> = keys.iter().map(|key| Survivors::find(key, calm)).collect();
-    let newest_survivor = last_surviving_call(&survivors_by_key);
+    // For each key, find the writes that survived the kill, and the reads of old values.
+    let keys = by_key(history, test_setup);
+    let evidence_by_key: Vec<_> = keys
+        .iter()
+        .map(|key| RestartEvidence::find(key, fault_free_time))
+        .collect();
+
+    // A restart loses the latest writes of the whole store, so one cutoff serves all keys.
+    let newest_survivor = last_surviving_call(&evidence_by_key);
 
     // Count the missing writes, and note which clients read an older value in their place.
     let mut total = LossTally::default();
     let mut witnesses = FxHashSet::default();
-    for (key, survivors) in keys.iter().zip(&survivors_by_key) {
-        let tally = count_missing_writes(key, survivors.as_ref(), kill_time, newest_survivor);
+    for (key, evidence) in keys.iter().zip(&evidence_by_key) {
+        let tally = count_missing_writes(key, evidence.as_ref(), kill_time, newest_survivor);
         if tally.lost > 0
-            && let Some(survivors) = survivors
+            && let Some(evidence) = evidence
         {
-            for &read in &survivors.old_reads {
+            for &read in &evidence.old_reads {
                 witnesses.insert(history.process(read as usize));
             }
         }
@@ -67,13 +74,13 @@ pub fn lost_in_restart(
 }
 
 /// Whether each key of the history is an independent register of a built-in model.
-fn is_of_plain_registers(history: &CompactHistory) -> bool {
+fn has_one_register_per_key(history: &CompactHistory) -> bool {
     let model = history.model();
     model.contents() == Contents::Value && !model.spans_keys() && !model.needs_program()
 }
 
 /// When the newest surviving write to any key was called.
-fn last_surviving_call(survivors_by_key: &[Option<Survivors>]) -> Option<Position> {
+fn last_surviving_call(survivors_by_key: &[Option<RestartEvidence>]) -> Option<Position> {
     survivors_by_key
         .iter()
         .flatten()
@@ -85,7 +92,7 @@ fn last_surviving_call(survivors_by_key: &[Option<Survivors>]) -> Option<Positio
 /// `newest_survivor` is the latest call of a write, to any key, whose value outlived the kill.
 fn count_missing_writes(
     key: &KeyOperations<'_>,
-    survivors: Option<&Survivors>,
+    survivors: Option<&RestartEvidence>,
     kill_time: u64,
     newest_survivor: Option<Position>,
 ) -> LossTally {
@@ -112,7 +119,7 @@ fn count_missing_writes(
     tally
 }
 
-impl Survivors {
+impl RestartEvidence {
     /// Finds the writes to a key that survived the kill at the start of `fault_free_time`, and the
     /// reads that returned old values. Returns `None` if values cannot be traced to writes.
     fn find(key: &KeyOperations<'_>, fault_free_time: &Range<u64>) -> Option<Self> {
@@ -123,7 +130,7 @@ impl Survivors {
         let seen_after_kill = values_seen_since(key, kill_time);
 
         // A write from before the kill has survived if its value was seen afterwards.
-        let mut survivors = Survivors::default();
+        let mut survivors = RestartEvidence::default();
         let mut values = ValuesAroundKill::default();
         values.old.extend(initial_value(key));
         for (number, row) in key.rows() {

@@ -127,6 +127,12 @@ pub(super) fn row(history: &CompactHistory, op: u32) -> &Row {
     &history.rows()[op as usize]
 }
 
+/// Whether the client never learned if an operation took effect.
+#[inline]
+pub(super) fn has_unknown_outcome(history: &CompactHistory, op: u32) -> bool {
+    row(history, op).fate == Fate::Unknown
+}
+
 /// The key of an operation, if it has one.
 pub(super) fn key(history: &CompactHistory, op: u32) -> Option<Value> {
     numbered(history.values(), row(history, op).key)

@@ -10,7 +10,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::compact::{Action, Fate};
 use testimony_core::{CompactHistory, Value};
 
-use super::inspection::{Inspection, answer, row};
+use super::inspection::{Inspection, answer, has_unknown_outcome, row};
 use crate::promises::timed::{call_time, return_time};
 use crate::sorting::Sorting;
 
@@ -57,7 +57,7 @@ pub(super) fn are_kept(inspection: &mut Inspection<'_>, lease: Duration) -> bool
         return false;
     }
     inspection.operations_by_key().iter().all(|operations| {
-        let lock = LeasedLock::gather(history, operations, lease, slack);
+        let lock = LeasedLock::from_operations(history, operations, lease, slack);
         inspection.check_stop().is_ok() && lock.is_some_and(|lock| lock.has_order(lease))
     })
 }
@@ -83,7 +83,7 @@ impl LeasedLock {
     /// live, and `slack` allows for clock errors; both are in nanoseconds.
     ///
     /// Returns `None` if the calls cannot be timed or paired up, which leaves them to the search.
-    fn gather(
+    fn from_operations(
         history: &CompactHistory,
         operations: &[u32],
         lease: u64,
@@ -98,16 +98,18 @@ impl LeasedLock {
             if clients_with_unknown_outcome.contains(&client) {
                 return None;
             }
-            if row(history, op).fate == Fate::Unknown {
+            if has_unknown_outcome(history, op) {
                 clients_with_unknown_outcome.insert(client);
             }
 
-            let call = time_bounds_of(history, op, slack)?;
-            let expiry = call.earliest.saturating_add(lease);
-            match row(history, op).action {
-                Action::Acquire => lock.record_acquire(history, op, call, expiry)?,
+            // A client can rely on its lease only for `lease` after the earliest possible grant.
+            let time_bounds = time_bounds_of(history, op, slack)?;
+            let expiry = time_bounds.earliest.saturating_add(lease);
+            let operation = row(history, op);
+            match operation.action {
+                Action::Acquire => lock.record_acquire(history, op, time_bounds, expiry)?,
                 Action::Renew => lock.record_renewal(history, op, expiry)?,
-                Action::Release => lock.record_release(history, op, call)?,
+                Action::Release => lock.record_release(history, op, time_bounds)?,
                 _ => return None,
             }
         }

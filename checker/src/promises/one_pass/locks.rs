@@ -101,12 +101,12 @@ impl PermitCounts {
     }
 
     /// Whether `limit` permits may be held, counting acquires of unknown outcome.
-    fn may_reach(self, limit: usize) -> bool {
+    fn is_full_counting_unknown(self, limit: usize) -> bool {
         self.possible.cast_unsigned() >= limit
     }
 
     /// Whether `limit` permits may be held by acknowledged acquires alone.
-    fn grants_reach(self, limit: usize) -> bool {
+    fn is_full_by_acknowledged(self, limit: usize) -> bool {
         self.granted.cast_unsigned() >= limit
     }
 }
@@ -452,36 +452,39 @@ impl LockHolds<'_> {
         Ok(())
     }
 
-    /// How full the lock can have become during a refused acquire. `sweep` stands at its call.
+    /// Finds out whether a semaphore can have been full during a refused acquire, which would
+    /// justify the refusal. `at_call` has the permits held when the acquire was called.
     fn occupancy_during(
         &self,
         refusal: RefusedAcquire,
-        sweep: &PermitSweep<'_>,
-        permits: usize,
+        at_call: &PermitSweep<'_>,
+        capacity: usize,
     ) -> LockOccupancy {
         let client = self.history.client(refusal.op);
         let returned = row(self.history, refusal.op).returned;
 
-        // The client's own permits count by the order of its calls, and not by their positions.
-        let mut held = sweep.held_by_others_than(client);
+        // Count the client's own permits separately, because the order of its own calls is known
+        // exactly, even at equal timestamps.
+        let mut held = at_call.held_by_others_than(client);
         held.add(refusal.own_permits);
 
-        // Follow the other clients' holds until the refusal returns.
-        let mut may_be_full = held.may_reach(permits);
-        for boundary in sweep.remaining {
-            if held.grants_reach(permits) || boundary.position > returned {
+        // Replay the other clients' acquires and releases until the refusal returns, or until
+        // acknowledged acquires fill the semaphore without those of unknown outcome.
+        let mut may_be_full = held.is_full_counting_unknown(capacity);
+        for event in at_call.remaining {
+            if held.is_full_by_acknowledged(capacity) || event.position > returned {
                 break;
             }
-            let (holder, change) = self.change_at(boundary);
+            let (holder, change) = self.change_at(event);
             if holder != client {
                 held.add(change);
-                may_be_full |= held.may_reach(permits);
+                may_be_full |= held.is_full_counting_unknown(capacity);
             }
         }
 
         if !may_be_full {
             LockOccupancy::NeverFull
-        } else if held.grants_reach(permits) {
+        } else if held.is_full_by_acknowledged(capacity) {
             LockOccupancy::Full
         } else {
             LockOccupancy::FullWithUnknownAcquires

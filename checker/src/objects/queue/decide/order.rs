@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::sweep::{Empty, Passage};
+use super::sweep::{Empty, ValueLifetime};
 use crate::sorting::Sorting;
 
 /// Builds the order of all operations. `None` would mean a defect of the sweep, and leaves the
@@ -12,12 +12,12 @@ use crate::sorting::Sorting;
 /// by such a place has left, all others come after it; this contradicts nothing, since a value that
 /// comes before another cannot leave so late that the other has left. Within a segment a value goes
 /// first that no other must precede.
-pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
+pub(super) fn order(values: &[ValueLifetime], empties: &[Empty]) -> Option<Vec<u32>> {
     let mut empties: Vec<&Empty> = empties.iter().collect();
     empties.order_by(|empty| empty.place);
     let mut cuts: Vec<u32> = empties.iter().map(|empty| empty.place).collect();
     cuts.dedup();
-    let mut segments: Vec<Vec<&Passage>> = vec![Vec::new(); cuts.len() + 1];
+    let mut segments: Vec<Vec<&ValueLifetime>> = vec![Vec::new(); cuts.len() + 1];
     for value in values {
         segments[cuts.partition_point(|&cut| cut < value.dequeue_from)].push(value);
     }
@@ -39,7 +39,7 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
 
 /// Sorts values into an order in which they can pass through a FIFO queue, given the time intervals
 /// of their enqueues and dequeues. Returns `None` if there is no such order.
-fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
+fn fifo_order<'a>(values: &[&'a ValueLifetime]) -> Option<Vec<&'a ValueLifetime>> {
     let mut enqueues = IntervalSweep::new(
         values,
         |value| value.enqueue_from,
@@ -67,9 +67,9 @@ fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
 
 /// Goes through the time intervals at one end of the queue: the enqueues, or the dequeues.
 struct IntervalSweep<'a> {
-    values: &'a [&'a Passage],
-    start: fn(&Passage) -> u32,
-    deadline: fn(&Passage) -> u32,
+    values: &'a [&'a ValueLifetime],
+    start: fn(&ValueLifetime) -> u32,
+    deadline: fn(&ValueLifetime) -> u32,
     /// The indices of the values that may still have to wait for another, sorted by start.
     blocked: VecDeque<usize>,
     /// The indices of the values, sorted by deadline. Ordered ones are removed from the front.
@@ -78,9 +78,9 @@ struct IntervalSweep<'a> {
 
 impl<'a> IntervalSweep<'a> {
     fn new(
-        values: &'a [&'a Passage],
-        start: fn(&Passage) -> u32,
-        deadline: fn(&Passage) -> u32,
+        values: &'a [&'a ValueLifetime],
+        start: fn(&ValueLifetime) -> u32,
+        deadline: fn(&ValueLifetime) -> u32,
     ) -> Self {
         IntervalSweep {
             values,
@@ -109,7 +109,7 @@ impl<'a> IntervalSweep<'a> {
 }
 
 /// The indices of `values`, sorted by `key`.
-fn sorted_indices(values: &[&Passage], key: fn(&Passage) -> u32) -> VecDeque<usize> {
+fn sorted_indices(values: &[&ValueLifetime], key: fn(&ValueLifetime) -> u32) -> VecDeque<usize> {
     let mut indices: Vec<usize> = (0..values.len()).collect();
     indices.order_by(|&index| key(values[index]));
     indices.into()
@@ -139,7 +139,7 @@ impl ReadyValues {
 }
 
 /// Enqueues and dequeues of values in this order, each as early as it may be after `start`.
-fn interleaved(values: &[&Passage], start: u32) -> Vec<u32> {
+fn interleaved(values: &[&ValueLifetime], start: u32) -> Vec<u32> {
     let mut enqueued = start;
     let mut dequeued = start;
     let mut events = Vec::with_capacity(2 * values.len());

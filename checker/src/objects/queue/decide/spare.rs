@@ -12,7 +12,7 @@
 //! one makes fewer values leave, and none sooner; and what it demands was called by then is no more
 //! than its own condition says. So one such place does not depend on another.
 
-use super::sweep::{Empty, EventPlaces, Passage, next_not_above_zero};
+use super::sweep::{Empty, EventTimes, ValueLifetime, next_not_above_zero};
 use crate::decide::timeline::NEVER;
 use crate::objects::queue::anomaly::{Cause, QueueAnomaly};
 
@@ -21,10 +21,10 @@ use crate::objects::queue::anomaly::{Cause, QueueAnomaly};
 ///
 /// `unknown_dequeues` must be in call order.
 pub(super) fn assign_unknown_dequeues(
-    values: &mut [Passage],
+    values: &mut [ValueLifetime],
     unknown_dequeues: &[u32],
     emptied: &[Empty],
-    places: &EventPlaces,
+    places: &EventTimes,
 ) -> Result<(), QueueAnomaly> {
     // The best assignment gives the earliest dequeue to the value that must leave first.
     let missing_values = due_values_by_deadline(values, emptied);
@@ -37,20 +37,20 @@ pub(super) fn assign_unknown_dequeues(
     }
 
     for (missing, &dequeue) in missing_values.iter().zip(unknown_dequeues) {
-        let with_dequeue = Passage {
+        let with_dequeue = ValueLifetime {
             dequeue: Some(dequeue),
             dequeue_from: places.calls[dequeue as usize],
             dequeue_until: missing.deadline,
             ..values[missing.number]
         };
-        values[missing.number] = with_dequeue.tightened();
+        values[missing.number] = with_dequeue.with_enqueue_before_dequeue();
     }
     Ok(())
 }
 
 /// The values that unknown dequeues must have taken, because a later value was dequeued or the
 /// queue was found empty. The most urgent comes first.
-fn due_values_by_deadline(values: &[Passage], emptied: &[Empty]) -> Vec<DueValue> {
+fn due_values_by_deadline(values: &[ValueLifetime], emptied: &[Empty]) -> Vec<DueValue> {
     let mut empty_places: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
     empty_places.sort_unstable();
     let mut due = due_values(values, &empty_places);
@@ -59,11 +59,7 @@ fn due_values_by_deadline(values: &[Passage], emptied: &[Empty]) -> Vec<DueValue
 }
 
 /// Pairs values and dequeues by index, and finds the first value whose dequeue is late or absent.
-fn first_missed_deadline(
-    due: &[DueValue],
-    dequeues: &[u32],
-    places: &EventPlaces,
-) -> Option<usize> {
+fn first_missed_deadline(due: &[DueValue], dequeues: &[u32], places: &EventTimes) -> Option<usize> {
     (0..due.len()).find(|&index| {
         let called = match dequeues.get(index) {
             Some(&dequeue) => places.calls[dequeue as usize],
@@ -78,7 +74,7 @@ fn first_missed_deadline(
 /// Empty answers were checked before, so that deadline comes from a dequeued value. The anomaly
 /// blames the last dequeue by then, and names the value that entered last among those that had
 /// left.
-fn lost_values_anomaly(values: &[Passage], due: &[DueValue]) -> Option<QueueAnomaly> {
+fn lost_values_anomaly(values: &[ValueLifetime], due: &[DueValue]) -> Option<QueueAnomaly> {
     let deadline = due.last()?.deadline;
     let gone = values
         .iter()
@@ -95,10 +91,10 @@ fn lost_values_anomaly(values: &[Passage], due: &[DueValue]) -> Option<QueueAnom
 /// For each dequeue in `empties`, which found the queue empty, the first place on the timeline
 /// between its call and its return at which that can be true. Fails if one has no such place.
 pub(super) fn emptied(
-    values: &[Passage],
+    values: &[ValueLifetime],
     unknown_dequeues: &[u32],
     empties: &[u32],
-    places: &EventPlaces,
+    places: &EventTimes,
 ) -> Result<Vec<Empty>, QueueAnomaly> {
     if empties.is_empty() {
         return Ok(Vec::new());
@@ -119,9 +115,9 @@ pub(super) fn emptied(
 /// For each place on the timeline, finds the first one from there on at which the queue can be
 /// empty.
 fn next_possibly_empty(
-    values: &[Passage],
+    values: &[ValueLifetime],
     unknown_dequeues: &[u32],
-    places: &EventPlaces,
+    places: &EventTimes,
 ) -> Vec<u32> {
     // A value that a completed dequeue takes later must not be inside, and the unknown dequeues
     // must suffice for all other values.
@@ -144,7 +140,7 @@ fn next_possibly_empty(
 
 /// For each place, the change in the number of values that are certainly inside, and that a
 /// completed dequeue takes later.
-fn occupancy_changes(values: &[Passage], places: &EventPlaces) -> Vec<i32> {
+fn occupancy_changes(values: &[ValueLifetime], places: &EventTimes) -> Vec<i32> {
     let mut changes = vec![0; places.count as usize + 1];
     for value in values.iter().filter(|value| value.dequeue.is_some()) {
         value.occupies(&mut changes);
@@ -155,9 +151,9 @@ fn occupancy_changes(values: &[Passage], places: &EventPlaces) -> Vec<i32> {
 /// For each place, the change in the number of values that have certainly entered and that no
 /// completed dequeue takes, minus the unknown dequeues called.
 fn unclaimed_changes(
-    values: &[Passage],
+    values: &[ValueLifetime],
     unknown_dequeues: &[u32],
-    places: &EventPlaces,
+    places: &EventTimes,
 ) -> Vec<i32> {
     let mut changes = vec![0; places.count as usize + 1];
     for value in values.iter().filter(|value| value.dequeue.is_none()) {
@@ -174,7 +170,12 @@ fn unclaimed_changes(
 
 /// The anomaly of the dequeue `op`, which cannot have found the queue empty. It names one value
 /// that was inside throughout, or else all that were inside at some time.
-fn not_empty(op: u32, values: &[Passage], unknown: &[u32], places: &EventPlaces) -> QueueAnomaly {
+fn not_empty(
+    op: u32,
+    values: &[ValueLifetime],
+    unknown: &[u32],
+    places: &EventTimes,
+) -> QueueAnomaly {
     let call = places.calls[op as usize];
     let end = places.returns[op as usize];
     let spare = first_call(unknown, places);
@@ -187,7 +188,7 @@ fn not_empty(op: u32, values: &[Passage], unknown: &[u32], places: &EventPlaces)
         .find(|value| value.enqueue_until < call && end < value.leaves(spare));
     match throughout {
         Some(value) => QueueAnomaly::new(op, Cause::NotEmpty, [value.entry()]),
-        None => QueueAnomaly::new(op, Cause::NotEmpty, inside.map(Passage::entry)),
+        None => QueueAnomaly::new(op, Cause::NotEmpty, inside.map(ValueLifetime::entry)),
     }
 }
 
@@ -199,7 +200,7 @@ struct DueValue {
 }
 
 /// The values that must have left the queue, although no completed dequeue returned them.
-fn due_values(values: &[Passage], emptied: &[u32]) -> Vec<DueValue> {
+fn due_values(values: &[ValueLifetime], emptied: &[u32]) -> Vec<DueValue> {
     let mut later: Vec<(u32, u32)> = values
         .iter()
         .map(|value| (value.enqueue_from, value.dequeue_until))
@@ -227,7 +228,7 @@ fn due_values(values: &[Passage], emptied: &[u32]) -> Vec<DueValue> {
 }
 
 /// Where the first unknown dequeue was called.
-pub(super) fn first_call(unknown: &[u32], places: &EventPlaces) -> u32 {
+pub(super) fn first_call(unknown: &[u32], places: &EventTimes) -> u32 {
     unknown
         .first()
         .map_or(NEVER, |&op| places.calls[op as usize])

@@ -15,7 +15,7 @@ use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 
 /// The places of calls and returns, after those of the values that are there from the start.
-pub(super) struct EventPlaces {
+pub(super) struct EventTimes {
     pub(super) calls: Vec<u32>,
     pub(super) returns: Vec<u32>,
     /// The number of places.
@@ -24,7 +24,7 @@ pub(super) struct EventPlaces {
 
 /// The intervals in which a value enters and leaves the queue, as places of events.
 #[derive(Clone, Debug)]
-pub(super) struct Passage {
+pub(super) struct ValueLifetime {
     /// The value's enqueue; `None` for an initial value.
     pub(super) enqueue: Option<u32>,
     pub(super) dequeue: Option<u32>,
@@ -53,9 +53,9 @@ pub(super) fn sweep(
     ops: &[QueueOp],
     timeline: Timeline,
     repeated: &FxHashSet<&Value>,
-) -> Result<(Vec<Passage>, Vec<Empty>), QueueAnomaly> {
-    let places = EventPlaces::new(initial.len(), timeline);
-    let mut values = passages(initial, ops, repeated, &places);
+) -> Result<(Vec<ValueLifetime>, Vec<Empty>), QueueAnomaly> {
+    let places = EventTimes::new(initial.len(), timeline);
+    let mut values = lifetimes(initial, ops, repeated, &places);
     let empties = numbers(ops, |op| op.seen == Some(QueueOutput::Empty));
     let unknown = numbers(ops, |op| {
         op.input == QueueInput::Dequeue && op.returned.is_none()
@@ -72,14 +72,14 @@ pub(super) fn sweep(
 }
 
 /// Fails if some value is enqueued for certain before another, and dequeued for certain after it.
-fn overtaken(values: &[Passage], spare: u32) -> Result<(), QueueAnomaly> {
-    let leaves = |value: &Passage| value.leaves(spare);
-    let mut by_end: Vec<&Passage> = values.iter().collect();
+fn overtaken(values: &[ValueLifetime], spare: u32) -> Result<(), QueueAnomaly> {
+    let leaves = |value: &ValueLifetime| value.leaves(spare);
+    let mut by_end: Vec<&ValueLifetime> = values.iter().collect();
     by_end.order_by(|value| value.enqueue_until);
-    let mut by_start: Vec<&Passage> = values.iter().collect();
+    let mut by_start: Vec<&ValueLifetime> = values.iter().collect();
     by_start.order_by(|value| value.enqueue_from);
     let mut earlier = by_end.into_iter().peekable();
-    let mut slowest: Option<&Passage> = None;
+    let mut slowest: Option<&ValueLifetime> = None;
     for value in by_start {
         while let Some(other) = earlier.next_if(|other| other.enqueue_until < value.enqueue_from) {
             slowest = slowest
@@ -95,7 +95,7 @@ fn overtaken(values: &[Passage], spare: u32) -> Result<(), QueueAnomaly> {
     Ok(())
 }
 
-impl EventPlaces {
+impl EventTimes {
     fn new(initial: usize, timeline: Timeline) -> Self {
         let Timeline {
             events,
@@ -107,7 +107,7 @@ impl EventPlaces {
         for place in returns.iter_mut().filter(|place| **place != NEVER) {
             *place += shift;
         }
-        EventPlaces {
+        EventTimes {
             calls,
             returns,
             count: shift + narrow(events.len()),
@@ -125,40 +125,42 @@ fn numbers(ops: &[QueueOp], which: impl Fn(&QueueOp) -> bool) -> Vec<u32> {
 /// and those that may never have entered.
 ///
 /// The caller must have checked that no value is dequeued more often than it is enqueued.
-fn passages(
+fn lifetimes(
     initial: &[Value],
     ops: &[QueueOp],
     repeated: &FxHashSet<&Value>,
-    places: &EventPlaces,
-) -> Vec<Passage> {
+    times: &EventTimes,
+) -> Vec<ValueLifetime> {
     let dequeue_by_value = index_dequeues_by_value(ops);
-    let mut passages = Vec::new();
+    let mut lifetimes = Vec::new();
 
     // Initial values have no enqueue, so let them enter at the times 0, 1, 2 and so on.
     for (value, time) in initial.iter().zip(0..) {
         if !repeated.contains(value) {
             let enqueue = None;
             let dequeue = dequeue_by_value.get(value).copied();
-            passages.push(Passage::new(enqueue, time, time, dequeue, places).tightened());
+            let lifetime = ValueLifetime::new(enqueue, time, time, dequeue, times);
+            lifetimes.push(lifetime.with_enqueue_before_dequeue());
         }
     }
 
-    for (index, op) in ops.iter().enumerate() {
+    for (index, op) in (0_u32..).zip(ops) {
         let QueueInput::Enqueue(value) = &op.input else {
             continue;
         };
-        let enqueue = Some(narrow(index));
-        let called = places.calls[index];
-        let returned = places.returns[index];
+        let enqueue = Some(index);
+        let called = times.calls[index as usize];
+        let returned = times.returns[index as usize];
         let dequeue = dequeue_by_value.get(value).copied();
 
         // An enqueue that never returned may have failed, unless its value came out again.
         let has_entered = returned != NEVER || dequeue.is_some();
         if has_entered && !repeated.contains(value) {
-            passages.push(Passage::new(enqueue, called, returned, dequeue, places).tightened());
+            let lifetime = ValueLifetime::new(enqueue, called, returned, dequeue, times);
+            lifetimes.push(lifetime.with_enqueue_before_dequeue());
         }
     }
-    passages
+    lifetimes
 }
 
 /// Maps each dequeued value to the number of the last operation that returned it.
@@ -173,7 +175,7 @@ fn index_dequeues_by_value(ops: &[QueueOp]) -> FxHashMap<&Value, u32> {
     dequeue_by_value
 }
 
-impl Passage {
+impl ValueLifetime {
     pub(super) fn entry(&self) -> Arrival {
         self.enqueue
             .map_or(Arrival::Initial(self.enqueue_from), Arrival::Enqueue)
@@ -186,7 +188,7 @@ impl Passage {
     }
 
     /// Narrows both intervals, since a value is dequeued only after it is enqueued.
-    pub(super) fn tightened(mut self) -> Self {
+    pub(super) fn with_enqueue_before_dequeue(mut self) -> Self {
         self.enqueue_until = self.enqueue_until.min(self.dequeue_until);
         self.dequeue_from = self.dequeue_from.max(self.enqueue_from);
         self
@@ -197,10 +199,10 @@ impl Passage {
         enqueue_from: u32,
         enqueue_until: u32,
         dequeue: Option<u32>,
-        places: &EventPlaces,
+        places: &EventTimes,
     ) -> Self {
         let at = |places: &[u32]| dequeue.map_or(NEVER, |taker| places[taker as usize]);
-        Passage {
+        ValueLifetime {
             enqueue,
             dequeue,
             enqueue_from,

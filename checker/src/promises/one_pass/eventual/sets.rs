@@ -5,6 +5,8 @@
 //! every final read. Under `set-full`, an element must be in the last read if an add or a read
 //! showed it before.
 
+mod verdicts;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::compact::{Action, Fate, Row, ValueId};
 use testimony_core::{CompactHistory, Position, Promise, Value};
@@ -178,7 +180,7 @@ impl ElementFate {
 
     /// Whether an update of the element with unknown outcome may have taken effect only during the
     /// final reads.
-    fn may_be_late(&self, key_history: &KeyHistory<'_>) -> bool {
+    fn may_change_during_final_reads(&self, key_history: &KeyHistory<'_>) -> bool {
         let was_seen = self.adds == 1
             && returned(key_history.history, self.first_seen_by) < key_history.stretch.quiet_start;
         self.has_unknown_remove || (self.has_unknown_add && !was_seen)
@@ -466,93 +468,6 @@ impl SetInspector {
                 });
             }
         }
-    }
-
-    /// Returns whether the last read of a set contains the element at `index`. Reports a missing
-    /// element as lost if it is known to have been in the set before.
-    fn judge_by_last_read(
-        &self,
-        index: usize,
-        key_history: &KeyHistory<'_>,
-        seen_by_last_reader: &FxHashMap<Value, u32>,
-        inspection: &mut Inspection<'_>,
-    ) -> bool {
-        let history = key_history.history;
-        let element = self.elements[index];
-        let example = || Some(self.value(history, index));
-        let Some(&last_read) = key_history.reads.last() else {
-            inspection.census.count(NEVER_READ, &example);
-            return false;
-        };
-        let is_in_last_read = element.last_read_without != last_read;
-        if is_in_last_read {
-            return true;
-        }
-
-        // To call the element lost, find an earlier add or read that proves that it was there.
-        let value = self.value(history, index);
-        let own_sighting = seen_by_last_reader.get(&value).copied();
-        let sighting = own_sighting.unwrap_or(element.proof(history));
-        let proof = if index < self.initial.len() {
-            // The set started with the element, so no proof is needed.
-            None
-        } else if sighting != NONE && history.precedes(sighting, last_read) {
-            Some(sighting)
-        } else {
-            inspection.census.count(NEVER_READ, &example);
-            return false;
-        };
-
-        let add = Some(element.first_add);
-        let counterexample = || self.lost(key_history, &value, add, proof, last_read, "last");
-        inspection.accuse(RANK_LOST_OR_INVENTED, &counterexample);
-        inspection.census.count(LOST, &example);
-        false
-    }
-
-    /// Checks the reads at the end of the test against the adds and removes of the element at
-    /// `index`. Returns whether it was added for good, and all those reads have it.
-    fn judge_by_final_reads(
-        &self,
-        index: usize,
-        key_history: &KeyHistory<'_>,
-        inspection: &mut Inspection<'_>,
-    ) -> bool {
-        let element = self.elements[index];
-        if element.adds == 0 {
-            return false;
-        }
-        let must_be_present = element.is_acknowledged && !element.may_be_removed();
-        let only_add_was_undone = element.adds == 1 && element.removal != NONE;
-        let is_known_added = element.is_acknowledged || element.first_seen_by != NONE;
-
-        let category = match self.final_presence(index, key_history) {
-            // Look for violations first: the element came back, was lost, or the reads disagree.
-            FinalPresence::InAll | FinalPresence::InSome if only_add_was_undone => {
-                inspection.accuse(RANK_CHANGED_BACK, &|| self.reappeared(index, key_history));
-                REAPPEARED
-            }
-            FinalPresence::InSome | FinalPresence::InNone if must_be_present => {
-                let counterexample = || self.missing_from_final_read(index, key_history);
-                inspection.accuse(RANK_LOST_OR_INVENTED, &counterexample);
-                LOST
-            }
-            FinalPresence::InSome if !element.may_be_late(key_history) => {
-                inspection.accuse(RANK_DIVERGED, &|| self.diverged(index, key_history));
-                DIVERGED
-            }
-            // The element is rightly there, or rightly gone, so there is nothing to count.
-            FinalPresence::InAll => return !element.may_be_removed(),
-            FinalPresence::InNone if element.has_completed_remove => return false,
-            // An update of unknown outcome explains why the element is missing.
-            FinalPresence::InSome => EXCUSED,
-            FinalPresence::InNone if is_known_added => EXCUSED,
-            FinalPresence::InNone | FinalPresence::Unread => NEVER_READ,
-        };
-
-        let example = || Some(self.value(key_history.history, index));
-        inspection.census.count(category, &example);
-        false
     }
 
     /// How many of the final reads and `contains` calls found the element at `index`.

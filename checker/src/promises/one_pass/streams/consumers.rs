@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 use testimony_core::Value;
-use testimony_core::compact::{Action, Fate};
+use testimony_core::compact::{Action, Fate, Row};
 
 use super::contents::{Address, Shown, StreamContents};
 use super::moves::ConsumerMoves;
 use super::polls::{batches, message, name};
 use super::{BACKWARDS, SKIPPED, StreamRule};
 use crate::promises::one_pass::excerpt::Excerpt;
-use crate::promises::one_pass::inspection::{Inspection, operations, row};
+use crate::promises::one_pass::inspection::{Inspection, has_unknown_outcome, operations, row};
 use crate::promises::one_pass::order::{HighestInvoked, NumberedOp};
 use crate::sorting::sorted_once;
 use crate::spec::values::{items, numbered};
@@ -45,7 +45,7 @@ struct Consumer {
     /// The consumer's cursor in each stream that it has polled, if that is known.
     cursors: FxHashMap<u32, Option<Cursor>>,
     /// The consumer's cursor in the streams that it has not polled.
-    beginning: Option<Cursor>,
+    default_cursor: Option<Cursor>,
     moves: ConsumerMoves,
 }
 
@@ -56,16 +56,21 @@ struct Producer {
     stream: Option<u32>,
 }
 
+/// Each producer's last acknowledged send, with its lowest possible offset.
+type LastSends = FxHashMap<Producer, NumberedOp>;
+
 /// Checks that each client of a Kafka-like log sends and receives in the order of the offsets.
 /// Returns how far the consumers came in each stream, by which lost messages are found later.
-pub(super) fn follow(
+///
+/// Violations are reported to `inspection`. Fails only if that is cancelled.
+pub(super) fn check_client_order(
     streams: &StreamContents<'_>,
     inspection: &mut Inspection<'_>,
 ) -> Result<Vec<PollProgress>, Reason> {
     let history = streams.history;
     let mut progress = vec![PollProgress::default(); streams.names.len()];
     let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
-    let mut last_sends: FxHashMap<Producer, NumberedOp> = FxHashMap::default();
+    let mut last_sends = LastSends::default();
 
     for (op, call) in operations(history) {
         inspection.check_stop()?;
@@ -83,7 +88,7 @@ pub(super) fn follow(
             // These calls are only recorded, because they change where a later poll may start.
             Action::CommitOffset => record_commit(streams, op, &mut progress),
             Action::Assign => consumers.entry(client).or_default().assign(op, streams),
-            Action::Subscribe => consumers.entry(client).or_default().subscribe(call.fate),
+            Action::Subscribe => consumers.entry(client).or_default().subscribe(op, streams),
             _ => {}
         }
     }
@@ -110,7 +115,7 @@ fn check_send_order(
     streams: &StreamContents<'_>,
     send: u32,
     producer: Producer,
-    last_sends: &mut FxHashMap<Producer, NumberedOp>,
+    last_sends: &mut LastSends,
     inspection: &mut Inspection<'_>,
 ) {
     let bounds = streams.offset_bounds(send);
@@ -155,13 +160,13 @@ impl Consumer {
         self.cursors = kept.collect();
         self.is_subscribed = self.moves.may_subscribe;
         let set_by = Some(op);
-        self.beginning = keys.is_none().then_some(Cursor { next: 0, set_by });
+        self.default_cursor = keys.is_none().then_some(Cursor { next: 0, set_by });
     }
 
     /// Records a subscription. One of unknown outcome may also begin at any later time.
-    fn subscribe(&mut self, outcome: Fate) {
+    fn subscribe(&mut self, op: u32, streams: &StreamContents<'_>) {
         self.is_subscribed = true;
-        self.moves.may_subscribe |= outcome == Fate::Unknown;
+        self.moves.may_subscribe |= has_unknown_outcome(streams.history, op);
     }
 
     /// Replays one poll of a Kafka-like consumer, and checks that its messages came in order.
@@ -173,24 +178,28 @@ impl Consumer {
         inspection: &mut Inspection<'_>,
     ) {
         let history = streams.history;
-        let call = row(history, poll);
-        let asked_offset = history.values().integer(call.argument);
-        let asked_stream = streams.named_by(poll);
+        let Row {
+            argument,
+            fate: outcome,
+            ..
+        } = *row(history, poll);
+        let asked_offset = history.values().integer(argument);
+        let asked_stream = streams.stream_polled_by(poll);
 
         // Record even a poll that timed out, because it may explain a later jump in the offsets.
-        self.moves.poll(asked_stream, asked_offset, call.fate);
-        if call.fate == Fate::Unknown {
+        self.moves.record_poll(asked_stream, asked_offset, outcome);
+        if outcome == Fate::Unknown {
             return;
         }
 
         // An offset without a stream seeks in all streams, so forget where the consumer was.
         if asked_offset.is_some() && asked_stream.is_none() {
             self.cursors = FxHashMap::default();
-            self.beginning = None;
+            self.default_cursor = None;
         }
 
         // Check each stream's messages separately, because each stream has its own offsets.
-        for (name, messages) in batches(history, poll).unwrap_or_default() {
+        for (name, message_list) in batches(history, poll).unwrap_or_default() {
             let stream = streams
                 .number(&name)
                 .expect("every polled stream has a number");
@@ -198,7 +207,7 @@ impl Consumer {
                 poll,
                 stream,
                 asked_offset,
-                messages: items(&messages),
+                messages: items(&message_list),
             };
             self.receive_batch(&batch, streams, &mut progress[stream as usize], inspection);
         }
@@ -219,10 +228,13 @@ impl Consumer {
             if let Some(expected) = cursor
                 && let Some(jump) = find_jump(streams, batch, expected, offset)
             {
-                // Between two polls, a call that timed out may have moved the consumer.
-                let is_between_polls = index == 0 && batch.asked_offset.is_none();
-                let is_excused =
-                    is_between_polls && self.moves.explain(batch.stream, expected.next, offset);
+                // Between two polls, a call that timed out may have moved the consumer. That is
+                // no excuse if this poll named the offset to start from.
+                let resumes_last_poll = index == 0 && batch.asked_offset.is_none();
+                let is_excused = resumes_last_poll
+                    && self
+                        .moves
+                        .try_excuse_jump(batch.stream, expected.next, offset);
                 if !is_excused {
                     report_jump(streams, &jump, progress, inspection);
                 }
@@ -247,7 +259,10 @@ impl Consumer {
             Some(next) => Some(Cursor { next, set_by: None }),
             // The system may have moved a subscribed consumer since its last poll.
             None if self.is_subscribed => None,
-            None => *self.cursors.get(&batch.stream).unwrap_or(&self.beginning),
+            None => *self
+                .cursors
+                .get(&batch.stream)
+                .unwrap_or(&self.default_cursor),
         }
     }
 

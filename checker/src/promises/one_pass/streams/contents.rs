@@ -155,7 +155,7 @@ impl<'a> StreamContents<'a> {
     }
 
     /// The stream that a poll names, or `None` if it has no key and so polls all streams.
-    pub(super) fn named_by(&self, poll: u32) -> Option<u32> {
+    pub(super) fn stream_polled_by(&self, poll: u32) -> Option<u32> {
         if row(self.history, poll).key == ValueId::ABSENT {
             return None;
         }

@@ -195,12 +195,15 @@ fn unknown_polls(streams: &StreamContents<'_>) -> FxHashMap<Option<u32>, Vec<u32
     let mut unknown: FxHashMap<Option<u32>, Vec<u32>> = FxHashMap::default();
     for (op, _) in polls.filter(|(_, row)| row.fate == Fate::Unknown) {
         if last_going_on.get(&history.client(op)) >= Some(&op) {
-            let stream = streams.named_by(op);
+            let stream = streams.stream_polled_by(op);
             unknown.entry(stream).or_default().push(op);
         }
     }
     unknown
 }
+
+/// The polls of unknown outcome that concern a stream: those of all streams, and those of it alone.
+type TimedOutPolls<'a> = [&'a [u32]; 2];
 
 /// Decides for each acknowledged message that no consumer received whether the stream lost it.
 fn judge_unpolled(
@@ -208,20 +211,23 @@ fn judge_unpolled(
     stream: u32,
     mut sends: Vec<NumberedOp>,
     progress: &mut PollProgress,
-    timed_out_polls: [&[u32]; 2],
+    timed_out_polls: TimedOutPolls<'_>,
     inspection: &mut Inspection<'_>,
 ) {
     let history = streams.history;
 
     // Order everything by offset, so that one pass over the messages is enough.
     sends.sort_unstable();
-    keep_advancing_polls(history, &mut progress.highest_polled);
+    retain_polls_with_new_highest_offset(history, &mut progress.highest_polled);
     progress.skipped.sort_unstable_by_key(|range| range.start);
     let mut skipped_ranges = progress.skipped.as_slice();
     let mut excuses = PollExcuses::default();
 
-    for send in sends {
-        let offset = send.number;
+    for NumberedOp {
+        number: offset,
+        op: send,
+    } in sends
+    {
         let mut category = match first_poll_past(history, progress, offset) {
             // No consumer had to pass the message, so it may still be there.
             None => NEVER_POLLED,
@@ -229,8 +235,8 @@ fn judge_unpolled(
             Some(poll) if excuses.cover_gap_before(history, poll.op, timed_out_polls) => EXCUSED,
             // The consumers passed the message without receiving it.
             Some(poll) => {
-                let counterexample = || passed_over(streams, stream, send.op, offset, poll);
-                inspection.accuse(StreamRule::Kept as u8, &counterexample);
+                let counterexample = || passed_over(streams, stream, send, offset, poll);
+                report_lost_message(inspection, &counterexample);
                 LOST
             }
         };
@@ -239,13 +245,28 @@ fn judge_unpolled(
         if was_skipped(&mut skipped_ranges, offset) {
             category = LOST;
         }
-        let message = || Some(history.values().get(row(history, send.op).argument));
-        inspection.census.count(category, &message);
+        count_message(history, send, category, inspection);
     }
 }
 
+/// Reports a violation of the rule that a stream keeps every acknowledged message.
+fn report_lost_message(inspection: &mut Inspection<'_>, build: &dyn Fn() -> Counterexample) {
+    inspection.accuse(StreamRule::Kept as u8, build);
+}
+
+/// Counts the message of `send` under a category of the statistics.
+fn count_message(
+    history: &CompactHistory,
+    send: u32,
+    category: &'static str,
+    inspection: &mut Inspection<'_>,
+) {
+    let message = || Some(history.values().get(row(history, send).argument));
+    inspection.census.count(category, &message);
+}
+
 /// Keeps only the polls that came further than all which returned before them.
-fn keep_advancing_polls(history: &CompactHistory, polls: &mut Vec<NumberedOp>) {
+fn retain_polls_with_new_highest_offset(history: &CompactHistory, polls: &mut Vec<NumberedOp>) {
     polls.order_by(|poll| row(history, poll.op).returned);
     polls.dedup_by(|later, kept| later.number <= kept.number);
 }
@@ -277,7 +298,7 @@ impl PollExcuses {
         &mut self,
         history: &CompactHistory,
         poll: u32,
-        unknown: [&[u32]; 2],
+        unknown: TimedOutPolls<'_>,
     ) -> bool {
         if self.poll_after_last_run == Some(poll) {
             return true;
@@ -308,7 +329,12 @@ fn first_poll_past(
 }
 
 /// Whether more than `used` of the `unknown` polls can have taken effect before `poll` returned.
-fn has_unused_poll(history: &CompactHistory, poll: u32, unknown: [&[u32]; 2], used: usize) -> bool {
+fn has_unused_poll(
+    history: &CompactHistory,
+    poll: u32,
+    unknown: TimedOutPolls<'_>,
+    used: usize,
+) -> bool {
     let mut in_time = 0;
     for polls in unknown {
         let earlier = polls.partition_point(|&other| other < poll);

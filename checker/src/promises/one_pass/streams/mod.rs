@@ -48,7 +48,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     inspection.census.begin("messages", &names);
     let streams = StreamContents::gather(inspection)?;
     inspection.keys = streams.names.len();
-    let mut progress = consumers::follow(&streams, inspection)?;
+    let mut progress = consumers::check_client_order(&streams, inspection)?;
     ends::find_losses(&streams, &mut progress, inspection)?;
     ends::check_commits(&streams, inspection);
     let lack = match inspection.census.number(NEVER_POLLED) {

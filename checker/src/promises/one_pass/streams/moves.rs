@@ -33,7 +33,7 @@ pub(super) struct ConsumerMoves {
 
 impl ConsumerMoves {
     /// Notes a poll of one stream, or of all.
-    pub(super) fn poll(&mut self, stream: Option<u32>, asked: Option<i64>, fate: Fate) {
+    pub(super) fn record_poll(&mut self, stream: Option<u32>, asked: Option<i64>, fate: Fate) {
         let moves = match stream {
             Some(stream) => self.by_stream.entry(stream).or_default(),
             None => &mut self.all,
@@ -63,7 +63,7 @@ impl ConsumerMoves {
 
     /// Uses up a call of unknown outcome that can have moved the consumer from offset `from` to
     /// `to`. Returns whether one was left.
-    pub(super) fn explain(&mut self, stream: u32, from: i64, to: i64) -> bool {
+    pub(super) fn try_excuse_jump(&mut self, stream: u32, from: i64, to: i64) -> bool {
         let all = self.all;
         let own = self.by_stream.entry(stream).or_default();
         let assigns = all.assigns - own.assigns;

@@ -33,7 +33,7 @@ pub(super) struct AccusedKey<'a> {
 /// The part of a watch's or a read's answer that a counterexample keeps.
 struct KeptAnswer {
     op: u32,
-    notices: Value,
+    events: Value,
     /// The narrower range of keys that the read asks for in the counterexample.
     range: Option<Value>,
 }
@@ -46,30 +46,33 @@ struct KeyRemoval {
 }
 
 /// Cuts the history of an etcd-like store down for a failure report: to the `shown` operations, and
-/// to the parts of their answers that concern these `revisions` or the `accused` key.
+/// to the parts of their answers that concern these `revisions` or the `faulty_key`.
 ///
 /// Cutting must not create a violation of its own, so whatever those parts depend on stays too.
 pub(super) fn excerpt(
     history: &CompactHistory,
     shown: &[u32],
     revisions: &[i64],
-    accused: Option<AccusedKey<'_>>,
+    faulty_key: Option<AccusedKey<'_>>,
 ) -> Excerpt {
-    let shown = sorted_once(shown.iter().copied());
-    let mut update_revisions = revisions_made_by(history, &shown);
+    let unique_ops = sorted_once(shown.iter().copied());
+
+    // `kept_revisions` selects the events that stay in the answers, and `update_revisions` the
+    // updates that are shown even without such an event.
+    let mut update_revisions = revisions_made_by(history, &unique_ops);
     let mut kept_revisions: FxHashSet<i64> = revisions.iter().copied().collect();
     kept_revisions.extend(&update_revisions);
 
-    // Trim the reads first, because the entries that they keep bring more revisions along.
+    // Trim the reads first, because the events that they keep bring more revisions along.
     let mut answers = Vec::new();
-    for read in filter_by_action(history, &shown, Action::Read) {
-        let trimmed = trim_read(history, read, &kept_revisions, accused);
-        kept_revisions.extend(event_revisions(&trimmed.notices));
+    for read in filter_by_action(history, &unique_ops, Action::Read) {
+        let trimmed = trim_read(history, read, &kept_revisions, faulty_key);
+        kept_revisions.extend(event_revisions(&trimmed.events));
         answers.push(trimmed);
     }
 
     // Keep the write before each removal, or the store would seem to remove an absent key.
-    let watches = filter_by_action(history, &shown, Action::Watch);
+    let watches = filter_by_action(history, &unique_ops, Action::Watch);
     let write_revisions = writes_before_removals(history, &watches, &kept_revisions);
     kept_revisions.extend(&write_revisions);
     update_revisions.extend(write_revisions);
@@ -80,7 +83,7 @@ pub(super) fn excerpt(
 
     // Add the updates behind the remaining events, or those would seem to come from nowhere.
     let mut evidence = updates_behind(history, &answers, update_revisions);
-    evidence.extend(&shown);
+    evidence.extend(&unique_ops);
     excerpt_with_answers(history, &evidence, answers)
 }
 
@@ -110,10 +113,10 @@ fn filter_by_action(history: &CompactHistory, ops: &[u32], action: Action) -> Ve
 /// Cuts the answer of the watch `op` down to these `revisions`.
 fn trim_watch(history: &CompactHistory, op: u32, revisions: &FxHashSet<i64>) -> KeptAnswer {
     let answer = answer_of(history, op);
-    let notices = filter_notices(&answer, &|notice| revisions.contains(&notice.revision));
+    let events = filter_notices(&answer, &|notice| revisions.contains(&notice.revision));
     KeptAnswer {
         op,
-        notices,
+        events,
         range: None,
     }
 }
@@ -126,8 +129,8 @@ fn excerpt_with_answers(
 ) -> Excerpt {
     let mut excerpt = Excerpt::of(history, "store", ops);
     excerpt.wording.predicate = predicate;
-    for KeptAnswer { op, notices, range } in answers {
-        excerpt.answer_with(op, notices);
+    for KeptAnswer { op, events, range } in answers {
+        excerpt.answer_with(op, events);
         if range.is_some() {
             excerpt.kept(op).input.key = range;
         }
@@ -149,10 +152,7 @@ fn updates_behind(
     mut revisions: FxHashSet<i64>,
 ) -> Vec<u32> {
     let mut kept_changes: FxHashSet<KeyChange> = FxHashSet::default();
-    for notice in answers
-        .iter()
-        .flat_map(|answer| notices_in(&answer.notices))
-    {
+    for notice in answers.iter().flat_map(|answer| notices_in(&answer.events)) {
         if let Some(change) = notice.change() {
             revisions.insert(notice.revision);
             kept_changes.insert(change);
@@ -183,7 +183,7 @@ fn trim_read(
     let keys = relevant_keys(&answer, revisions, accused_in_range);
 
     // A read lists every key of its range, so the keys in between stay too.
-    let notices = notices_spanning(&answer, &keys);
+    let events = notices_spanning(&answer, &keys);
 
     // Narrow the range as well, or the read would seem to lack the other keys. But if a key lies
     // outside of the range, leave that as it is, since it shows the violation.
@@ -192,7 +192,7 @@ fn trim_read(
     } else {
         None
     };
-    KeptAnswer { op, notices, range }
+    KeptAnswer { op, events, range }
 }
 
 /// Picks the keys that a read's `answer` lists at these `revisions`, or the `accused` key.

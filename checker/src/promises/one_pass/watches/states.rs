@@ -151,7 +151,7 @@ impl<'a> StoreReplay<'a> {
         }
     }
 
-    fn change(&self, state: KeyState) -> Option<&ChangeRecord> {
+    fn last_change_of(&self, state: KeyState) -> Option<&ChangeRecord> {
         state.last.map(|at| &self.changes[at as usize])
     }
 
@@ -160,7 +160,7 @@ impl<'a> StoreReplay<'a> {
         let read = state
             .confirmed_by
             .and_then(|op| read_revision(self.unseen.history, op));
-        let known = read.or(self.change(state).map(|change| change.revision));
+        let known = read.or(self.last_change_of(state).map(|change| change.revision));
         known.map_or(0, |revision| revision.saturating_add(1))
     }
 
@@ -331,7 +331,7 @@ impl<'a> StoreReplay<'a> {
     fn key_if_up_to_date(&self, entry: Notice<'_>) -> Option<u32> {
         let (name, value) = entry.event?;
         let key = self.unseen.keys.number(name)?;
-        let last = self.change(self.states[key as usize])?;
+        let last = self.last_change_of(self.states[key as usize])?;
         (last.revision == entry.revision && *value != Value::Null).then_some(key)
     }
 
@@ -357,7 +357,7 @@ impl<'a> StoreReplay<'a> {
         inspection: &mut Inspection<'_>,
     ) {
         let key = self.unseen.keys.number(name);
-        let last = key.and_then(|key| self.change(self.states[key as usize]));
+        let last = key.and_then(|key| self.last_change_of(self.states[key as usize]));
         inspection.census.count(MISREAD, &|| Some(Value::str(name)));
         inspection.accuse(WatchRule::Read as u8, &|| {
             self.wrong_entry(revision, op, name, entry, last)
@@ -434,6 +434,8 @@ impl<'a> StoreReplay<'a> {
 
     /// Examines a remove that answered "no such key". Returns `None` if the known changes explain
     /// that answer, and otherwise the unobserved removal that must have come first.
+    ///
+    /// `changes_by_key` has the indices of all changes, sorted by key and then by revision.
     fn as_suspect_remove(
         &self,
         op: u32,
@@ -443,16 +445,17 @@ impl<'a> StoreReplay<'a> {
         let key = self.key_number_of(op)?;
 
         // Find the state of the key when the call began, and its changes during the call.
-        let [revision_at_call, deadline] = bounds.revisions();
+        let [revision_at_call, revision_at_return] = bounds.revisions();
         let start = self.first_change_above(changes_by_key, key, revision_at_call);
-        let end = self.first_change_above(changes_by_key, key, deadline);
+        let end = self.first_change_above(changes_by_key, key, revision_at_return);
         let state_before = self.state_after(key, &changes_by_key[..start]);
         let during_call = changes_by_key.get(start..end).unwrap_or_default();
 
-        // The answer is right if the key was absent before the call, or removed during it.
-        let previous_change = self.change(state_before);
+        // The answer is right if the key was absent before the call, or removed during it. A
+        // removal of unknown outcome counts only if it was invoked before `op` returned.
+        let previous_change = self.last_change_of(state_before);
         let was_absent = previous_change.is_none_or(ChangeRecord::is_removal);
-        if was_absent || self.has_removal_in_time_for(op, during_call) {
+        if was_absent || self.has_removal_that_may_precede(op, during_call) {
             return None;
         }
 
@@ -460,7 +463,7 @@ impl<'a> StoreReplay<'a> {
             need: NeededChange {
                 kind: ChangeKind::removal(key),
                 state_before,
-                deadline,
+                deadline: revision_at_return,
                 op,
                 bounds,
             },
@@ -508,7 +511,7 @@ impl<'a> StoreReplay<'a> {
     }
 
     /// Whether one of the changes at `indices` is a removal that can have come before `op`.
-    fn has_removal_in_time_for(&self, op: u32, indices: &[u32]) -> bool {
+    fn has_removal_that_may_precede(&self, op: u32, indices: &[u32]) -> bool {
         indices
             .iter()
             .map(|&at| &self.changes[at as usize])
@@ -546,7 +549,9 @@ impl<'a> StoreReplay<'a> {
     /// Adds to the counterexample the operations that require an unobserved change, and those that
     /// rule it out. Returns whether a revision is still free for that change.
     fn keep_evidence(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
-        let last = self.change(need.state_before).map(ChangeRecord::sighting);
+        let last = self
+            .last_change_of(need.state_before)
+            .map(ChangeRecord::sighting);
         let RevisionBounds { past, next } = need.bounds;
         for sighting in [last, past, next].into_iter().flatten() {
             kept.keep(sighting);
@@ -578,7 +583,7 @@ impl<'a> StoreReplay<'a> {
     /// have made, such as a read that lacks a key that was never removed.
     fn unexplained(&self, need: NeededChange, key: &Arc<str>) -> Counterexample {
         let evidence = self.evidence_against(need);
-        let last = self.change(need.state_before);
+        let last = self.last_change_of(need.state_before);
         let excerpt = self.excerpt_for_key(need.op, key, last, &evidence);
 
         let what_happened = self.describe_answer(need, key, &excerpt);
@@ -641,7 +646,7 @@ impl<'a> StoreReplay<'a> {
 
     /// Says in words why a needed change cannot have been made.
     fn why_impossible(&self, need: NeededChange) -> String {
-        let last = self.change(need.state_before);
+        let last = self.last_change_of(need.state_before);
         let why = match (need.bounds.past, last) {
             // Only a remove that found no key has bounds.
             (Some(_), Some(last)) => format!(

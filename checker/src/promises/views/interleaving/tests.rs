@@ -6,7 +6,7 @@ use testimony_core::Model as Kind;
 
 use super::*;
 use crate::objects::tests::lines::history;
-use crate::promises::with_clients_as_processes;
+use crate::promises::with_one_process_per_client;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::budget::Budget;
 
@@ -51,7 +51,7 @@ fn an_interleaving_is_found_nearly_whenever_brute_force_finds_one_and_never_else
             ..Schedule::of([Kind::CasRegister, Kind::Kv][rng.random_range(0..2)])
         };
         let (history, _) = simulate(&schedule, &mut rng);
-        let history = with_clients_as_processes(history);
+        let history = with_one_process_per_client(history);
         let all = history.operations();
         if NumberedRegisters::new(&Value::Null, all).is_none() {
             continue;

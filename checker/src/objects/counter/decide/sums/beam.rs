@@ -45,7 +45,7 @@ impl SumEffort {
     }
 
     /// The moves from one state to one reading.
-    fn moves(self) -> usize {
+    fn successors_per_read(self) -> usize {
         Self::FEWEST_MOVES << (self.0 / 2)
     }
 
@@ -248,48 +248,51 @@ impl<'a> BeamSearch<'a> {
     /// Expands one state of a beam search over a counter's operations. In each successor, one more
     /// pending read has taken effect, together with the adds that explain its result.
     ///
-    /// For example, if the counter is at 10 and a read returned 15, the adds must sum to 5. To
-    /// avoid repeated work, a successor must apply at least one operation in the `untried` mask.
+    /// For example, if the counter is at 10 and a read returned 15, the adds must sum to 5.
+    ///
+    /// `new_ops` is a bit mask of the operations that this state has not been expanded with yet.
+    /// A successor must apply one of them, because all others have been generated before.
     fn push_successors(
         &mut self,
         beam: &mut Beam,
         state: SumState,
-        untried: SlotSet,
+        new_ops: SlotSet,
         effort: SumEffort,
     ) {
-        let pending_reads = beam.window.readings_to_try(state.done, untried);
+        let open_ops = &beam.window;
+        let pending_reads = open_ops.reads_to_try(state.done, new_ops);
         let read_count = pending_reads.count_ones() as usize;
         if read_count == 0 {
             return;
         }
-        self.charge_for_visit(&beam.window);
+        self.charge_step_budget(open_ops);
 
-        // Adds of unknown outcome may have taken effect too, so choose some sets ("pools") to try.
+        // Adds of unknown outcome may have taken effect too, so try some sets as alternatives.
         let search = SuccessorSearch {
             state,
-            window: &beam.window,
-            larger_pools: self.choose_larger_pools(beam, &state, effort),
-            untried,
-            max_moves: effort.moves(),
+            window: open_ops,
+            unknown_add_sets: self.choose_sets_of_unknown_adds(beam, &state, effort),
+            untried: new_ops,
+            max_successors_per_read: effort.successors_per_read(),
         };
 
         // Index the pending adds by their sums once, because all reads choose from the same adds.
-        let expected_lookups = read_count * search.pool_count();
-        self.index_subset_sums(&beam.window, state.done, effort, expected_lookups);
+        let expected_lookups = read_count * search.alternative_count();
+        self.index_subset_sums(open_ops, state.done, effort, expected_lookups);
 
-        for read in beam.window.ops_in(pending_reads, self.ops) {
+        for read in open_ops.ops_in(pending_reads, self.ops) {
             self.push_successors_for_read(&search, read, &mut beam.states);
         }
     }
 
     /// Counts the work of visiting one state towards the step limit.
-    fn charge_for_visit(&mut self, window: &SumWindow) {
+    fn charge_step_budget(&mut self, window: &SumWindow) {
         self.work_done += LOOKS_PER_VISIT + LOOKS_PER_OPEN_OPERATION * window.ops.len();
     }
 
     /// Chooses ways for `state` to use further adds of unknown outcome. The better it ranks, the
     /// more ways it may try.
-    fn choose_larger_pools(
+    fn choose_sets_of_unknown_adds(
         &mut self,
         beam: &Beam,
         state: &SumState,
@@ -312,7 +315,7 @@ impl<'a> BeamSearch<'a> {
     ) {
         let state = &search.state;
         let needed_sum = read.total.unwrap_or_default() - read.amount - state.total;
-        let mut moves_left = search.max_moves;
+        let mut moves_left = search.max_successors_per_read;
         for pool in search.pools() {
             // The open adds have to supply what the pool does not.
             let added_by_pool = self.spares.pools[pool].sum - self.spares.pools[state.pool].sum;
@@ -451,11 +454,11 @@ struct SuccessorSearch<'a> {
     state: SumState,
     window: &'a SumWindow,
     /// The supersets of the state's pool to try.
-    larger_pools: Range<usize>,
+    unknown_add_sets: Range<usize>,
     /// A move must include one of these operations.
     untried: SlotSet,
     /// The most moves to try for each read.
-    max_moves: usize,
+    max_successors_per_read: usize,
 }
 
 impl SuccessorSearch<'_> {
@@ -463,11 +466,11 @@ impl SuccessorSearch<'_> {
     fn pools(&self) -> impl Iterator<Item = usize> {
         [self.state.pool]
             .into_iter()
-            .chain(self.larger_pools.clone())
+            .chain(self.unknown_add_sets.clone())
     }
 
     /// How many pools are tried at most.
-    fn pool_count(&self) -> usize {
-        1 + self.larger_pools.len()
+    fn alternative_count(&self) -> usize {
+        1 + self.unknown_add_sets.len()
     }
 }

@@ -128,7 +128,7 @@ impl SumWindow {
     }
 
     /// The readings that are not `done`, and can be part of a move with an `untried` operation.
-    pub(super) fn readings_to_try(&self, done: SlotSet, untried: SlotSet) -> SlotSet {
+    pub(super) fn reads_to_try(&self, done: SlotSet, untried: SlotSet) -> SlotSet {
         let pending = self.readings & !done;
         let has_untried_add = untried & !self.readings != 0;
         if has_untried_add {
