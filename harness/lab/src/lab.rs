@@ -127,7 +127,7 @@ pub(crate) trait Lab: Send + Sync {
     fn stop(&self) -> BoxFuture<'_, Vec<String>>;
 
     /// Releases the nodes' disks and other equipment, once the nodes have ended.
-    fn put_away(&self, _keep_data: bool) {}
+    fn release_disks(&self, _keep_data: bool) {}
 
     /// Kills all that the lab has started, at once and without the async runtime.
     fn destroy(&self);

@@ -32,7 +32,10 @@ pub(crate) fn perform(
 ) -> LocalBoxFuture<'_, Result<Ended, LabError>> {
     Box::pin(async move {
         let spec = RunSpec::try_from(plan).map_err(|error| LabError::Form(error.to_string()))?;
-        RunLoop::start(&spec, build, options).await?.perform().await
+        RunLoop::start(&spec, build, options)
+            .await?
+            .run_to_completion()
+            .await
     })
 }
 

@@ -225,23 +225,28 @@ fn build_events(
     let mut next_unused_index = first_unused_index(operations, recording);
 
     let mut events = UnorderedEvents::default();
-    for (number, operation) in operations.iter().enumerate() {
-        if is_irrelevant_failure(operation) {
+    for (operation_id, operation) in operations.iter().enumerate() {
+        if failed_without_effect(operation) {
             continue;
         }
 
-        // Build the event for the call.
+        // Build the event for the call. An index identifies an event of the recording.
+        let call_index = operation.call.index;
+        let original_call = originals.get(&call_index).copied();
         let key = operation.input.key.as_ref().or(counterexample.key.as_ref());
-        let original_call = originals.get(&operation.call.index).copied();
-        let call = invocation(operation, process_ids[number], key.cloned(), original_call);
+        let process = process_ids[operation_id];
+        let call = call_event(operation, process, key.cloned(), original_call);
 
         // Build the event for the end. If the operation never ended, that needs a new index.
         let end_index = existing_or_new_end_index(operation, &mut next_unused_index);
         let original_end = originals.get(&end_index).copied();
         let end = end_event(operation, &call, end_index, original_end);
 
-        events.add_end(number, operation.returned, end);
-        events.add_call(number, operation.called, call, original_call);
+        // The events are sorted later, so store each with its position in time.
+        let end_position = operation.returned;
+        let call_position = operation.called;
+        events.add_end(operation_id, end_position, end);
+        events.add_call(operation_id, call_position, call, original_call);
     }
     events
 }
@@ -267,7 +272,7 @@ fn first_unused_index(operations: &[Operation<Call, Answer>], recording: &Record
 
 /// Whether `operation` failed and can be left out, since it has no effect. A failed transaction
 /// stays, to prove an aborted read.
-fn is_irrelevant_failure(operation: &Operation<Call, Answer>) -> bool {
+fn failed_without_effect(operation: &Operation<Call, Answer>) -> bool {
     operation.outcome == Outcome::Failed && operation.input.f != Function::Txn
 }
 
@@ -385,7 +390,7 @@ fn append_info_events(events: &mut Vec<Event>, info_events: HashMap<usize, Event
     }
 }
 
-fn invocation(
+fn call_event(
     operation: &Operation<Call, Answer>,
     process: u64,
     key: Option<Value>,

@@ -14,9 +14,9 @@ use testimony_core::{
     Answer, Call, Function, Model, Naming, Origin, Outcome, Position, Recording, Value,
 };
 
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::phrase::{self, Instants, Recorded};
-use records::Records;
+use records::OriginalOperations;
 pub(crate) use records::Route;
 
 /// Operations whose effect was never seen are shown if there are no more of them than this.
@@ -94,7 +94,7 @@ pub(crate) struct Scene {
     /// Whether the cycle is only drawn, and not told in words as well.
     pub(crate) repeats_headline: bool,
     /// Faults that were active around the operations that contradict each other.
-    pub(crate) faults: Vec<Band>,
+    pub(crate) faults: Vec<FaultSpan>,
 }
 
 impl Shown {
@@ -154,27 +154,30 @@ impl Shown {
 }
 
 impl Scene {
-    /// Prepares a counterexample for display: an explanation, a table of operations, and the
+    /// Builds the view model of a counterexample: an explanation, a table of operations, and the
     /// faults that were active around them.
     pub(crate) fn new(
         counterexample: &Counterexample,
         model: Option<Model>,
         recording: &Recording,
-        faults: &[Band],
+        faults: &[FaultSpan],
     ) -> Self {
         if model == Some(Model::Txn) {
             return Scene::from_transactions(counterexample, recording, faults);
         }
 
         // Shrinking has simplified the operations, so fill the table from the originals.
-        let originals = Records::look_up(counterexample, model, recording);
+        let originals = OriginalOperations::look_up(counterexample, model, recording);
+        // Keep the table short by omitting operations whose effect no client observed.
         let (selected, omitted_as_unobserved) = select_operations(counterexample, &originals);
         let rows = build_rows(counterexample, &selected, &originals);
-        let operation_count = counterexample.operations.operations().len();
+        let shrunk_history = &counterexample.operations;
+        let operation_count = shrunk_history.operations().len();
 
         let explanation = &counterexample.explanation;
         let ordering_cycle = explanation.cycle.as_deref().unwrap_or_default();
         let mut sentences = explanation.sentences.clone();
+        // A client may have several process ids in the file but one in the report, so say which.
         sentences.extend(originals.explain_renamed_processes(&selected));
 
         Scene {
@@ -348,7 +351,7 @@ fn describe_edge(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
 /// how many were left out because no client observed their effect.
 fn select_operations<'a>(
     counterexample: &'a Counterexample,
-    originals: &Records<'_>,
+    originals: &OriginalOperations<'_>,
 ) -> (Vec<&'a Recorded>, usize) {
     let all = counterexample.operations.operations();
     let named = named_by_explanation(counterexample);
@@ -368,7 +371,7 @@ fn select_operations<'a>(
 fn omit_unobserved_if_many<'a>(
     operations: &'a [Recorded],
     required_calls: &HashSet<u64>,
-    originals: &Records<'_>,
+    originals: &OriginalOperations<'_>,
 ) -> Vec<&'a Recorded> {
     let seen_values: HashSet<&Value> = operations.iter().flat_map(seen).collect();
     let is_informative = |operation: &&Recorded| {
@@ -435,7 +438,11 @@ fn is_unseen(operation: &Recorded, seen: &HashSet<&Value>) -> bool {
 
 /// Builds the table of a counterexample, numbered in the order of calls: a row for each `selected`
 /// operation, and for each failed update that would explain the violation.
-fn build_rows(found: &Counterexample, selected: &[&Recorded], records: &Records<'_>) -> Vec<Shown> {
+fn build_rows(
+    found: &Counterexample,
+    selected: &[&Recorded],
+    records: &OriginalOperations<'_>,
+) -> Vec<Shown> {
     let contradicting_calls: HashSet<u64> = found.explanation.marked.iter().copied().collect();
 
     let mut rows = Vec::new();
@@ -457,7 +464,7 @@ fn build_rows(found: &Counterexample, selected: &[&Recorded], records: &Records<
 }
 
 /// Builds the table row for one operation of a counterexample, still without a number.
-fn build_row(found: &Counterexample, shrunk: &Recorded, records: &Records<'_>) -> Shown {
+fn build_row(found: &Counterexample, shrunk: &Recorded, records: &OriginalOperations<'_>) -> Shown {
     // Shrinking drops answers that the proof does not need, so show the original operation.
     let original = records.recorded(shrunk);
     let (outcome, left_out) = records::without_irrelevant_elements(original, shrunk);
@@ -480,7 +487,7 @@ fn build_row(found: &Counterexample, shrunk: &Recorded, records: &Records<'_>) -
 }
 
 /// The faults that were active while the marked operations ran, or had just ended.
-fn faults_around(operations: &[Shown], faults: &[Band]) -> Vec<Band> {
+fn faults_around(operations: &[Shown], faults: &[FaultSpan]) -> Vec<FaultSpan> {
     let any_marked = operations.iter().any(|shown| shown.marked);
     let times = || {
         let counts = operations
@@ -493,8 +500,9 @@ fn faults_around(operations: &[Shown], faults: &[Band]) -> Vec<Band> {
     let (Some(first), Some(last)) = (times().min(), times().max()) else {
         return Vec::new();
     };
-    let active = |band: &&Band| band.from <= last && band.to.saturating_add(AFTERMATH) >= first;
-    let mut around: Vec<Band> = faults.iter().filter(active).cloned().collect();
+    let active =
+        |band: &&FaultSpan| band.from <= last && band.to.saturating_add(AFTERMATH) >= first;
+    let mut around: Vec<FaultSpan> = faults.iter().filter(active).cloned().collect();
     around.sort_by_key(|band| (last.saturating_sub(band.to), band.from));
     around.truncate(FAULTS_MAX);
     around.sort_by_key(|band| band.from);

@@ -15,9 +15,9 @@ const IN_ORDER: u32 = 50;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Interrupted {
     /// The power went, or the disk failed. Any sector may be there or not.
-    ByLoss,
+    HardwareFailure,
     /// The disk ran out of room. All sectors before that point were written.
-    ForRoom,
+    DiskFull,
 }
 
 impl Interrupted {
@@ -28,7 +28,7 @@ impl Interrupted {
             .collect();
         let all: u64 = records.iter().sum();
         let taken = chance.between(0, all);
-        if self == Interrupted::ForRoom || chance.percent(IN_ORDER) {
+        if self == Interrupted::DiskFull || chance.percent(IN_ORDER) {
             return before_the_tear(&records, taken);
         }
         // The disk wrote out of order, so each sector is there with the probability `taken / all`.
@@ -65,8 +65,8 @@ mod tests {
 
     #[test]
     fn all_none_and_anything_between_can_be_left() {
-        let lost = outcomes(Interrupted::ByLoss);
-        let full = outcomes(Interrupted::ForRoom);
+        let lost = outcomes(Interrupted::HardwareFailure);
+        let full = outcomes(Interrupted::DiskFull);
         for outcomes in [&lost, &full] {
             assert!(outcomes.keys().copied().eq(0..=3));
             assert!(outcomes.values().all(|count| *count > 50), "{outcomes:?}");

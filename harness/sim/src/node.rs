@@ -165,7 +165,7 @@ impl Node<'_> {
     /// first spares all records that were written without a sync. A node syncs what it finds at its
     /// start.
     pub(super) fn survivors(&self, chance: &mut Chance<impl Rng>) -> usize {
-        let interrupted = self.disk_trouble.unwrap_or(Interrupted::ByLoss);
+        let interrupted = self.disk_trouble.unwrap_or(Interrupted::HardwareFailure);
         let loses_power = self.records_in_cache == 0 || chance.percent(POWER_LOSS_PERCENT);
         if loses_power || self.disk_trouble.is_some() {
             return interrupted

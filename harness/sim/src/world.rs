@@ -68,45 +68,45 @@ pub(super) struct World<'a> {
     pub(super) clients: BTreeMap<ProcessId, Client>,
     pub(super) rules: Rules,
     /// The client or injection that awaits each request's result, indexed by the request's ticket.
-    pub(super) askers: Vec<Asker>,
+    pub(super) requesters: Vec<Asker>,
     pub(super) recording: SimRecording,
     pub(super) cores: &'a dyn Cores,
-    pub(super) breach: Option<Finding>,
+    pub(super) first_violation: Option<Finding>,
     pub(super) untested_reasons: Vec<String>,
     pub(super) costs: Costs,
-    pub(super) chance: Moments,
-    pub(super) lies: Chance,
-    pub(super) client_clocks: Moments,
+    pub(super) node_rng: Moments,
+    pub(super) false_message_rng: Chance,
+    pub(super) client_clock_rng: Moments,
     /// When each open call was made, and how long the completed ones took.
     pub(super) called_at: BTreeMap<ProcessId, Nanos>,
     pub(super) latencies: BTreeMap<Site, Vec<Nanos>>,
     /// The index of each client's home node, whose site the client shares.
-    pub(super) homes: Vec<usize>,
+    pub(super) home_nodes: Vec<usize>,
     /// Whether a planted bug makes the nodes answer before their records are durable.
     pub(super) acks_before_sync: bool,
     seed: u64,
-    keys: SimKeys,
+    settings: SimKeys,
     guarantees: Guarantees,
     /// Watches whether the cluster gives what it guarantees, if the plan demands that.
     liveness: Option<Liveness>,
     /// When the last message arrives that is under way.
     last_arrival: Nanos,
     /// Whether any two replicas were ever compared.
-    has_compared: bool,
+    has_compared_replicas: bool,
     faults_began: Option<Nanos>,
     /// Whether the protocol is a user's. Only then does a run stop at a storm of messages and
     /// report late ones, because the bundled protocols' output for each seed must not change.
     is_user_protocol: bool,
     recent_messages: RecentMessages,
-    served: Served,
-    log: BTreeSet<String>,
+    availability: Served,
+    node_log_lines: BTreeSet<String>,
     polls: u64,
     started: bool,
     finished: bool,
     until_breach: bool,
-    broke_off: Option<BreakOff>,
+    abort_reason: Option<BreakOff>,
     breakpoint: Option<Breakpoint>,
-    standstill: Option<Standstill>,
+    state_at_breakpoint: Option<Standstill>,
 }
 
 /// An event that is scheduled for a point in virtual time.
@@ -186,6 +186,7 @@ impl<'a> World<'a> {
     }
 
     /// Creates the initial state of a cluster simulation: no node runs, and nothing is scheduled.
+    /// `cores` holds the nodes' instances of the protocol under test.
     fn at_time_zero(
         plan: &RunSpec,
         cores: &'a dyn Cores,
@@ -193,7 +194,8 @@ impl<'a> World<'a> {
         options: SimOptions,
     ) -> Result<Self, SimError> {
         let names = plan.node_names();
-        let recording = SimRecording::begin(plan, options.story)
+        let records_event_trace = options.story;
+        let recording = SimRecording::begin(plan, records_event_trace)
             .map_err(|error| SimError::Recording(error.to_string()))?;
         let nodes = build_nodes(plan, planted_bug);
 
@@ -220,18 +222,19 @@ impl<'a> World<'a> {
             // The clients and their open requests.
             clients: BTreeMap::new(),
             rules: client_rules(plan, cores),
-            homes: home_nodes(plan),
-            askers: Vec::new(),
+            home_nodes: home_nodes(plan),
+            requesters: Vec::new(),
             called_at: BTreeMap::new(),
 
             // Random number generators. They are separate, so that one does not disturb another.
+            // `Chance` draws in sequence, and `Moments` derives its draws from the virtual time.
             seed: plan.seed,
-            chance: Moments::new(plan.seed, "nodes"),
-            lies: Chance::new(plan.seed, "lies"),
-            client_clocks: Moments::new(plan.seed, "client clocks"),
+            node_rng: Moments::new(plan.seed, "nodes"),
+            false_message_rng: Chance::new(plan.seed, "lies"),
+            client_clock_rng: Moments::new(plan.seed, "client clocks"),
 
             // Configuration.
-            keys: settings,
+            settings,
             acks_before_sync: matches!(
                 planted_bug,
                 Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)
@@ -242,18 +245,18 @@ impl<'a> World<'a> {
             // Correctness checks, which have found nothing yet.
             guarantees,
             liveness,
-            breach: None,
-            has_compared: false,
+            first_violation: None,
+            has_compared_replicas: false,
             untested_reasons: Vec::new(),
 
             // Logs and statistics.
             recording,
-            log: BTreeSet::new(),
+            node_log_lines: BTreeSet::new(),
             traffic: TrafficCounts::default(),
             recent_messages: RecentMessages::default(),
             costs: Costs::default(),
             latencies: BTreeMap::new(),
-            served: Served::default(),
+            availability: Served::default(),
 
             // How far the run has got.
             polls: 0,
@@ -261,9 +264,9 @@ impl<'a> World<'a> {
             faults_began: None,
             started: false,
             finished: false,
-            broke_off: None,
+            abort_reason: None,
             breakpoint: None,
-            standstill: None,
+            state_at_breakpoint: None,
         })
     }
 
@@ -283,7 +286,7 @@ impl<'a> World<'a> {
             self.costs.events += 1;
             if let Some(reason) = self.why_too_busy() {
                 self.untested_reasons.push(reason);
-                self.broke_off = Some(BreakOff::EventLimit);
+                self.abort_reason = Some(BreakOff::EventLimit);
                 break;
             }
             if self.costs.events > EVENTS_MAX {
@@ -317,14 +320,14 @@ impl<'a> World<'a> {
     /// Fails a run whose cluster never began to serve. If a node panicked or broke an invariant,
     /// the run ends normally, so that this is reported instead of the missing leader.
     fn result_of_startup_timeout(&self) -> Result<(), SimError> {
-        match self.breach {
+        match self.first_violation {
             Some(_) => Ok(()),
             None => Err(SimError::NotServing(START_WITHIN)),
         }
     }
 
     fn is_over(&self) -> bool {
-        self.finished || (self.until_breach && self.breach.is_some())
+        self.finished || (self.until_breach && self.first_violation.is_some())
     }
 
     fn handle(&mut self, event: Event<'a>) {
@@ -365,7 +368,7 @@ impl<'a> World<'a> {
                 ..
             } = signal
             {
-                self.served.completed(self.now);
+                self.availability.completed(self.now);
             }
             for command in self.conductor.step(self.now, signal) {
                 self.carry_out(command);
@@ -383,7 +386,7 @@ impl<'a> World<'a> {
                 node,
                 call,
             } => {
-                self.served.invoked(self.now);
+                self.availability.invoked(self.now);
                 self.invoke(process, &node, call);
             }
             Command::Retire { process } => drop(self.clients.remove(&process)),
@@ -495,7 +498,7 @@ impl<'a> World<'a> {
         let diverged = match self.cores.compare() {
             Compared::Nothing => return,
             Compared::Equal => {
-                self.has_compared = true;
+                self.has_compared_replicas = true;
                 return;
             }
             Compared::Diverged(pair) => pair,
@@ -511,7 +514,7 @@ impl<'a> World<'a> {
         self.conductor
             .monitor()
             .report(finding.because("at equal positions"));
-        self.has_compared = true;
+        self.has_compared_replicas = true;
 
         let invariant = "State Machine Safety";
         self.note_breach(Breach { invariant, what });
@@ -523,7 +526,7 @@ impl<'a> World<'a> {
         let Some(breach) = self.cores.take_breach() else {
             return;
         };
-        if self.breach.is_none() {
+        if self.first_violation.is_none() {
             let finding = finding::Finding::of_invariant(self.now, breach.invariant, &breach.what);
             self.conductor.monitor().report(finding);
         }
@@ -544,7 +547,7 @@ impl<'a> World<'a> {
     /// Records the run's first violated invariant, and adds it to the story. The run goes on, since
     /// clients may see its effect too.
     pub(super) fn note_breach(&mut self, breach: Breach) {
-        if self.breach.is_some() {
+        if self.first_violation.is_some() {
             return;
         }
         let finding = Finding {
@@ -556,7 +559,7 @@ impl<'a> World<'a> {
             invariant: finding.invariant.clone(),
             seen: finding.seen.clone(),
         });
-        self.breach = Some(finding);
+        self.first_violation = Some(finding);
     }
 
     /// Consumes a finished simulation, and packs its logs, statistics and failures into the result.
@@ -565,30 +568,35 @@ impl<'a> World<'a> {
         let summary = self.conductor.summary();
         self.record_unrecovered_nodes(&summary.recovery);
         self.complete_statistics();
-        let logs = self
+        let files = self
             .recording
             .finish()
             .map_err(|error| SimError::Recording(error.to_string()))?;
 
-        let fault_log = self.conductor.strike_log();
+        let event_trace = files.story;
+        let trigger_log = self.conductor.strike_log();
         let failures = self.conductor.monitor().findings();
         Ok(SimRun {
+            // The run's summary and the contents of its files.
             simulated: Simulated {
                 summary,
-                history: logs.history,
-                injections: logs.injections,
-                status: logs.status,
-                story: logs.story,
-                breach: self.breach,
+                history: files.history,
+                injections: files.injections,
+                status: files.status,
+                story: event_trace,
+                breach: self.first_violation,
+                // This field takes every reason why the run is invalid, not only dead nodes.
                 deaths: self.untested_reasons,
                 costs: self.costs,
             },
+            // Further observations, for the verdict and the report.
             findings: failures,
-            strikes: fault_log,
-            served: self.served,
-            log: self.log,
+            // Only the faults that an event triggered. `injections` has all faults.
+            strikes: trigger_log,
+            served: self.availability,
+            log: self.node_log_lines,
             ending: self.conductor.monitor().end_record(self.now),
-            broke_off: self.broke_off,
+            broke_off: self.abort_reason,
             faults_began: self.faults_began,
         })
     }
@@ -631,8 +639,8 @@ impl<'a> World<'a> {
 
     /// Returns the number for a new request, by which its result finds the `asker`.
     pub(super) fn ticket(&mut self, asker: Asker) -> u64 {
-        self.askers.push(asker);
-        self.askers.len() as u64 - 1
+        self.requesters.push(asker);
+        self.requesters.len() as u64 - 1
     }
 }
 

@@ -298,7 +298,7 @@ impl Lab for LocalLab {
         )
     }
 
-    fn put_away(&self, keep_data: bool) {
+    fn release_disks(&self, keep_data: bool) {
         self.local.equipment.put_away(keep_data);
     }
 

@@ -18,11 +18,11 @@ const READ_BYTES: usize = 16 * 1024;
 
 /// Why a direction of a connection carries no more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PipeEnd {
+pub(crate) enum PipeOutcome {
     /// The end of the sender's stream has crossed.
-    Crossed,
+    StreamEnded,
     /// The receiver takes no more.
-    Broken,
+    ReceiverFailed,
 }
 
 /// Forwards one direction of a TCP connection, until the sender's stream has ended or the receiver
@@ -33,7 +33,7 @@ pub(crate) async fn carry(
     receiver: &TcpStream,
     direction: Direction<'_>,
     mut rng: ChaCha8Rng,
-) -> PipeEnd {
+) -> PipeOutcome {
     let Direction { gate, counters } = direction;
     let mut fault_changes = gate.changes();
     let mut queue = Queue::default();
@@ -43,12 +43,14 @@ pub(crate) async fn carry(
         // Mark changes as seen before asking the gate, so that any later change of the link's
         // faults ends the wait below.
         fault_changes.mark_unchanged();
-        let blocked_by = queue.write_due_bytes(gate, counters, receiver);
-        if matches!(blocked_by, Some(GateAnswer::Broken)) {
-            return PipeEnd::Broken;
+
+        // The gate does the writing, so it also reports a broken connection to the receiver.
+        let write_status = queue.write_due_bytes(gate, counters, receiver);
+        if matches!(write_status, Some(GateAnswer::Broken)) {
+            return PipeOutcome::ReceiverFailed;
         }
         if queue.finished() {
-            return PipeEnd::Crossed;
+            return PipeOutcome::StreamEnded;
         }
 
         tokio::select! {
@@ -56,10 +58,12 @@ pub(crate) async fn carry(
                 if readable.is_ok() {
                     queue.read_from(sender, &mut buffer, counters, &mut rng);
                 } else {
-                    queue.close(rng.random());
+                    // The end of the stream is delayed like data, so it needs a jitter too.
+                    let jitter_share = rng.random();
+                    queue.close(jitter_share);
                 }
             }
-            () = wait_until_unblocked(blocked_by, receiver) => {}
+            () = wait_until_unblocked(write_status, receiver) => {}
             // This cannot fail, because the gate outlives its connections. So the link's faults
             // have changed.
             _ = fault_changes.changed() => {}

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::gate::{Counters, Direction, Gate};
-use super::pipe::{self, PipeEnd};
+use super::pipe::{self, PipeOutcome};
 use crate::os::open_files;
 
 /// How long a destination may take to accept; on loopback it answers at once or never.
@@ -256,12 +256,12 @@ async fn both_ways(
     while !(there_broken && back_broken) {
         tokio::select! {
             end = &mut there, if !there_broken => match end {
-                PipeEnd::Crossed => return,
-                PipeEnd::Broken => there_broken = true,
+                PipeOutcome::StreamEnded => return,
+                PipeOutcome::ReceiverFailed => there_broken = true,
             },
             end = &mut back, if !back_broken => match end {
-                PipeEnd::Crossed => return,
-                PipeEnd::Broken => back_broken = true,
+                PipeOutcome::StreamEnded => return,
+                PipeOutcome::ReceiverFailed => back_broken = true,
             },
         }
     }

@@ -15,6 +15,6 @@ mod status;
 mod tests;
 
 pub use folder::Loss;
-pub(crate) use folder::{Notice, Shadow};
+pub(crate) use folder::{FileEffect, Shadow};
 pub use image::Image;
 pub(crate) use status::Scope;

@@ -41,7 +41,7 @@ impl Injections {
         }
     }
 
-    pub(crate) fn with_declared(self, declared: Option<Arc<TestContext>>) -> Self {
+    pub(crate) fn with_user_faults(self, declared: Option<Arc<TestContext>>) -> Self {
         Injections { declared, ..self }
     }
 

@@ -23,7 +23,7 @@ use crate::lab::error::LabError;
 use crate::lab::sightings::Sighting;
 use crate::recording::folder::Folder;
 use machine::MachineWatch;
-use members::MemberRequests;
+use members::RejoinRequests;
 use scheduling::SchedulingWatch;
 use services::ServiceWatch;
 
@@ -42,21 +42,21 @@ pub(super) struct NodeWatch {
     /// Measures shortages of memory and disk. `None` in virtual time, where a run must not depend
     /// on the machine.
     machine: Option<MachineWatch>,
-    members: MemberRequests,
+    rejoin_requests: RejoinRequests,
     scheduling: SchedulingWatch,
     /// `None` if the system has no services.
     services: Option<ServiceWatch>,
-    records_sightings: bool,
+    records_handled_symptoms: bool,
     /// The process of the workload program or the check, while the run waits for its end.
-    pub(super) program: Option<u32>,
+    pub(super) awaited_program_pid: Option<u32>,
     /// The nodes whose replicas are compared, each with the convergence that it promises.
-    replicas: BTreeMap<NodeName, Convergence>,
-    reader: Option<ReplicaReader>,
-    is_settling: bool,
+    promised_convergence: BTreeMap<NodeName, Convergence>,
+    replica_reader: Option<ReplicaReader>,
+    awaits_convergence: bool,
     is_finished: bool,
     restarts: JoinSet<()>,
-    path: PathBuf,
-    written: Vec<Finding>,
+    findings_path: PathBuf,
+    written_findings: Vec<Finding>,
 }
 
 impl NodeWatch {
@@ -64,7 +64,8 @@ impl NodeWatch {
     /// their logs, their replicated data and their processes. `plan` selects the checks.
     pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
         let nodes = &plan.node_names();
-        let is_virtual = plan.lab_kind().row().repeatable;
+        let is_virtual = runs_in_virtual_time(plan);
+        let feature_flags = plan.behaviours();
         let has_services = !plan.service_names().is_empty();
 
         NodeWatch {
@@ -75,38 +76,38 @@ impl NodeWatch {
             logs: follow_logs(plan, folder, nodes),
             nodes_that_must_agree: nodes_that_must_agree(plan, nodes),
             nodes_with_log_patterns: nodes_with_log_patterns(plan, nodes),
-            replicas: promised_convergence(lab.as_ref(), nodes),
+            promised_convergence: promised_convergence(lab.as_ref(), nodes),
             assertions: AssertionWatch::new(plan, folder),
-            // A simulated run must not depend on the real machine's free memory and disk space.
+            // A virtual run must not depend on the real machine's free memory and disk space.
             machine: (!is_virtual).then(|| MachineWatch::new(folder.nodes())),
-            members: MemberRequests::default(),
+            rejoin_requests: RejoinRequests::default(),
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             scheduling: SchedulingWatch::default(),
             services: has_services.then(ServiceWatch::default),
 
             // What to record, and where.
-            records_sightings: plan.behaviours().records_everything,
-            path: folder.file(Finding::FILE),
+            records_handled_symptoms: feature_flags.records_everything,
+            findings_path: folder.file(Finding::FILE),
 
             // Nothing has happened yet.
-            program: None,
-            reader: None,
-            is_settling: false,
+            awaited_program_pid: None,
+            replica_reader: None,
+            awaits_convergence: false,
             is_finished: false,
             restarts: JoinSet::new(),
-            written: Vec::new(),
+            written_findings: Vec::new(),
         }
     }
 
     /// Starts reading the nodes' replicas to compare them, when the clients begin. If the
     /// comparison is off or there are fewer than two, the run does not owe it.
     pub(super) fn begin(&mut self, conductor: &mut Conductor) {
-        if !conductor.monitor().rules().divergence || self.replicas.len() < 2 {
+        if !conductor.monitor().rules().divergence || self.promised_convergence.len() < 2 {
             conductor.monitor().cannot_check(Unchecked::Replicas);
-            return self.replicas.clear();
+            return self.promised_convergence.clear();
         }
-        let nodes = self.replicas.keys().cloned().collect();
-        self.reader = Some(ReplicaReader::start(
+        let nodes = self.promised_convergence.keys().cloned().collect();
+        self.replica_reader = Some(ReplicaReader::start(
             Arc::clone(&self.lab),
             nodes,
             StatePart::Replica,
@@ -116,17 +117,17 @@ impl NodeWatch {
     /// Starts the final comparison of the replicas, which must become equal now that the clients
     /// have stopped. Skips it if the cluster has not recovered.
     pub(super) fn begin_to_settle(&mut self, conductor: &Conductor) {
-        self.reader = None;
-        if conductor.has_recovered() && !self.replicas.is_empty() {
-            let nodes = self.replicas.keys().cloned();
+        self.replica_reader = None;
+        if conductor.has_recovered() && !self.promised_convergence.is_empty() {
+            let nodes = self.promised_convergence.keys().cloned();
             let keys = conductor.used_keys();
             let lab = Arc::clone(&self.lab);
-            self.reader = Some(ReplicaReader::start(
+            self.replica_reader = Some(ReplicaReader::start(
                 lab,
                 nodes.collect(),
                 StatePart::FinalReplica(keys),
             ));
-            self.is_settling = true;
+            self.awaits_convergence = true;
         }
     }
 
@@ -140,22 +141,22 @@ impl NodeWatch {
         } else if conductor.has_recovered() {
             conductor.monitor().turn_to_statuses();
             let nodes = self.nodes_that_must_agree.clone();
-            self.replicas = nodes
+            self.promised_convergence = nodes
                 .iter()
                 .map(|node| (node.clone(), Convergence::Eventually))
                 .collect();
-            self.reader = Some(ReplicaReader::start(
+            self.replica_reader = Some(ReplicaReader::start(
                 Arc::clone(&self.lab),
                 nodes,
                 StatePart::Status,
             ));
-            self.is_settling = true;
+            self.awaits_convergence = true;
         }
     }
 
     /// Whether the run still waits for the nodes' replicas or status fields to become equal.
     pub(super) fn is_settling(&self) -> bool {
-        self.is_settling
+        self.awaits_convergence
     }
 
     /// Runs the periodic health checks of the cluster's nodes. It is called ten times a second.
@@ -189,7 +190,7 @@ impl NodeWatch {
         }
         if let Some(time_limits) = conductor.stretch() {
             let limit = time_limits.verify_timeout;
-            self.members
+            self.rejoin_requests
                 .poll(now, conductor.monitor(), &self.lab, limit);
         }
     }
@@ -214,9 +215,10 @@ impl NodeWatch {
     /// Passes the latest states of the replicas to the monitor. Once the clients have stopped, the
     /// run waits until these states are equal.
     fn compare_replicas(&mut self, now: Nanos, monitor: &mut Monitor) {
-        match self.reader.as_mut().and_then(ReplicaReader::take) {
-            Some(states) if self.is_settling => {
-                self.is_settling = !monitor.settle(now, self.replicas.clone(), states);
+        match self.replica_reader.as_mut().and_then(ReplicaReader::take) {
+            Some(states) if self.awaits_convergence => {
+                self.awaits_convergence =
+                    !monitor.settle(now, self.promised_convergence.clone(), states);
             }
             Some(states) => monitor.compare(now, states),
             None => {}
@@ -245,7 +247,7 @@ impl NodeWatch {
 
     /// Tells the monitor what the lab has seen while it worked on the nodes.
     pub(super) fn collect_sightings(&mut self, now: Nanos, conductor: &mut Conductor) {
-        if !self.records_sightings {
+        if !self.records_handled_symptoms {
             return;
         }
         for sighting in self.lab.take_sightings() {
@@ -284,16 +286,16 @@ impl NodeWatch {
         for node in std::mem::take(&mut self.nodes_with_log_patterns) {
             self.read_logs(now, conductor, Some(&node));
         }
-        if self.is_settling {
+        if self.awaits_convergence {
             conductor.monitor().leave_unsettled(now);
         }
         conductor.monitor().saw(Proof::Logs);
         conductor.monitor().finish();
-        self.reader = None;
+        self.replica_reader = None;
         self.is_finished = true;
         self.services = None;
         self.restarts.abort_all();
-        self.members = MemberRequests::default();
+        self.rejoin_requests = RejoinRequests::default();
         self.write_findings(conductor)
     }
 
@@ -354,7 +356,7 @@ impl NodeWatch {
         // Also watch the workload or check program, which delays the run as a node does if it gets
         // no processor time.
         awaited.extend(
-            self.program
+            self.awaited_program_pid
                 .map(|process| (NodeName::new("program"), vec![process])),
         );
         awaited
@@ -364,10 +366,10 @@ impl NodeWatch {
     /// without findings has no file.
     fn write_findings(&mut self, conductor: &mut Conductor) -> Result<(), LabError> {
         let findings = conductor.monitor().findings();
-        if findings != self.written {
+        if findings != self.written_findings {
             // Warn of a panic at once, because the node may now hang and the run take long to end.
             let is_new = |finding: &&Finding| {
-                self.written
+                self.written_findings
                     .iter()
                     .all(|known| known.cause != finding.cause)
             };
@@ -382,12 +384,17 @@ impl NodeWatch {
                     tracing::warn!("{node} logged a panic: {}", panic.lines.join(" "));
                 }
             }
-            let written = std::fs::write(&self.path, Finding::to_lines(&findings));
-            written.map_err(LabError::write(&self.path))?;
-            self.written = findings;
+            let written = std::fs::write(&self.findings_path, Finding::to_lines(&findings));
+            written.map_err(LabError::write(&self.findings_path))?;
+            self.written_findings = findings;
         }
         Ok(())
     }
+}
+
+/// Whether the plan runs in virtual time, as it does in every lab whose runs are repeatable.
+fn runs_in_virtual_time(plan: &RunSpec) -> bool {
+    plan.lab_kind().row().repeatable
 }
 
 /// Prepares to read the nodes' logs, in chunks of the size that suits the plan.

@@ -35,12 +35,12 @@ struct OverdueDequeues {
 }
 
 /// All processes that have called and are not retired.
-pub(crate) struct Processes {
+pub(crate) struct ClientPool {
     lab: Arc<dyn Lab>,
     options: ClientOptions,
     recorder: Arc<Recorder<File>>,
     signals: mpsc::UnboundedSender<Signal>,
-    open: BTreeMap<ProcessId, mpsc::UnboundedSender<(NodeName, Call)>>,
+    call_senders: BTreeMap<ProcessId, mpsc::UnboundedSender<(NodeName, Call)>>,
     tasks: JoinSet<()>,
     /// Where answers are reported, if triggers wait for events.
     events: Option<EventSink>,
@@ -54,9 +54,10 @@ pub(crate) struct Processes {
     client_threads: BTreeMap<NodeName, ClientThread>,
 }
 
-impl Processes {
+impl ClientPool {
     /// Creates an empty pool of test clients. Each client is started at its first call, records its
-    /// calls with `recorder`, and reports their outcomes to `signals`.
+    /// calls with `recorder`, and reports their outcomes to the scheduler through `signals`. If
+    /// answers can trigger faults, it also reports them to `events`.
     pub(crate) fn new(
         lab: Arc<dyn Lab>,
         plan: &RunSpec,
@@ -65,24 +66,29 @@ impl Processes {
         events: Option<EventSink>,
     ) -> Result<Self, LabError> {
         let client_threads = lab.client_threads(plan)?;
-        let has_thread_per_node = !client_threads.is_empty();
+
+        // Clients that run beside different nodes must keep their connections apart, because a
+        // partition would cut a shared one at the wrong place.
+        let needs_own_connection = !client_threads.is_empty();
         let options = ClientOptions {
             timeout: plan.call_timeout,
             model: plan.model(),
-            apart: has_thread_per_node,
+            apart: needs_own_connection,
         };
+        // Clients cannot start without their secrets, which counts as failing to form the cluster.
         let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
 
-        Ok(Processes {
+        Ok(ClientPool {
             lab,
             options,
             recorder,
             signals,
-            open: BTreeMap::new(),
+            call_senders: BTreeMap::new(),
             tasks: JoinSet::new(),
             events,
             plan: plan.clone(),
             secrets: Arc::new(secrets),
+            // A dequeue that timed out may still take an element, so its late answer matters.
             overdue_dequeues: track_overdue_dequeues_if_needed(plan),
             client_threads,
         })
@@ -90,7 +96,7 @@ impl Processes {
 
     /// Has a process make a call. Its task is started at its first call.
     pub(crate) fn invoke(&mut self, process: ProcessId, node: NodeName, call: Call) {
-        let calls = self.open.entry(process).or_insert_with(|| {
+        let calls = self.call_senders.entry(process).or_insert_with(|| {
             let (calls, inbox) = mpsc::unbounded_channel();
             let task = Task {
                 process,
@@ -118,7 +124,7 @@ impl Processes {
 
     /// The process will not call again. A call that is still open runs to its end.
     pub(crate) fn retire(&mut self, process: ProcessId) {
-        self.open.remove(&process);
+        self.call_senders.remove(&process);
         while self.tasks.try_join_next().is_some() {}
     }
 

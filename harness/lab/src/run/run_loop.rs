@@ -34,7 +34,7 @@ use super::observer::{self, Observer};
 use super::options::{BuildLab, BuiltLab, LabOptions};
 use super::own_test::context::TestContext;
 use super::own_test::programs::TestPrograms;
-use super::processes::Processes;
+use super::processes::ClientPool;
 use super::progress::{Progress, Tally};
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
@@ -45,9 +45,9 @@ use crate::os::clock::Clock;
 use crate::os::open_files;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
-use held_calls::HeldCalls;
-use hold_switch::HoldSwitch;
-use value_trial::PaddingTrial;
+use held_calls::BlockedSyscalls;
+use hold_switch::BreakpointSwitch;
+use value_trial::ValueSizeProbe;
 
 /// The run warns if the cluster does not serve after this time, since a mistake in the scenario
 /// looks like a slow start.
@@ -71,25 +71,25 @@ pub(super) struct RunLoop {
     /// Runs the commands of the user, if there are any.
     shell: Option<Arc<Shell>>,
     injections: Injections,
-    held_calls: Option<HeldCalls>,
+    blocked_syscalls: Option<BlockedSyscalls>,
     fault_tasks: FuturesUnordered<BoxFuture<'static, FaultReport>>,
     recording: Recording,
     journal: Journal<File>,
     journal_path: PathBuf,
-    observer: Observer,
-    watch: NodeWatch,
+    status_poller: Observer,
+    node_watch: NodeWatch,
     programs: Option<TestPrograms>,
-    processes: Processes,
+    clients: ClientPool,
     /// The test write of a padded value. It is taken when it is made.
-    trial: Option<PaddingTrial>,
+    value_size_probe: Option<ValueSizeProbe>,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_receiver: mpsc::UnboundedReceiver<Death>,
     fatal_errors: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
-    behaviours: Behaviours,
-    hold_switch: HoldSwitch,
-    tally: Tally,
-    wake: Option<Nanos>,
+    feature_flags: Behaviours,
+    breakpoint_switch: BreakpointSwitch,
+    call_counts: Tally,
+    next_wake_up: Option<Nanos>,
     ticks: Interval,
 }
 
@@ -135,18 +135,19 @@ impl RunLoop {
 
         // Build the lab, with channels on which it reports crashed nodes and its own errors. The
         // guard tears it down if a later step fails.
-        let (deaths, death_receiver) = mpsc::unbounded_channel();
+        let (death_sender, death_receiver) = mpsc::unbounded_channel();
         let (error_sender, fatal_errors) = mpsc::unbounded_channel();
         let channels = RunChannels {
             clock,
-            deaths,
+            deaths: death_sender,
             fatal_errors: error_sender,
         };
         let BuiltLab { lab, shell } =
             build_lab(plan, options.launcher.clone(), &folder, channels).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
 
-        // Prepare for the user's own test programs, if there are any.
+        // Prepare for the user's own test programs, if there are any. All the user's commands share
+        // one shell: the lab's if it has one, or else the one made for these programs.
         let test_context =
             TestContext::from_plan(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
         let test_shell = test_context.as_ref().map(|test| Arc::clone(&test.shell));
@@ -178,16 +179,16 @@ impl RunLoop {
             options,
             programs: test_context.clone().map(TestPrograms::new),
             injections: Injections::new(Arc::clone(&lab), plan.verify_timeout)
-                .with_declared(test_context),
-            held_calls: HeldCalls::from_plan(plan, &lab, event_sink.as_ref()),
+                .with_user_faults(test_context),
+            blocked_syscalls: BlockedSyscalls::from_plan(plan, &lab, event_sink.as_ref()),
             fault_tasks: FuturesUnordered::new(),
             recording,
             journal,
             journal_path,
-            observer: Observer::create(&folder, &node_names, &lab)?,
-            watch: NodeWatch::new(&lab, &folder, plan),
-            processes: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
-            trial: PaddingTrial::of(plan),
+            status_poller: Observer::create(&folder, &node_names, &lab)?,
+            node_watch: NodeWatch::new(&lab, &folder, plan),
+            clients: ClientPool::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
+            value_size_probe: ValueSizeProbe::of(plan),
             node_names,
             data_folder_owners,
             folder,
@@ -197,10 +198,10 @@ impl RunLoop {
             death_receiver,
             fatal_errors,
             deaths: Vec::new(),
-            behaviours: plan.behaviours(),
-            hold_switch: HoldSwitch::of(plan),
-            tally: Tally::default(),
-            wake: None,
+            feature_flags: plan.behaviours(),
+            breakpoint_switch: BreakpointSwitch::of(plan),
+            call_counts: Tally::default(),
+            next_wake_up: None,
         })
     }
 
@@ -209,10 +210,10 @@ impl RunLoop {
         let monitor = self.conductor.monitor();
         if let Some(programs) = &mut self.programs {
             programs.abandon(now, monitor).await;
-            self.watch.assertions.read(now, monitor);
-            programs.collect(now, &self.watch.assertions, &mut self.conductor);
+            self.node_watch.assertions.read(now, monitor);
+            programs.collect(now, &self.node_watch.assertions, &mut self.conductor);
         }
-        self.watch.finish(now, &mut self.conductor)
+        self.node_watch.finish(now, &mut self.conductor)
     }
 
     /// Turns an error into a warning if the user's own test has already found a violation. A failed
@@ -283,7 +284,7 @@ impl RunLoop {
         if let Some(shell) = &self.shell {
             shell.take_unstarted();
         }
-        self.watch.begin(&mut self.conductor);
+        self.node_watch.begin(&mut self.conductor);
         if let Some(programs) = &mut self.programs {
             programs.start_workload(self.clock.now());
         }
@@ -321,7 +322,7 @@ impl RunLoop {
 
     fn record_death(&mut self, death: Death) {
         let now = self.clock.now();
-        let is_explained = self.watch.died(now, &mut self.conductor, &death);
+        let is_explained = self.node_watch.died(now, &mut self.conductor, &death);
         self.journal.exited(now, &death.node, is_explained);
         if is_explained {
             return;
@@ -407,7 +408,7 @@ impl RunLoop {
     }
 
     async fn next_event(&mut self) -> LoopEvent {
-        let wake = self.wake.map(|point| self.clock.instant(point));
+        let wake = self.next_wake_up.map(|point| self.clock.instant(point));
         tokio::select! {
             Some(signal) = self.signals.recv() => LoopEvent::Signal(signal),
             Some(work) = self.fault_tasks.next() => LoopEvent::Work(work),
@@ -415,7 +416,7 @@ impl RunLoop {
             Some(error) = self.fatal_errors.recv() => LoopEvent::Break(error),
             Some(()) = self.options.interrupts.recv() => LoopEvent::Interrupt,
             () = wait_until(wake) => {
-                self.wake = None;
+                self.next_wake_up = None;
                 LoopEvent::Signal(Signal::Woke)
             }
             _ = self.ticks.tick() => LoopEvent::Tick,
@@ -424,16 +425,16 @@ impl RunLoop {
 
     fn signal(&mut self, signal: Signal) -> Vec<Command> {
         if let Signal::Replied { ending, .. } = &signal {
-            self.tally.count(ending);
+            self.call_counts.count(ending);
         }
-        if let Some(held) = &mut self.held_calls {
+        if let Some(held) = &mut self.blocked_syscalls {
             held.note(&signal);
         }
         let commands = self.conductor.step(self.clock.now(), signal);
-        if let Some(held) = &mut self.held_calls {
+        if let Some(held) = &mut self.blocked_syscalls {
             held.follow(&self.conductor);
         }
-        self.hold_switch.follow(self.conductor.phase());
+        self.breakpoint_switch.follow(self.conductor.phase());
         commands
     }
 
@@ -450,13 +451,13 @@ impl RunLoop {
 
     fn observe(&mut self, now: Nanos) -> Result<ClusterStatus, LabError> {
         self.check_resources()?;
-        let status = self.observer.sample(now)?;
-        let answers = self.observer.new_answers();
-        self.watch.program = self
+        let status = self.status_poller.sample(now)?;
+        let answers = self.status_poller.new_answers();
+        self.node_watch.awaited_program_pid = self
             .programs
             .as_ref()
             .and_then(TestPrograms::awaited_process);
-        self.watch.poll(now, &mut self.conductor, &answers)?;
+        self.node_watch.poll(now, &mut self.conductor, &answers)?;
         let written = self.journal.answered(now, &answers);
         written.map_err(LabError::write(&self.journal_path))?;
         if let Some(programs) = &mut self.programs {
@@ -472,7 +473,7 @@ impl RunLoop {
         let faults = self.journal.active().collect();
         (self.options.progress)(&Progress {
             leaderless: self.lab.is_leaderless(),
-            ..self.tally.progress(now, phase, &status, faults)
+            ..self.call_counts.progress(now, phase, &status, faults)
         });
         Ok(status)
     }
@@ -483,9 +484,9 @@ impl RunLoop {
                 process,
                 node,
                 call,
-            } => self.processes.invoke(process, node, call),
-            Command::Retire { process } => self.processes.retire(process),
-            Command::WakeAt(point) => self.wake = Some(point),
+            } => self.clients.invoke(process, node, call),
+            Command::Retire { process } => self.clients.retire(process),
+            Command::WakeAt(point) => self.next_wake_up = Some(point),
             Command::Inject {
                 injection,
                 kind,
@@ -528,8 +529,8 @@ impl RunLoop {
 
     /// Records a finished injection or heal, and reports it to the conductor.
     fn finish_fault_work(&mut self, work: FaultReport) -> Result<Vec<Command>, LabError> {
-        if self.behaviours.records_everything {
-            self.watch
+        if self.feature_flags.records_everything {
+            self.node_watch
                 .collect_sightings(self.clock.now(), &mut self.conductor);
         }
 

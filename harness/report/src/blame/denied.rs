@@ -209,7 +209,7 @@ fn describe_failure(update: &Operation<Call, Answer>, error: Option<&str>) -> St
 }
 
 /// The operations that an explanation blames outside the counterexample, by the index of the call.
-pub(crate) fn blamed(found: &Counterexample) -> HashSet<u64> {
+pub(crate) fn blamed_call_indices(found: &Counterexample) -> HashSet<u64> {
     let operations = found.operations.operations().iter();
     let shown: HashSet<u64> = operations.map(|operation| operation.call.index).collect();
     let marked = found.explanation.marked.iter().copied();
@@ -221,7 +221,7 @@ pub(crate) fn events<'a>(
     found: &Counterexample,
     recording: &'a Recording,
 ) -> Vec<(&'a Event, &'a Event)> {
-    let mut blamed = blamed(found);
+    let mut blamed = blamed_call_indices(found);
     let mut events = recording.events.iter();
     let mut pairs = Vec::new();
     while !blamed.is_empty()

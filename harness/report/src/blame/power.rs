@@ -45,7 +45,7 @@ pub fn explain(
     let name = name_operation(operation, found.operations.operations(), history, events);
     let called = operation.call.time.unwrap_or_default();
     let acknowledged = return_time(operation).unwrap_or_default();
-    let node_outages = outages_of_injection(outages, undone.injection);
+    let node_outages = outages_of_injection(outages, undone.power_loss_id);
     let sentences = describe_power_loss(&name, called, acknowledged, &node_outages);
     found.explanation.sentences.extend(sentences);
 }
@@ -53,44 +53,47 @@ pub fn explain(
 /// An acknowledged operation, and the injected power loss that may have undone it.
 struct UndoneOperation {
     operation: Recorded,
-    injection: u64,
+    power_loss_id: u64,
 }
 
 /// Finds the operation behind a counterexample that a power loss has most likely undone.
 fn find_undone_operation(
-    found: &Counterexample,
+    counterexample: &Counterexample,
     history: &CompactHistory,
     events: &[Event],
-    outages: &[Outage],
+    power_losses: &[Outage],
 ) -> Option<UndoneOperation> {
-    let evidence = found.operations.operations();
-    let recorded = operations_before_shrinking(evidence, history);
-    let last_return = recorded.iter().filter_map(return_time).max();
-    let loss_after =
-        |operation: &Recorded| next_power_loss(operation, last_return, events, outages);
+    let shrunk_history = &counterexample.operations;
+    let shrunk = shrunk_history.operations();
+    let originals = operations_before_shrinking(shrunk, history);
 
-    let mut operation = recorded
+    // A power loss can only explain the violation if it came before the violation was complete.
+    let violation_end = originals.iter().filter_map(return_time).max();
+    let loss_after =
+        |operation: &Recorded| next_power_loss(operation, violation_end, events, power_losses);
+
+    // Prefer an update, then a part of the contradiction, then the latest operation.
+    let mut operation = originals
         .into_iter()
         .filter(|operation| loss_after(operation).is_some())
-        .max_by_key(|operation| relevance(operation, found))?;
-    let injection = loss_after(&operation)?;
+        .max_by_key(|operation| update_first_sort_key(operation, counterexample))?;
+    let power_loss_id = loss_after(&operation)?;
 
-    // A counterexample of a set or a counter may have a read in place of the updates that it saw.
-    // Name the update instead, if the same power loss followed it.
+    // A read cannot be undone, so name the update that it saw, if the same loss followed that.
     if !is_applied_update(&operation)
-        && let Some(update) = update_seen_by(&operation, evidence, history)
-        && loss_after(&update) == Some(injection)
+        && let Some(update) = update_seen_by(&operation, shrunk, history)
+        && loss_after(&update) == Some(power_loss_id)
     {
         operation = update;
     }
     Some(UndoneOperation {
         operation,
-        injection,
+        power_loss_id,
     })
 }
 
 /// A sort key that prefers an update, then a part of the contradiction, then the latest operation.
-fn relevance(operation: &Recorded, found: &Counterexample) -> impl Ord + use<> {
+fn update_first_sort_key(operation: &Recorded, found: &Counterexample) -> impl Ord + use<> {
     let index = operation.call.index;
     let is_marked = found.explanation.marked.contains(&index);
     (is_applied_update(operation), is_marked, index)

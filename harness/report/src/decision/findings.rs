@@ -167,7 +167,7 @@ pub(super) fn escalate_recurring_symptom(
     let symptom = gaps.remove(index).reason;
 
     // Remove the excused version of the finding, so that it is not reported twice.
-    if let Reason::Symptom(excused) = &symptom {
+    if let Reason::InconclusiveFinding(excused) = &symptom {
         findings.retain(|finding| *finding != **excused);
     }
 
@@ -200,7 +200,7 @@ fn finding_for_symptom(symptom: Reason, evidence: &Evidence<'_>) -> Finding {
     let last_time = evidence.events.last().and_then(|event| event.time);
     let run_end = Nanos(last_time.unwrap_or(0));
     match symptom {
-        Reason::Symptom(finding) => *finding,
+        Reason::InconclusiveFinding(finding) => *finding,
         Reason::Shortcoming(Shortcoming::FinalReadsMissing { keys, missing }) => {
             unread_keys_finding(keys, &missing, run_end)
         }

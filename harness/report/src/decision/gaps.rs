@@ -98,11 +98,11 @@ fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let reason = if evidence.plan.keys().shrunk {
         return Vec::new();
     } else if evidence.has_transactions && tells_nothing {
-        Reason::NoWriteRead
+        Reason::NoWriteObserved
     } else if evidence.plan.workload_program().is_some() && has_no_update {
         Reason::NoUpdate
     } else if evidence.plan.workload_program().is_some() && tells_nothing {
-        Reason::NothingTold
+        Reason::NoCompletedRead
     } else {
         return Vec::new();
     };
@@ -152,7 +152,7 @@ fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let gap = |finding: &Finding| Gap {
         proof: owed::contradicted_by(finding),
         state: ProofState::Open(finding.excuse.map_or(Blame::Test, Excuse::blame)),
-        reason: Reason::Symptom(Box::new(finding.clone())),
+        reason: Reason::InconclusiveFinding(Box::new(finding.clone())),
     };
     let is_open = |finding: &&Finding| finding.severity == Severity::Broken;
     findings.iter().filter(is_open).map(gap).collect()

@@ -6,16 +6,18 @@ use testimony_engine::{FaultKind, Recovery};
 
 use super::{Evidence, Gap, ProofState, Reason};
 
-/// Lists the checks that a test run must pass, such as "the faults took effect" and "the replicas
-/// agree". A few always apply, and the rest depend on what the run's plan asks for.
+/// Lists what a test run must prove in order to pass, such as "the faults took effect" and "the
+/// replicas agree". A few proofs are always required, and the rest depend on the run's plan.
 pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
     let plan = evidence.plan;
     let settings = plan.keys();
     let enabled_checks = &settings.findings;
 
     let injects_faults = plan.fault_kinds().next().is_some();
+    // A run tests that the nodes serve again after the faults, unless its script leaves that out.
     let probes_recovery = plan.script.as_ref().is_none_or(|script| script.probes);
-    let compares_replicas = enabled_checks.divergence && can_check(evidence, &Unchecked::Replicas);
+    let compares_replicas = enabled_checks.divergence && can_compare_replicas(evidence);
+    let has_user_check_program = settings.own_test.check.is_some();
 
     // These checks read the output of real programs, which a simulation does not run.
     let is_real = !plan.lab_kind().is_simulated();
@@ -23,10 +25,11 @@ pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
     let searches_logs = is_real && !enabled_checks.log.is_empty();
     let reads_assertions = is_real && plan.reads_assertions();
 
-    // Each row pairs a check with whether it is required.
-    let checks = [
+    // Each row pairs a proof with whether it is required.
+    let proofs = [
         (Proof::Recording, true),
         (Proof::History, plan.has_history()),
+        // Enough client calls completed.
         (Proof::Calls, true),
         (Proof::Faults, injects_faults),
         (Proof::Heals, injects_faults),
@@ -34,20 +37,27 @@ pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
         (Proof::Leaders, enabled_checks.two_leaders),
         (Proof::Invariants, needs_invariant_check(evidence)),
         (Proof::Members, needs_membership_check(evidence)),
+        // The cluster served whenever it had to.
         (Proof::Service, probes_recovery),
+        // Every key was read at the end.
         (Proof::Keys, plan.has_final_reads()),
         (Proof::Replicas, compares_replicas),
         (Proof::Agreement, checks_agreement),
         (Proof::Logs, searches_logs),
         (Proof::Assertions, reads_assertions),
         (Proof::Workload, plan.workload_program().is_some()),
-        (Proof::Check, settings.own_test.check.is_some()),
+        (Proof::Check, has_user_check_program),
     ];
-    checks
+    proofs
         .into_iter()
         .filter(|(_, is_required)| *is_required)
-        .map(|(check, _)| check)
+        .map(|(proof, _)| proof)
         .collect()
+}
+
+/// Whether the lab can compare the nodes' replicas.
+fn can_compare_replicas(evidence: &Evidence<'_>) -> bool {
+    can_check(evidence, &Unchecked::Replicas)
 }
 
 /// Whether `check` is possible. It is, unless the lab has recorded that it cannot make it.
@@ -93,7 +103,7 @@ pub(super) fn gap_if_skipped(proof: Proof, evidence: &Evidence<'_>) -> Option<Ga
     Some(Gap {
         proof,
         state,
-        reason: Reason::Unseen(proof),
+        reason: Reason::SkippedCheck(proof),
     })
 }
 

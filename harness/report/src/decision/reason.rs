@@ -7,7 +7,7 @@ use testimony_engine::finding::Finding;
 use testimony_engine::proof::{CalmCalls, Proof};
 
 use super::findings;
-use crate::words::phrase::counted;
+use crate::words::phrase;
 
 /// The sentence for a history of transactions that is legal only because no write was ever read.
 pub const NO_WRITE_READ: &str = "No read shows any write, so nothing was tested.";
@@ -22,11 +22,11 @@ pub(crate) enum Reason {
         recorded: u64,
         counted: u64,
     },
-    NoWriteRead,
+    NoWriteObserved,
     NoUpdate,
-    NothingTold,
-    MostlyExcused,
-    MostlyUnwatched,
+    NoCompletedRead,
+    TooFewResultsJudged,
+    TooLittleTimeJudged,
     /// Too few calls completed in a run that had to lower its load.
     TooSlow {
         completed: u64,
@@ -43,10 +43,10 @@ pub(crate) enum Reason {
         note: Option<String>,
     },
     /// A finding that is no violation, because something other than the system may have caused it.
-    Symptom(Box<Finding>),
+    InconclusiveFinding(Box<Finding>),
     Shortcoming(Shortcoming),
     /// The run did not carry out the step that checks this requirement for a pass.
-    Unseen(Proof),
+    SkippedCheck(Proof),
 }
 
 impl Reason {
@@ -54,12 +54,13 @@ impl Reason {
     pub(crate) fn is_effect(&self) -> bool {
         matches!(
             self,
-            Reason::Shortcoming(_) | Reason::TooSlow { .. } | Reason::Unseen(_)
+            Reason::Shortcoming(_) | Reason::TooSlow { .. } | Reason::SkippedCheck(_)
         )
     }
 }
 
 impl fmt::Display for Reason {
+    /// Tells the user why a test run could not pass, and what to change if that is known.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Reason::Remark(remark) => f.write_str(remark),
@@ -72,18 +73,18 @@ impl fmt::Display for Reason {
                 "The recording has {recorded} completed operations, but the run counted \
                  {counted}: it was changed or cut."
             ),
-            Reason::NoWriteRead => f.write_str(NO_WRITE_READ),
+            Reason::NoWriteObserved => f.write_str(NO_WRITE_READ),
             Reason::NoUpdate => {
                 f.write_str("The history has no completed update. Record some, or remove `model`.")
             }
-            Reason::NothingTold => {
+            Reason::NoCompletedRead => {
                 f.write_str("The history has no completed reads. Record some, or remove `model`.")
             }
-            Reason::MostlyExcused => f.write_str(
+            Reason::TooFewResultsJudged => f.write_str(
                 "`findings.excuses` left less than a tenth of the results after the first fault \
                  to judge: shorten its `for`, or lengthen `nemesis.gap`.",
             ),
-            Reason::MostlyUnwatched => f.write_str(
+            Reason::TooLittleTimeJudged => f.write_str(
                 "`findings.excuses` covered a symptom, and left less than a tenth of the time \
                  after the first fault to judge: shorten its `for`, or lengthen `nemesis.gap`.",
             ),
@@ -91,7 +92,7 @@ impl fmt::Display for Reason {
                 f,
                 "the cluster completed only {}, and this `rate` needs {needed}: set it to what the \
                  cluster completes in a second",
-                counted(*completed, "operation")
+                phrase::counted(*completed, "operation")
             ),
             Reason::ProgressUnwatched => f.write_str(
                 "Excuses and exits left less than a tenth of the time to judge \
@@ -100,7 +101,7 @@ impl fmt::Display for Reason {
             Reason::FailedCalls { function, calls } => write!(
                 f,
                 "{} of `{function}` failed under no fault, the last with: {}",
-                counted(calls.unsuccessful(), "call"),
+                phrase::counted(calls.unsuccessful(), "call"),
                 calls.last_error
             ),
             Reason::IneffectiveFault { name, note } => {
@@ -108,14 +109,17 @@ impl fmt::Display for Reason {
                 let why = why.trim_end_matches([':', ' ']);
                 write!(f, "The fault `{name}` never took effect: {why}.")
             }
-            Reason::Symptom(finding) => f.write_str(&findings::in_words(*finding.clone()).text),
+            Reason::InconclusiveFinding(finding) => {
+                f.write_str(&findings::in_words(*finding.clone()).text)
+            }
+            // The run's summary has found a defect of the test itself, which has its own text.
             Reason::Shortcoming(shortcoming) => shortcoming.fmt(f),
-            Reason::Unseen(proof) => f.write_str(unseen(*proof)),
+            Reason::SkippedCheck(proof) => f.write_str(describe_skipped_check(*proof)),
         }
     }
 }
 
-fn unseen(proof: Proof) -> &'static str {
+fn describe_skipped_check(proof: Proof) -> &'static str {
     match proof {
         Proof::Members => "the run ended before the removed nodes were confirmed as members",
         Proof::Service => {

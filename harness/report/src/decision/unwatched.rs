@@ -17,11 +17,11 @@ const JUDGED_ONE_IN: u32 = 10;
 pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let mut gaps = Vec::new();
     if were_too_few_answers_judged(evidence) {
-        gaps.push(Gap::thin(Proof::Calls, Reason::MostlyExcused));
+        gaps.push(Gap::thin(Proof::Calls, Reason::TooFewResultsJudged));
     }
     if let Some(symptom) = find_mostly_excused_symptom(evidence, findings) {
         let requirement = owed::contradicted_by(symptom);
-        gaps.push(Gap::thin(requirement, Reason::MostlyUnwatched));
+        gaps.push(Gap::thin(requirement, Reason::TooLittleTimeJudged));
     }
     if was_progress_check_mostly_suspended(evidence) {
         gaps.push(Gap::thin(Proof::Service, Reason::ProgressUnwatched));

@@ -13,7 +13,7 @@ use testimony_core::{Answer, Call, CompactHistory, Event, Model, Operation, Outc
 
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
-use object::Object;
+use object::ModelState;
 
 /// The most operations that are shown, over all keys.
 const SHOWN_MAX: usize = 60;
@@ -149,11 +149,15 @@ fn replay_keys(
     let mut objects = Vec::with_capacity(parts.len());
     for part in parts {
         let order = part.order.iter().map(|index| numbers[index]);
-        let object = Object::starting_as(history.model(), initial);
-        objects.push(ObjectOrder {
-            key: part.key.clone(),
-            ..ObjectOrder::replay(order, history, object, max_steps_per_key)
-        });
+        let object = ModelState::starting_as(history.model(), initial);
+        let key = part.key.clone();
+        objects.push(ObjectOrder::replay(
+            key,
+            order,
+            history,
+            object,
+            max_steps_per_key,
+        ));
     }
     objects
 }
@@ -179,36 +183,38 @@ fn operation_numbers_by_index(
 }
 
 impl ObjectOrder {
-    /// Applies the operations of `history` to `object` in the given `order`, and records each step
-    /// for display. If there are more than `max_steps`, those in the middle are hidden.
+    /// Applies the operations on one `key` to its `state` in the given `order`, and records each
+    /// step for display. If there are more than `max_steps`, those in the middle are hidden.
     fn replay(
+        key: Option<Value>,
         order: impl ExactSizeIterator<Item = usize>,
         history: &CompactHistory,
-        mut object: Object,
+        mut state: ModelState,
         max_steps: usize,
     ) -> Self {
         let omission = omit_middle(order.len(), max_steps);
-        let hidden_positions = omission.after..omission.after + omission.count;
+        let first_hidden = omission.after;
+        let hidden_positions = first_hidden..first_hidden + omission.count;
 
         let mut shown = Vec::with_capacity(order.len() - omission.count);
         for (position, id) in order.enumerate() {
             if hidden_positions.contains(&position) {
                 // Apply a hidden update too, because it changes the state that later steps show.
-                apply_if_update(&mut object, history, id);
+                apply_if_update(&mut state, history, id);
                 continue;
             }
 
             let operation = operation_for_display(history, id);
-            object.apply(&operation);
+            state.apply(&operation);
             shown.push(OrderStep {
                 number: position + 1,
-                state_after: describe_state(&object, &operation, history.model()),
+                state_after: describe_state(&state, &operation, history.model()),
                 operation,
             });
         }
 
         ObjectOrder {
-            key: None,
+            key,
             shown,
             omission,
         }
@@ -230,7 +236,7 @@ fn omit_middle(total: usize, max_steps: usize) -> Omission {
 }
 
 /// Applies operation `number` of `history` to `object`, unless it only reads.
-fn apply_if_update(object: &mut Object, history: &CompactHistory, number: usize) {
+fn apply_if_update(object: &mut ModelState, history: &CompactHistory, number: usize) {
     if object::changes(history.rows()[number].action) {
         object.apply(&history.operation(number));
     }
@@ -248,7 +254,7 @@ fn operation_for_display(history: &CompactHistory, number: usize) -> Operation<C
 
 /// Describes the state in which `operation` has left `object`, if that is known and worth showing.
 fn describe_state(
-    object: &Object,
+    object: &ModelState,
     operation: &Operation<Call, Answer>,
     model: Model,
 ) -> Option<String> {

@@ -17,7 +17,7 @@ use crate::findings::figures::Figures;
 use crate::findings::property;
 use crate::findings::run::{RunFacts, finding};
 use crate::findings::understanding::Tally;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::scene::{Scene, nemesis};
 use crate::words::{advice, phrase};
 
@@ -268,7 +268,7 @@ impl<'a> Report<'a> {
     }
 
     /// The faults as stretches of time.
-    pub(crate) fn bands(&self) -> Vec<Band> {
+    pub(crate) fn bands(&self) -> Vec<FaultSpan> {
         match &self.run {
             Some(run) => run.bands(self.end()),
             None => nemesis::faults(self.recording),

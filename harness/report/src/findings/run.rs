@@ -29,7 +29,7 @@ use crate::findings::errors::Errors;
 use crate::findings::report::Report;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::table::LabelledRow;
 use crate::words::{advice, phrase};
 use injections::{band, trouble_in_words};
@@ -281,8 +281,9 @@ impl<'a> RunFacts<'a> {
     /// How many of the report's shortcomings are about the run as a whole, and so lead it.
     pub(crate) fn leading_shortcomings(&self) -> usize {
         // A symptom is printed among the findings.
-        let leads =
-            |gap: &&Gap| !gap.reason.is_effect() && !matches!(gap.reason, Reason::Symptom(_));
+        let leads = |gap: &&Gap| {
+            !gap.reason.is_effect() && !matches!(gap.reason, Reason::InconclusiveFinding(_))
+        };
         self.gaps().iter().filter(leads).count()
     }
 
@@ -386,7 +387,7 @@ impl<'a> RunFacts<'a> {
     fn was_only_interrupted(&self) -> bool {
         let is_of_the_end = |gap: &Gap| match gap.reason {
             Reason::Shortcoming(Shortcoming::Interrupted { .. }) => true,
-            Reason::Unseen(_) => self.summary.interrupted,
+            Reason::SkippedCheck(_) => self.summary.interrupted,
             _ => false,
         };
         let gaps = self.gaps();
@@ -701,7 +702,7 @@ impl<'a> RunFacts<'a> {
     }
 
     /// The faults as stretches of time. One that was never healed lasts until `end`.
-    pub(super) fn bands(&self, end: u64) -> Vec<Band> {
+    pub(super) fn bands(&self, end: u64) -> Vec<FaultSpan> {
         self.injections
             .iter()
             .map(|injection| band(injection, end, self))

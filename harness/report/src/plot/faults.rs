@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::plot::canvas::frame::Frame;
 use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 
 const ROW: f64 = 21.0;
 const TOP: f64 = 4.0;
@@ -49,7 +49,7 @@ pub(crate) fn faults(frame: &Frame) -> Option<Markup> {
 }
 
 /// The bar of a fault; its label inside where it fits, else to the right, else to the left.
-fn place<'a>(frame: &Frame, band: &'a Band) -> Placed<'a> {
+fn place<'a>(frame: &Frame, band: &'a FaultSpan) -> Placed<'a> {
     let from = frame.x(band.from).min(frame.sheet.right() - 3.0);
     let to = frame.x(band.to).max(from + 3.0);
     let needed = width(&band.label, 11.0) + PADDING;

@@ -8,7 +8,7 @@ use maud::{Markup, html};
 
 use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::scene::{Scene, Shown};
 use crate::words::phrase::Instants;
 
@@ -79,7 +79,7 @@ impl Strip {
             .map_or(self.width, |tick| tick.x - STEP / 2.0)
     }
 
-    fn overlaps(&self, fault: &Band) -> bool {
+    fn overlaps(&self, fault: &FaultSpan) -> bool {
         self.ticks
             .first()
             .is_some_and(|first| first.time <= fault.to)
@@ -98,7 +98,7 @@ impl Strip {
 }
 
 /// Draws the operations on one key as an SVG Gantt chart, under the faults of that time.
-pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
+pub(crate) fn draw(scene: &Scene, faults: &[FaultSpan]) -> Markup {
     let layout = Strip::lay_out(scene);
     let visible_faults = Vec::from_iter(faults.iter().filter(|fault| layout.overlaps(fault)));
 
@@ -124,7 +124,7 @@ pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
 }
 
 /// The horizontal extent of each fault. A brief one still needs room for its label.
-fn fault_extents(strip: &Strip, faults: &[&Band]) -> Vec<Extent> {
+fn fault_extents(strip: &Strip, faults: &[&FaultSpan]) -> Vec<Extent> {
     let mut extents = Vec::new();
     for fault in faults {
         let from = strip.x(fault.from);
@@ -172,7 +172,7 @@ fn lane_top(lane: usize) -> f64 {
 }
 
 /// Draws a fault. Its bar may be several screens wide, so its label is repeated.
-fn fault_bar(strip: &Strip, fault: &Band, top: f64) -> Markup {
+fn fault_bar(strip: &Strip, fault: &FaultSpan, top: f64) -> Markup {
     let from = strip.x(fault.from);
     let to = strip.x(fault.to).max(from + 2.0);
     let last = to - width(&fault.label, 11.0);

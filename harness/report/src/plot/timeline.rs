@@ -9,7 +9,7 @@ use crate::plot::canvas::elastic::{self, Bounds, Room};
 use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
 use crate::plot::canvas::sheet::Sheet;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 
@@ -223,7 +223,7 @@ fn operation_events(scene: &Scene) -> Vec<AxisEvent> {
 }
 
 /// The start and the end of each fault, unsorted.
-fn fault_events(faults: &[Band]) -> Vec<AxisEvent> {
+fn fault_events(faults: &[FaultSpan]) -> Vec<AxisEvent> {
     // At one instant, a fault begins before all calls and returns, and ends after them.
     let mut events = Vec::new();
     for (index, fault) in faults.iter().enumerate() {
@@ -374,7 +374,7 @@ fn fault_extent(axis: &Axis, number: usize) -> Extent {
 
 /// The names of the faults above the rows, and how many lanes they take.
 fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Markup, usize) {
-    let named = |number: usize, band: &Band| {
+    let named = |number: usize, band: &FaultSpan| {
         let Extent { from, to } = fault_extent(axis, number);
         let label = axis.sheet.extent(from + 6.0, &band.label);
         Extent {

@@ -2,7 +2,7 @@
 
 /// A stretch of time shaded behind a plot.
 #[derive(Clone, Debug)]
-pub(crate) struct Band {
+pub(crate) struct FaultSpan {
     /// When the fault began, in nanoseconds.
     pub(crate) from: u64,
     /// When the fault ended.

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use testimony_core::{Event, Kind, Process, Recording, Value};
 
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::links;
 use crate::words::phrase::{self, Instants};
 use words::Word;
@@ -38,7 +38,7 @@ struct Fault<'a> {
 }
 
 /// The faults of a recording, in the order in which they began.
-pub(crate) fn faults(recording: &Recording) -> Vec<Band> {
+pub(crate) fn faults(recording: &Recording) -> Vec<FaultSpan> {
     let (ours, others): (Vec<&Event>, Vec<&Event>) = recording
         .nemesis()
         .filter(|event| event.time.is_some())
@@ -121,7 +121,7 @@ fn faults_of(actions: Vec<NemesisAction<'_>>) -> Vec<Fault<'_>> {
 }
 
 impl Fault<'_> {
-    fn band(&self) -> Band {
+    fn band(&self) -> FaultSpan {
         let NemesisAction {
             nemesis,
             word,
@@ -139,7 +139,7 @@ impl Fault<'_> {
         };
         let what = value.map(|value| phrase::shorten(&phrase::plainly(value), VALUE_MAX));
         let what = what.map(|what| format!(": {what}")).unwrap_or_default();
-        Band {
+        FaultSpan {
             from: *from,
             to: until,
             verified: true,
@@ -150,7 +150,7 @@ impl Fault<'_> {
 }
 
 /// The faults of Testimony's own recordings, which have a start and an end event per injection.
-fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
+fn injections(events: &[&Event], nodes: usize) -> Vec<FaultSpan> {
     let mut injections: BTreeMap<String, Vec<&Event>> = BTreeMap::new();
     for event in events {
         let number = extra_field(event, "injection").map(ToString::to_string);
@@ -168,7 +168,7 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
 
 /// Builds the shaded band that shows an injected fault on a timeline, from the fault's events.
 /// Returns `None` if the fault never started.
-fn injection_band(number: &str, events: &[&Event], node_count: usize) -> Option<Band> {
+fn injection_band(number: &str, events: &[&Event], node_count: usize) -> Option<FaultSpan> {
     let start = event_in_state(events, "start")?;
     let start_time = start.time?;
     let end_time = event_in_state(events, "end").and_then(|end| end.time);
@@ -180,7 +180,7 @@ fn injection_band(number: &str, events: &[&Event], node_count: usize) -> Option<
         None => String::new(),
     };
 
-    Some(Band {
+    Some(FaultSpan {
         from: start_time,
         to: end_time.unwrap_or(u64::MAX),
         verified: true,

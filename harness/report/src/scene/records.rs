@@ -11,7 +11,7 @@ use testimony_core::{
     Answer, Event, Function, Kind, Model, Order, Outcome, Position, Process, Recording, Value,
 };
 
-use crate::blame::denied;
+use crate::blame::denied::blamed_call_indices;
 use crate::scene::nemesis::extra_field;
 use crate::words::phrase;
 use crate::words::phrase::Recorded;
@@ -25,13 +25,13 @@ const LIST_MAX: usize = 32;
 const ERROR_MAX: usize = 60;
 
 /// The operations of a counterexample as they were recorded.
-pub(super) struct Records<'a> {
+pub(super) struct OriginalOperations<'a> {
     /// The events of the counterexample's operations, by index.
     events: HashMap<u64, &'a Event>,
     /// The recorded operations, by the index of the invocation.
     operations: HashMap<u64, Recorded>,
     /// The invocation of the drain that a dequeue was unfolded from, by the index of the dequeue.
-    drains: HashMap<u64, u64>,
+    drain_by_dequeue: HashMap<u64, u64>,
     /// The rank of each event in the counterexample's order, by the event's index.
     positions: HashMap<u64, Position>,
     /// The updates that were recorded as failed, but would explain the violation if they took
@@ -39,7 +39,7 @@ pub(super) struct Records<'a> {
     pub(super) failed_updates: Vec<Recorded>,
 }
 
-impl<'a> Records<'a> {
+impl<'a> OriginalOperations<'a> {
     /// Finds the original versions of a shrunk counterexample's operations, so that the report can
     /// show what the clients really saw. O(n) for a recording of n events.
     pub(super) fn look_up(
@@ -51,27 +51,27 @@ impl<'a> Records<'a> {
         let mut wanted_calls: HashSet<u64> = shrunk.iter().map(|op| op.call.index).collect();
 
         // The explanation may blame further updates, which were reported as failed, so add those.
-        let blamed_calls = denied::blamed(counterexample);
+        let blamed_calls = blamed_call_indices(counterexample);
         wanted_calls.extend(&blamed_calls);
 
         // A call that drains a queue was split into many dequeues, so add the call itself.
-        let drains = find_drains_of_dequeues(shrunk, recording);
-        wanted_calls.extend(drains.values());
+        let drain_by_dequeue = find_drains_of_dequeues(shrunk, recording);
+        wanted_calls.extend(drain_by_dequeue.values());
 
         let events = events_of_calls(&wanted_calls, &recording.events);
         let mut originals = pair_events(&events, model);
-        if was_renumbered(shrunk, &originals) {
-            // The indices have led to unrelated operations, which must not be shown.
+        if call_times_differ(shrunk, &originals) {
+            // The recording numbers its events differently, so these are unrelated operations.
             originals.clear();
         }
         set_line_numbers(&mut originals, recording);
 
-        Records {
-            positions: rank_events(counterexample, &events),
+        OriginalOperations {
+            positions: positions_in_counterexample(counterexample, &events),
             failed_updates: failed_operations(&blamed_calls, &originals),
             events: events.iter().map(|event| (event.index, *event)).collect(),
             operations: originals,
-            drains,
+            drain_by_dequeue,
         }
     }
 
@@ -83,7 +83,8 @@ impl<'a> Records<'a> {
 
     fn find(&self, operation: &Recorded) -> Option<&Recorded> {
         let index = &operation.call.index;
-        self.operations.get(self.drains.get(index).unwrap_or(index))
+        self.operations
+            .get(self.drain_by_dequeue.get(index).unwrap_or(index))
     }
 
     /// Where an operation was called, and where it returned if it did.
@@ -167,7 +168,7 @@ impl<'a> Records<'a> {
 }
 
 /// Whether the recording numbers its events differently: a call's index leads to another time.
-fn was_renumbered(shrunk: &[Recorded], originals: &HashMap<u64, Recorded>) -> bool {
+fn call_times_differ(shrunk: &[Recorded], originals: &HashMap<u64, Recorded>) -> bool {
     shrunk.iter().any(|operation| {
         let original = originals.get(&operation.call.index);
         original.is_some_and(|original| original.call.time != operation.call.time)
@@ -308,7 +309,10 @@ struct EventOrder {
 
 /// The rank of each event, by its index. The counterexample's events keep their order, and those
 /// that shrinking dropped are put in where the file has them.
-fn rank_events(found: &Counterexample, events: &[&Event]) -> HashMap<u64, Position> {
+fn positions_in_counterexample(
+    found: &Counterexample,
+    events: &[&Event],
+) -> HashMap<u64, Position> {
     let kept_at = |position| EventOrder {
         position: Some(position),
         tie_break: 0,

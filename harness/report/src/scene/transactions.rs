@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use testimony_checker::Counterexample;
 use testimony_core::{Event, Recording};
 
-use super::band::Band;
+use super::band::FaultSpan;
 use super::{OPERATIONS_MAX, Route, Scene, Shown, faults_around};
 use crate::words::phrase::{self, Recorded};
 
@@ -18,7 +18,7 @@ impl Scene {
     pub(crate) fn from_transactions(
         found: &Counterexample,
         recording: &Recording,
-        faults: &[Band],
+        faults: &[FaultSpan],
     ) -> Self {
         let transactions = found.operations.operations();
 

@@ -171,7 +171,7 @@ impl World<'_> {
     pub(super) fn is_of_an_operator(&self, ticket: u64) -> bool {
         let asker = usize::try_from(ticket)
             .ok()
-            .and_then(|ticket| self.askers.get(ticket));
+            .and_then(|ticket| self.requesters.get(ticket));
         matches!(asker, Some(Asker::Injection(_)))
     }
 
@@ -351,7 +351,7 @@ impl World<'_> {
 
     /// For how long an admin task follows redirects before it asks the real leader.
     fn redirect_time_limit(&self) -> Duration {
-        match self.keys.patience {
+        match self.settings.patience {
             Some(_) => FIRST_TRIES,
             None => self.faults.verify_timeout - self.faults.verify_timeout / 2,
         }

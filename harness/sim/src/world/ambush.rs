@@ -24,7 +24,7 @@ pub(crate) struct Ambush {
 
 impl World<'_> {
     /// Arms a kill for the first of these nodes that votes or becomes the leader, as `turn` says.
-    pub(crate) fn start_ambush(&mut self, injection: u64, places: BTreeSet<usize>, turn: Turn) {
+    pub(crate) fn kill_on_trigger(&mut self, injection: u64, places: BTreeSet<usize>, turn: Turn) {
         self.faults
             .ambushes
             .insert(injection, Ambush { places, turn });

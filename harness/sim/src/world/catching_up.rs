@@ -24,14 +24,14 @@ impl World<'_> {
 
         let monitor = self.conductor.monitor();
         monitor.cannot_check(Unchecked::CatchingUp);
-        if self.has_compared {
+        if self.has_compared_replicas {
             monitor.saw(Proof::Replicas);
         }
     }
 
     pub(super) fn note_unchecked(&mut self) {
         let mut unchecked = self.cores.unchecked();
-        if !self.has_compared && self.conductor.monitor().rules().divergence {
+        if !self.has_compared_replicas && self.conductor.monitor().rules().divergence {
             unchecked.push(Unchecked::Replicas);
         }
         let has_demanded = self
@@ -63,7 +63,7 @@ impl World<'_> {
     /// converge. Only a finding and the story of a broken invariant are kept, so the files of a
     /// pass are the same with and without this check.
     fn catch_up(&mut self) {
-        let is_due = self.conductor.has_recovered() && self.breach.is_none();
+        let is_due = self.conductor.has_recovered() && self.first_violation.is_none();
         if !is_due || !self.conductor.monitor().rules().divergence || self.is_settled() {
             return;
         }
@@ -81,7 +81,7 @@ impl World<'_> {
         self.now = ended_at;
         self.costs = costs;
         self.traffic = traffic;
-        if self.breach.is_none() {
+        if self.first_violation.is_none() {
             self.recording.truncate_story(story_length);
         }
     }

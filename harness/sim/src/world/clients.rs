@@ -26,7 +26,7 @@ impl World<'_> {
             call: call_in_words(&call),
         });
         let client = self.clients.entry(process).or_insert_with(|| {
-            let mut clock = self.client_clocks.at(process.0, Nanos::ZERO);
+            let mut clock = self.client_clock_rng.at(process.0, Nanos::ZERO);
             let ahead = clock.below(CLIENT_AHEAD_MAX);
             Client::new(process, Duration::from_nanos(ahead))
         });
@@ -38,7 +38,7 @@ impl World<'_> {
     /// as a late timeout, is ignored.
     pub(crate) fn heard(&mut self, ticket: u64, heard: Heard) {
         let Some(asker) = self
-            .askers
+            .requesters
             .get_mut(usize::try_from(ticket).unwrap_or(usize::MAX))
         else {
             return;
@@ -95,8 +95,8 @@ impl World<'_> {
 
     /// The index of the process's home node, whose site its client shares.
     fn home(&self, process: ProcessId) -> usize {
-        let slot = process.0 % self.homes.len() as u64;
-        self.homes[usize::try_from(slot).unwrap_or(0)]
+        let slot = process.0 % self.home_nodes.len() as u64;
+        self.home_nodes[usize::try_from(slot).unwrap_or(0)]
     }
 
     /// How long it takes from a process to a node, or back.
@@ -135,7 +135,7 @@ impl World<'_> {
         arrived: bool,
     ) {
         let asker = self
-            .askers
+            .requesters
             .get(usize::try_from(ticket).unwrap_or(usize::MAX));
         let Some(Asker::Process(process)) = asker.copied() else {
             return;

@@ -102,16 +102,23 @@ impl World<'_> {
             // These faults crash nodes, now or a little later.
             Action::Kill { nodes } => self.kill(fault_id, nodes),
             Action::Wipe { nodes } => self.wipe(fault_id, nodes),
-            Action::FailDisk { nodes } => self.fail_disks(fault_id, nodes, Interrupted::ByLoss),
-            Action::FillDisk { nodes } => self.fail_disks(fault_id, nodes, Interrupted::ForRoom),
-            Action::Ambush { nodes, turn } => {
+            Action::FailDisk { nodes } => {
+                self.fail_disks(fault_id, nodes, Interrupted::HardwareFailure)
+            }
+            Action::FillDisk { nodes } => self.fail_disks(fault_id, nodes, Interrupted::DiskFull),
+            Action::Ambush {
+                nodes,
+                turn: trigger,
+            } => {
                 // Hold the kill back until a node votes or becomes the leader.
-                self.start_ambush(fault_id, self.places(nodes), *turn);
+                let node_indexes = self.places(nodes);
+                self.kill_on_trigger(fault_id, node_indexes, *trigger);
                 Heal::Restart(nodes.clone())
             }
 
             // These need the cluster's cooperation, so request them as an administrator would.
             Action::Remove { node } | Action::Replace { node } => {
+                // A replacement also begins with a removal. The task then swaps the node.
                 let remove_member = AdminRequest::Remove(self.id(node));
                 self.start_admin_task(fault_id, action, remove_member, AdminPurpose::Inject);
                 Heal::Readmit(node.clone())
@@ -434,8 +441,8 @@ impl World<'_> {
     fn resume(&mut self, place: usize) {
         self.nodes[place].paused = false;
         self.disturb();
-        if self.keys.shuffle_after_pause {
-            self.nodes[place].shuffle_inbox(&mut self.chance.at(place as u64, self.now));
+        if self.settings.shuffle_after_pause {
+            self.nodes[place].shuffle_inbox(&mut self.node_rng.at(place as u64, self.now));
         }
         self.recording
             .add_to_story(self.now, || Happening::Resumed {

@@ -40,7 +40,7 @@ impl<'a> World<'a> {
     /// Starts a node with what its disk kept.
     pub(crate) fn start(&mut self, place: usize) -> Result<(), StartError> {
         let node = &mut self.nodes[place];
-        if self.keys.fresh_seeds && node.life > 0 {
+        if self.settings.fresh_seeds && node.life > 0 {
             let mut chance = Chance::new(self.seed, &format!("start {}", node.life));
             node.setup.seed = chance.below(u64::MAX);
         }
@@ -52,7 +52,7 @@ impl<'a> World<'a> {
         }
         self.report_audit_breach();
         self.disturb();
-        let mut chance = self.chance.at(place as u64, self.now);
+        let mut chance = self.node_rng.at(place as u64, self.now);
         let first = chance.between(0, nanos(TICK));
         let at = self.now + Duration::from_nanos(first);
         self.agenda.put(at, Event::Tick { node: place, life });
@@ -71,7 +71,7 @@ impl<'a> World<'a> {
         if !node.is_up() {
             return;
         }
-        let mut chance = self.chance.at(place as u64, self.now);
+        let mut chance = self.node_rng.at(place as u64, self.now);
         let kept = node.survivors(&mut chance);
         let lost = node.die() - kept;
         self.cores.save(place, kept);
@@ -151,13 +151,13 @@ impl<'a> World<'a> {
     pub(crate) fn push_input(&mut self, place: usize, input: Input<'a>) {
         let node = &mut self.nodes[place];
         node.inbox.push_back(input);
-        let Some(busy) = self.keys.busy else {
+        let Some(busy) = self.settings.busy else {
             return self.work(place);
         };
 
         if !std::mem::replace(&mut node.is_waking, true) {
             let wait = self
-                .chance
+                .node_rng
                 .at(place as u64, self.now)
                 .between(0, nanos(busy));
             let life = node.life;
@@ -283,7 +283,7 @@ impl<'a> World<'a> {
 
     /// Starts a disk write of `records` records, and schedules its completion.
     fn save(&mut self, place: usize, records: usize) {
-        let takes = SYNC.draw(&mut self.chance.at(place as u64, self.now));
+        let takes = SYNC.draw(&mut self.node_rng.at(place as u64, self.now));
         let node = &mut self.nodes[place];
         let life = node.life;
         let at = self.now + takes + node.disk_delay;
@@ -421,7 +421,7 @@ impl<'a> World<'a> {
             return message;
         }
         let before = node.previous_message.replace(message.copy());
-        let lies = self.lies.percent(LIES);
+        let lies = self.false_message_rng.percent(LIES);
         match before {
             Some(earlier) if lies => earlier,
             _ => message,
@@ -457,7 +457,7 @@ impl<'a> World<'a> {
         }
         let node = &mut self.nodes[place];
         node.unanswered_tickets.remove(&ticket);
-        let lies = node.lies && self.lies.percent(LIES);
+        let lies = node.lies && self.false_message_rng.percent(LIES);
         let reply = if lies { falsified(reply) } else { reply };
         let leader = match &reply {
             Reply::NotLeader { leader } => leader.and_then(|id| self.place_of(id)),
@@ -469,7 +469,7 @@ impl<'a> World<'a> {
 
     /// Schedules the arrival of a request's result at its caller, after the network's latency.
     pub(crate) fn send_result(&mut self, from: usize, ticket: u64, heard: Heard) {
-        let asker = usize::try_from(ticket).map(|ticket| self.askers.get(ticket).copied());
+        let asker = usize::try_from(ticket).map(|ticket| self.requesters.get(ticket).copied());
         let latency = match asker {
             Ok(Some(Asker::Process(process))) => self.latency(process, from),
             _ => ADMIN_LATENCY,
@@ -483,7 +483,7 @@ impl<'a> World<'a> {
         let line = log_line(note);
         self.before_log(place, &line);
         self.notify_triggers(place, || NodeEvent::Log(line.clone()));
-        self.log.insert(line);
+        self.node_log_lines.insert(line);
 
         let name = &self.nodes[place].name;
         self.recording

@@ -28,7 +28,7 @@ impl World<'_> {
         if self.liveness.is_none() {
             return;
         }
-        if self.breach.is_some() {
+        if self.first_violation.is_some() {
             return self.stop_watching_progress();
         }
 

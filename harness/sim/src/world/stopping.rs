@@ -14,7 +14,7 @@ impl World<'_> {
         // Check the breakpoint once more, since a finding at the run's end lies after its last
         // event.
         self.stops_before(Nanos(self.now.0 + 1));
-        Ok(self.standstill)
+        Ok(self.state_at_breakpoint)
     }
 
     /// Whether the run stops before an event at this time.
@@ -28,7 +28,7 @@ impl World<'_> {
             // Go on until the call returns: a redirected client gets several answers, and the last
             // one counts.
             Some(Breakpoint::Answer(_, [_, returned])) => next > returned,
-            Some(_) => self.standstill.is_some(),
+            Some(_) => self.state_at_breakpoint.is_some(),
         }
     }
 
@@ -36,7 +36,7 @@ impl World<'_> {
     pub(super) fn before_answer(&mut self, place: usize, ticket: u64) {
         if let Some(Breakpoint::Answer(process, [called, _])) = self.breakpoint
             && let Ok(ticket) = usize::try_from(ticket)
-            && self.askers.get(ticket) == Some(&Asker::Process(process))
+            && self.requesters.get(ticket) == Some(&Asker::Process(process))
             && self.now >= called
         {
             self.copy_states(self.now, Some(place));
@@ -45,7 +45,8 @@ impl World<'_> {
 
     /// Copies the replicas' states if this is the first log line that matches the breakpoint.
     pub(super) fn before_log(&mut self, place: usize, line: &str) {
-        if let (Some(Breakpoint::Log(node, text)), None) = (&self.breakpoint, &self.standstill)
+        if let (Some(Breakpoint::Log(node, text)), None) =
+            (&self.breakpoint, &self.state_at_breakpoint)
             && node.as_ref().is_none_or(|name| *name == self.names[place])
             && line.contains(text)
         {
@@ -64,7 +65,7 @@ impl World<'_> {
                 disk: self.cores.disk(place),
             }
         };
-        self.standstill = Some(Standstill {
+        self.state_at_breakpoint = Some(Standstill {
             time,
             node: place.map(|place| self.names[place].clone()),
             replicas: (0..self.nodes.len()).map(replica).collect(),

@@ -79,7 +79,10 @@ impl World<'_> {
             let interval = span::format(POLL_EVERY);
             format!("a storm of messages: the nodes sent over {limit} within {interval}")
         } else {
-            let most = self.keys.events.filter(|most| self.costs.events > *most)?;
+            let most = self
+                .settings
+                .events
+                .filter(|most| self.costs.events > *most)?;
             SimError::Endless(most).to_string()
         };
 

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use super::elections::{Elections, Voters, listed};
+use super::elections::{Elections, Voters, comma_separated};
 use super::shown::{Family, InspectableReplica, ShownEntry, StoredLog};
-use super::verdicts::Verdicts;
+use super::verdicts::EnabledRules;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
 use crate::replica::node_id::NodeId;
@@ -82,17 +82,17 @@ impl Commits {
     /// Checks the log entries that `member` has committed since the last call. They must equal what
     /// other nodes committed, survive any election, and be in the log of every later leader.
     ///
-    /// This runs when the node sends its messages and replies. Until then, a crash may still take a
-    /// commit back, such as that of a cluster's only member.
+    /// This runs when the node sends its messages and replies. Before that, nothing outside the
+    /// node knows of the commit, so a crash may safely undo it.
     pub(super) fn check_node<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
         cluster: &[Member<R>],
         elections: &mut Elections,
-        verdicts: &Verdicts,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         let Some(node) = &member.node else {
-            // The node is down.
+            // The member has crashed, so it has a disk but no running node.
             return Ok(());
         };
         let state = node.view();
@@ -103,7 +103,7 @@ impl Commits {
             return Ok(());
         };
         let first_unchecked = *unchecked.start();
-        self.check_agreement(member.id, node, unchecked, verdicts)?;
+        self.check_agreement(member.id, node, unchecked, rules)?;
 
         // The remaining checks cover the whole cluster, so skip them if another node has already
         // committed these entries.
@@ -113,12 +113,13 @@ impl Commits {
         let first_new = first_unchecked.max(self.highest_index + 1);
         self.highest_index = commit_index;
         self.highest_index_by_term.insert(state.term, commit_index);
+        // Remember the voters, because the checks of elections need to know what a majority is.
         self.voters = current_voters(node, state.role, cluster, elections);
 
         // Neither a future leader nor a present one may lose the new entries.
-        self.check_new_entries_survive(first_new, cluster, verdicts)?;
+        self.check_new_entries_survive(first_new, cluster, rules)?;
         for other in cluster.iter().filter(|other| other.id != member.id) {
-            self.check_leader(other, verdicts)?;
+            self.check_leader(other, rules)?;
         }
         Ok(())
     }
@@ -148,11 +149,11 @@ impl Commits {
         id: NodeId,
         node: &R,
         indexes: RangeInclusive<u64>,
-        verdicts: &Verdicts,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         for index in indexes {
             match node.entry(index) {
-                Some(entry) => self.check_same_entry::<R>(id, index, entry, verdicts)?,
+                Some(entry) => self.check_same_entry::<R>(id, index, entry, rules)?,
                 // A wrong commit index may lie any distance beyond the log.
                 None if index > self.highest_index + COMPACTION_MARGIN => break,
                 None => {}
@@ -166,14 +167,14 @@ impl Commits {
         &self,
         first_new: u64,
         cluster: &[Member<R>],
-        verdicts: &Verdicts,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         // Where an election picks a whole log, the last committed entry stands for all earlier
         // ones. Multi-Paxos picks a value for each index.
-        self.check_survives_election(self.highest_index, cluster, verdicts)?;
+        self.check_survives_election(self.highest_index, cluster, rules)?;
         if R::FAMILY == Family::MultiPaxos {
             for (index, _) in self.entries.range(first_new..) {
-                self.check_survives_election(*index, cluster, verdicts)?;
+                self.check_survives_election(*index, cluster, rules)?;
             }
         }
         Ok(())
@@ -184,7 +185,7 @@ impl Commits {
         id: NodeId,
         index: u64,
         entry: ShownEntry,
-        verdicts: &Verdicts,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         let first = *self.entries.entry(index).or_insert(CommittedEntry {
             entry,
@@ -197,7 +198,7 @@ impl Commits {
             "{id} commits an entry {index} of term {}, where {} has committed another, of term {}",
             entry.term, first.committed_by, first.entry.term
         );
-        verdicts.fail_if_enabled(Rule::Agreement, what)
+        rules.fail_if_enabled(Rule::Agreement, what)
     }
 
     /// Checks Raft's Leader Completeness property: if `member` is a leader, it must have the last
@@ -205,7 +206,7 @@ impl Commits {
     pub(super) fn check_leader<R: InspectableReplica>(
         &self,
         member: &Member<R>,
-        verdicts: &Verdicts,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         // The rule applies only to a running leader.
         let Some(node) = &member.node else {
@@ -221,11 +222,14 @@ impl Commits {
             return Ok(());
         };
         let Some(committed) = self.entries.get(&index) else {
+            // No node has shown this entry, so there is nothing to compare with.
             return Ok(());
         };
 
         let is_complete = match node.entry(index) {
+            // Equality depends on the protocol family, since only Raft also compares the terms.
             Some(entry) => entry.is_same_as(committed.entry, R::FAMILY),
+            // The leader may have compacted the entry, or in Multi-Paxos fetch it later.
             None => may_be_absent_from_log(member, state.commit, index),
         };
         if is_complete {
@@ -236,7 +240,7 @@ impl Commits {
             "{} leads term {} without entry {index}, which {} has committed",
             member.id, state.term, committed.committed_by
         );
-        verdicts.fail_if_enabled(Rule::SafeCommits, violation)
+        rules.fail_if_enabled(Rule::SafeCommits, violation)
     }
 
     /// The highest index that was committed in a term before `term`.
@@ -250,12 +254,12 @@ impl Commits {
         &self,
         member: &Member<R>,
         cluster: &[Member<R>],
-        verdicts: &Verdicts,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         if self.inspect_disk(member, self.highest_index).has_entry {
             return Ok(());
         }
-        self.check_survives_election(self.highest_index, cluster, verdicts)
+        self.check_survives_election(self.highest_index, cluster, rules)
     }
 
     /// Checks that the committed log entry at `index` would survive a restart of the whole cluster:
@@ -264,7 +268,7 @@ impl Commits {
         &self,
         index: u64,
         cluster: &[Member<R>],
-        verdicts: &Verdicts,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         let Some(voters) = &self.voters else {
             // Without knowing the voters, we cannot tell what a majority is.
@@ -292,10 +296,10 @@ impl Commits {
             "{}, but {} lacks it on its disk, and could be elected by {}, a majority of {}",
             self.describe_commit(index),
             candidate.id,
-            listed(&supporters.copied().collect()),
-            voters.in_words()
+            comma_separated(&supporters.copied().collect()),
+            voters.describe_members()
         );
-        verdicts.fail_if_enabled(Rule::SafeCommits, violation)
+        rules.fail_if_enabled(Rule::SafeCommits, violation)
     }
 
     /// Looks for the entry at `index` on each voter's disk, unless a fault has emptied that disk.

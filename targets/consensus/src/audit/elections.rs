@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::shown::{Family, InspectableReplica, StoredLog};
-use super::verdicts::Verdicts;
+use super::verdicts::EnabledRules;
 use crate::replica::Breach;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
@@ -42,13 +42,13 @@ impl Voters {
         })
     }
 
-    pub(super) fn in_words(&self) -> String {
-        let sets: Vec<String> = self.0.iter().map(listed).collect();
+    pub(super) fn describe_members(&self) -> String {
+        let sets: Vec<String> = self.0.iter().map(comma_separated).collect();
         sets.join(", jointly with ")
     }
 }
 
-pub(super) fn listed(nodes: &BTreeSet<NodeId>) -> String {
+pub(super) fn comma_separated(nodes: &BTreeSet<NodeId>) -> String {
     let names: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
     names.join(", ")
 }
@@ -105,7 +105,7 @@ impl Elections {
         id: NodeId,
         node: &R,
         term: u64,
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         if let Some(other_leader) = self.leaders.insert(term, id) {
             let violation = format!("{other_leader} and {id} lead term {term}");
@@ -127,8 +127,8 @@ impl Elections {
 
         let violation = format!(
             "{id} leads term {term} with the votes of {}, which is no majority of {}",
-            listed(&supporters),
-            voters.in_words()
+            comma_separated(&supporters),
+            voters.describe_members()
         );
         verdicts.fail_if_enabled(Rule::ElectionSafety, violation)
     }
@@ -151,7 +151,7 @@ impl Elections {
         voter: &Member<R>,
         candidate: &Member<R>,
         term: u64,
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         if R::FAMILY != Family::Raft {
             return Ok(());

@@ -7,7 +7,7 @@ use super::elections::Elections;
 use super::promises::{OutgoingMessage, Promises};
 use super::reads::Reads;
 use super::shown::{InspectableReplica, Promise, ShowsLog};
-use super::verdicts::Verdicts;
+use super::verdicts::EnabledRules;
 use crate::machine::StateMachine;
 use crate::replica::auditing::{AuditEvent, Member};
 use crate::replica::guarantees::{Guarantees, Rule};
@@ -18,7 +18,7 @@ use crate::replica::{Audit, Breach, Input, Output, Replica, Request, Role, Setup
 /// [`Audit::observe`], as the simulator does.
 #[derive(Clone, Debug, Default)]
 pub struct LogAudit {
-    verdicts: Verdicts,
+    verdicts: EnabledRules,
     promises: Promises,
     elections: Elections,
     commits: Commits,

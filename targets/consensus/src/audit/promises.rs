@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::elections::Elections;
 use super::shown::{Family, InspectableReplica, Promise, ShownEntry, StoredLog, Vote};
-use super::verdicts::Verdicts;
+use super::verdicts::EnabledRules;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
 use crate::replica::node_id::NodeId;
@@ -57,7 +57,7 @@ impl Promises {
         &mut self,
         outgoing: &OutgoingMessage<'_, R>,
         elections: &mut Elections,
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         let Some(sent_vote) = outgoing.promised_term_and_vote() else {
             return Ok(());
@@ -99,7 +99,7 @@ impl Promises {
         &mut self,
         member: &Member<R>,
         elections: &Elections,
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         let id = member.id;
         let Some(promises) = self.by_node.get_mut(&id) else {
@@ -127,7 +127,7 @@ impl Promises {
         node: &R,
         stored: &StoredLog,
         elections: &Elections,
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         // There is nothing to compare unless the node exposes its vote and has promised something.
         let Some(restored_vote) = node.vote() else {
@@ -190,7 +190,7 @@ impl NodePromises {
         stored: &StoredLog,
         term: u64,
         index: u64,
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         let follower = outgoing.sender.id;
         let leader = outgoing.receiver_id;
@@ -239,7 +239,7 @@ impl NodePromises {
         &mut self,
         member: &Member<R>,
         stored: &StoredLog,
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         let Some(ack) = self.last_ack else {
             return Ok(());
@@ -373,7 +373,7 @@ fn record_and_check_vote(
     candidate: NodeId,
     term: u64,
     elections: &mut Elections,
-    verdicts: &Verdicts,
+    verdicts: &EnabledRules,
 ) -> Result<(), Breach> {
     let Some(other) = elections.record_vote(term, voter, candidate) else {
         return Ok(());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::verdicts::Verdicts;
+use super::verdicts::EnabledRules;
 use crate::replica::guarantees::Rule;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Breach, Output, Replica, Reply};
@@ -28,7 +28,7 @@ impl Reads {
         id: NodeId,
         applied: u64,
         outputs: &[Output<R>],
-        verdicts: &Verdicts,
+        verdicts: &EnabledRules,
     ) -> Result<(), Breach> {
         self.has_positions |= applied > 0;
 

@@ -4,11 +4,11 @@ use crate::replica::Breach;
 use crate::replica::guarantees::{Guarantees, Rule};
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Verdicts {
+pub(super) struct EnabledRules {
     pub(super) guarantees: Guarantees,
 }
 
-impl Verdicts {
+impl EnabledRules {
     /// `what` is the observation that breaks the rule.
     pub(super) fn fail_if_enabled(&self, rule: Rule, what: String) -> Result<(), Breach> {
         if !self.guarantees.keeps(rule) {

@@ -139,7 +139,7 @@ impl Commands {
     ) -> io::Result<(Arc<Child>, Pipes)> {
         let start = Start {
             talks: true,
-            ..Start::plain(program, words, self.log.clone())
+            ..Start::with_log_file(program, words, self.log.clone())
         };
         let (child, pipes) = self.start(start).await?;
         Ok((child, pipes.ok_or(io::ErrorKind::BrokenPipe)?))
@@ -151,7 +151,7 @@ impl Commands {
         let words = Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
         let start = Start {
             stderr: to.join("stderr"),
-            ..Start::plain(DOCKER, &words, to.join("stdout"))
+            ..Start::with_log_file(DOCKER, &words, to.join("stdout"))
         };
         let (child, _) = self.start(start).await?;
         Ok(child)

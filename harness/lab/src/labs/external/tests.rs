@@ -37,7 +37,7 @@ fn external_injections(
     let shell = Some(Arc::clone(&host.shell));
     let lab: Arc<dyn Lab> = Arc::new(ExternalCluster::new(&plan, Arc::new(target), host).unwrap());
     let context = TestContext::from_plan(&plan, &lab, &folder, shell, launcher()).unwrap();
-    Injections::new(lab, patience).with_declared(context)
+    Injections::new(lab, patience).with_user_faults(context)
 }
 
 fn action() -> Action {

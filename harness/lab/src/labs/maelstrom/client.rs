@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use super::codes::{NO_SUCH_KEY, PRECONDITION_FAILED, is_definite};
 use super::message::{MaelstromMessage, body};
 use super::network::MessageRouter;
-use super::workloads::{self, key};
+use super::workloads::{self, encode_key};
 use crate::lab::error::LabError;
 
 /// The client of one process. It makes one call at a time, and never repeats a request.
@@ -137,7 +137,7 @@ fn invalid_reply_error(reply: &MaelstromMessage, success_type: &str) -> LabError
 /// The request for a call on a register. `None` if the protocol cannot express the call, such as a
 /// compare-and-set from null.
 fn request(call: &Call) -> Option<Map<String, Json>> {
-    let key = call.key.as_ref().map(key);
+    let key = call.key.as_ref().map(encode_key);
     let value = call.value.as_ref();
     let request = match (&call.f, value) {
         (Function::Read, _) => json!({ "type": "read", "key": key }),

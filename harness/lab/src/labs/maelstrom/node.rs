@@ -40,7 +40,7 @@ const QUOTED_CHARS_MAX: usize = 200;
 /// A node and, while it runs, its process.
 pub(crate) struct MaelstromNode {
     name: NodeName,
-    place: usize,
+    node_index: usize,
     command: Vec<String>,
     folder: PathBuf,
     network: Arc<MessageRouter>,
@@ -60,7 +60,7 @@ struct NodeProcess {
 
 impl MaelstromNode {
     pub(crate) fn new(
-        place: usize,
+        node_index: usize,
         name: NodeName,
         command: Vec<String>,
         folder: PathBuf,
@@ -69,7 +69,7 @@ impl MaelstromNode {
     ) -> Self {
         MaelstromNode {
             name,
-            place,
+            node_index,
             command,
             folder,
             network,
@@ -113,28 +113,27 @@ impl MaelstromNode {
         let mut tasks = JoinSet::new();
 
         // Write incoming messages to stdin, beginning with `init`, which tells the node its name.
-        // The others wait for its first output, so that it does not answer them without a name.
+        // Later messages wait for its first output, since it needs its name to answer them.
         let first_output = Arc::new(Notify::new());
         let writer = InputWriter {
-            init: self.init().line(),
+            init: self.init_message().line(),
             first_output: Arc::clone(&first_output),
             inbox,
         };
-        tasks.spawn(writer.write(sender(pipes.stdin)?));
+        tasks.spawn(writer.write(async_stdin(pipes.stdin)?));
 
         // Read outgoing messages from stdout.
-        let node_index = self.place;
         let reader = Reader {
             name: self.name.clone(),
-            place: node_index,
+            node_index: self.node_index,
             network: Arc::clone(&self.network),
             fatal_errors: self.channels.fatal_errors.clone(),
             ready,
             first_output,
         };
-        tasks.spawn(reader.read(receiver(pipes.stdout)?));
+        tasks.spawn(reader.read(async_stdout(pipes.stdout)?));
 
-        self.network.set_inbox(node_index, Some(inbox_sender));
+        self.network.set_inbox(self.node_index, Some(inbox_sender));
         Ok(tasks)
     }
 
@@ -155,7 +154,7 @@ impl MaelstromNode {
     /// Kills the node, and waits until it is reaped.
     pub(crate) async fn kill(&self) -> io::Result<Exit> {
         let child = self.child()?;
-        self.network.set_inbox(self.place, None);
+        self.network.set_inbox(self.node_index, None);
         let exit = child.kill().await?;
         *self.current_process() = None;
         Ok(exit)
@@ -215,7 +214,7 @@ impl MaelstromNode {
         }
     }
 
-    fn init(&self) -> MaelstromMessage {
+    fn init_message(&self) -> MaelstromMessage {
         let name = self.name.as_str();
         let names = self.network.node_names();
         MaelstromMessage {
@@ -268,11 +267,11 @@ fn absolute(path: &Path) -> io::Result<PathBuf> {
     std::path::absolute(path)
 }
 
-fn sender(stdin: OwnedFd) -> io::Result<pipe::Sender> {
+fn async_stdin(stdin: OwnedFd) -> io::Result<pipe::Sender> {
     pipe::Sender::from_owned_fd(stdin)
 }
 
-fn receiver(stdout: OwnedFd) -> io::Result<pipe::Receiver> {
+fn async_stdout(stdout: OwnedFd) -> io::Result<pipe::Receiver> {
     pipe::Receiver::from_owned_fd(stdout)
 }
 
@@ -313,7 +312,7 @@ async fn write_line(stdin: &mut pipe::Sender, mut line: String) -> io::Result<()
 /// Reads a node's standard output, and routes the messages in it.
 struct Reader {
     name: NodeName,
-    place: usize,
+    node_index: usize,
     network: Arc<MessageRouter>,
     fatal_errors: mpsc::UnboundedSender<LabError>,
     ready: watch::Sender<bool>,
@@ -357,7 +356,7 @@ impl Reader {
         if message.dest == INIT_SENDER {
             return self.handle_setup_reply(&message);
         }
-        let sent = self.network.send(self.place, message);
+        let sent = self.network.send(self.node_index, message);
         sent.map_err(|unknown| unknown.to_string())
     }
 

@@ -37,7 +37,7 @@ pub(super) fn models() -> Vec<Model> {
 }
 
 /// Converts a key to the number that Maelstrom uses: `k12` becomes 12.
-pub(super) fn key(key: &Value) -> Json {
+pub(super) fn encode_key(key: &Value) -> Json {
     let number = match key {
         Value::Str(name) => name.trim_start_matches(['k', 'm']).parse::<u64>().ok(),
         _ => None,
@@ -46,19 +46,24 @@ pub(super) fn key(key: &Value) -> Json {
 }
 
 /// The keys of streams are numbers as text.
-fn stream(call: &Call) -> String {
-    call.key.as_ref().map(key).unwrap_or_default().to_string()
+fn stream_name(call: &Call) -> String {
+    call.key
+        .as_ref()
+        .map(encode_key)
+        .unwrap_or_default()
+        .to_string()
 }
 
 /// Encodes a client's call as the JSON body of a Maelstrom request, for example
 /// `{"type": "add", "delta": 3}`. Returns `None` if the protocol cannot express the call.
 pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Option<Json> {
     if workload == WorkloadKind::Watch {
+        // This workload, in which clients subscribe to changes, has a message format of its own.
         return watches::request(call);
     }
 
-    let function = &call.f;
-    let value = call.value.as_ref().map(from_value);
+    let function: &Function = &call.f;
+    let value: Option<Json> = call.value.as_ref().map(from_value);
     Some(match function {
         Function::Echo => json!({ "type": "echo", "echo": value }),
         Function::Read | Function::Generate => json!({ "type": function.name() }),
@@ -70,18 +75,18 @@ pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Opti
         },
 
         // Requests to a Kafka-style log name the stream that they are for.
-        Function::Send => json!({ "type": "send", "key": stream(call), "msg": value }),
-        Function::Poll => json!({ "type": "poll", "offsets": { stream(call): value } }),
+        Function::Send => json!({ "type": "send", "key": stream_name(call), "msg": value }),
+        Function::Poll => json!({ "type": "poll", "offsets": { stream_name(call): value } }),
         Function::CommitOffset => {
-            json!({ "type": "commit_offsets", "offsets": { stream(call): value } })
+            json!({ "type": "commit_offsets", "offsets": { stream_name(call): value } })
         }
         Function::CommittedOffset => {
-            json!({ "type": "list_committed_offsets", "keys": [stream(call)] })
+            json!({ "type": "list_committed_offsets", "keys": [stream_name(call)] })
         }
 
         // Requests for a lock name the client as its owner.
         Function::Acquire | Function::Release | Function::Renew => {
-            let lock = key(call.key.as_ref()?);
+            let lock = encode_key(call.key.as_ref()?);
             json!({ "type": function.name(), "key": lock, "owner": client })
         }
         _ => return None,
@@ -92,7 +97,13 @@ pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Opti
 fn encode_transaction_steps(call: &Call) -> Option<Json> {
     let steps = Micro::decode(call.value.as_ref()?)?
         .iter()
-        .map(|step| json!([step.verb.name(), key(&step.key), from_value(&step.value)]))
+        .map(|step| {
+            json!([
+                step.verb.name(),
+                encode_key(&step.key),
+                from_value(&step.value)
+            ])
+        })
         .collect();
     Some(steps)
 }
@@ -167,7 +178,7 @@ fn list(field: &Json) -> Option<Value> {
 
 /// What an object has for the call's stream, or null. `None` if the field is no object.
 fn stream_entry<'a>(field: &'a Json, call: &Call) -> Option<&'a Json> {
-    field.is_object().then(|| &field[stream(call)])
+    field.is_object().then(|| &field[stream_name(call)])
 }
 
 fn is_batch(pairs: &Json) -> bool {
@@ -183,7 +194,7 @@ fn is_batch(pairs: &Json) -> bool {
 fn transaction(call: &Call, replied: &[Json]) -> Option<Answer> {
     let asked = Micro::decode(call.value.as_ref()?)?;
     let is_same = |(asked, replied): (&Micro, &Json)| {
-        replied[0] == asked.verb.name() && replied[1] == key(&asked.key)
+        replied[0] == asked.verb.name() && replied[1] == encode_key(&asked.key)
     };
     if asked.len() != replied.len() || !asked.iter().zip(replied).all(is_same) {
         return None;

@@ -183,7 +183,8 @@ mod tests {
     async fn a_tracer_writes_where_the_file_may_not_and_leaves_the_process_paused() {
         let folder = tempfile::tempdir().unwrap();
         let spawner = Spawner::new(launcher()).unwrap();
-        let start = Start::plain("sleep", &["1000".to_owned()], folder.path().join("output"));
+        let start =
+            Start::with_log_file("sleep", &["1000".to_owned()], folder.path().join("output"));
         let child = Child::new(spawner.start(start).await.unwrap()).unwrap();
         eventually(|| has_become_its_program(child.pid()).unwrap()).await;
         child.pause().await.unwrap();

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use crate::os::kernel::StoppedCall;
 use crate::os::seccomp::{SYS_RENAMEAT, is_native};
-use crate::os::shadow::{Notice, Scope};
+use crate::os::shadow::{FileEffect, Scope};
 
 /// `AT_FDCWD` as an argument.
 const CWD: u64 = libc::AT_FDCWD.cast_unsigned() as u64;
@@ -19,15 +19,15 @@ const PATH_MAX: usize = 4_096;
 
 /// Describes how an intercepted system call affects the durability of files. The list is empty if
 /// the call is about to fail, or its thread is gone.
-pub(super) fn read(call: &StoppedCall) -> io::Result<Vec<Notice>> {
+pub(super) fn read(call: &StoppedCall) -> io::Result<Vec<FileEffect>> {
     if !is_native(call) {
         let text = "the node runs a 32-bit program, whose fsyncs the lab cannot see";
         return Err(io::Error::other(text));
     }
     let caller = Caller(format!("/proc/{}", call.thread).into());
-    match caller.notices(call) {
+    match caller.file_effects(call) {
         Err(error) if is_bad_argument(&error) || !caller.is_alive() => Ok(Vec::new()),
-        notices => notices,
+        effects => effects,
     }
 }
 
@@ -39,8 +39,8 @@ pub(super) fn files(call: &StoppedCall) -> Vec<PathBuf> {
         .into_iter()
         .flatten()
         .flat_map(|notice| match notice {
-            Notice::Sync(path, ..) => [path.canonicalize().ok(), None],
-            Notice::Name { from, to } => [named(from), named(to)],
+            FileEffect::Sync(path, ..) => [path.canonicalize().ok(), None],
+            FileEffect::RenameOrLink { from, to } => [named(from), named(to)],
             _ => [None, None],
         });
     paths.flatten().collect()
@@ -60,36 +60,41 @@ struct Caller(PathBuf);
 impl Caller {
     /// Translates an intercepted system call into its effects on files, so that a simulated power
     /// loss knows which data is durable. The arguments are in the order of the call's man page.
-    fn notices(&self, call: &StoppedCall) -> io::Result<Vec<Notice>> {
+    fn file_effects(&self, call: &StoppedCall) -> io::Result<Vec<FileEffect>> {
         let args = call.arguments;
         Ok(match call.number.into() {
             // These calls flush data to disk. `sync_file_range` is absent, as it promises nothing.
             libc::SYS_fsync => self.decode_fsync(args, Scope::Inode)?,
             libc::SYS_fdatasync => self.decode_fsync(args, Scope::Data)?,
-            libc::SYS_sync | libc::SYS_syncfs => vec![Notice::SyncAll],
+            libc::SYS_sync | libc::SYS_syncfs => vec![FileEffect::SyncAll],
             libc::SYS_msync => self.decode_msync(args)?,
+            // This write is intercepted only if its flags ask for a flush.
             libc::SYS_pwritev2 => vec![self.decode_pwritev2(args)],
 
             // Opening a file may empty it (`O_TRUNC`), or make each write durable (`O_SYNC`).
-            libc::SYS_openat => notices_of_open(self.path(args[0], args[1])?, int(args[2])),
+            libc::SYS_openat => effects_of_open(self.path(args[0], args[1])?, as_c_int(args[2])),
             libc::SYS_openat2 => self.decode_openat2(args)?,
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_open => notices_of_open(self.path(CWD, args[0])?, int(args[1])),
+            libc::SYS_open => effects_of_open(self.path(CWD, args[0])?, as_c_int(args[1])),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_creat => notices_of_open(self.path(CWD, args[0])?, libc::O_TRUNC),
+            libc::SYS_creat => effects_of_open(self.path(CWD, args[0])?, libc::O_TRUNC),
 
             // These calls change the space that a file takes.
-            libc::SYS_truncate => vec![Notice::Truncate(self.path(CWD, args[0])?, args[1])],
-            libc::SYS_ftruncate => vec![Notice::Truncate(self.descriptor_path(args[0]), args[1])],
+            libc::SYS_truncate => vec![FileEffect::Truncate(self.path(CWD, args[0])?, args[1])],
+            libc::SYS_ftruncate => {
+                vec![FileEffect::Truncate(self.descriptor_path(args[0]), args[1])]
+            }
             libc::SYS_fallocate => vec![self.decode_fallocate(args)],
 
-            // These calls give a file another name.
-            SYS_RENAMEAT | libc::SYS_renameat2 | libc::SYS_linkat => vec![Notice::Name {
-                from: self.path(args[0], args[1])?,
-                to: self.path(args[2], args[3])?,
-            }],
+            // These calls give a file another name. `libc` lacks `renameat` on some architectures.
+            SYS_RENAMEAT | libc::SYS_renameat2 | libc::SYS_linkat => {
+                vec![FileEffect::RenameOrLink {
+                    from: self.path(args[0], args[1])?,
+                    to: self.path(args[2], args[3])?,
+                }]
+            }
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_rename | libc::SYS_link => vec![Notice::Name {
+            libc::SYS_rename | libc::SYS_link => vec![FileEffect::RenameOrLink {
                 from: self.path(CWD, args[0])?,
                 to: self.path(CWD, args[1])?,
             }],
@@ -99,50 +104,50 @@ impl Caller {
     }
 
     /// Decodes `fsync` or `fdatasync`, which matter only for regular files and folders.
-    fn decode_fsync(&self, args: [u64; 6], scope: Scope) -> io::Result<Vec<Notice>> {
+    fn decode_fsync(&self, args: [u64; 6], scope: Scope) -> io::Result<Vec<FileEffect>> {
         let [file, ..] = args;
         let path = self.descriptor_path(file);
         let metadata = path.metadata()?;
         if metadata.is_file() || metadata.is_dir() {
-            Ok(vec![Notice::Sync(path, metadata, scope)])
+            Ok(vec![FileEffect::Sync(path, metadata, scope)])
         } else {
             Ok(Vec::new())
         }
     }
 
     /// Decodes `msync`, which makes data durable only with `MS_SYNC`.
-    fn decode_msync(&self, args: [u64; 6]) -> io::Result<Vec<Notice>> {
+    fn decode_msync(&self, args: [u64; 6]) -> io::Result<Vec<FileEffect>> {
         let [start, length, flags, ..] = args;
-        if int(flags) & libc::MS_SYNC == 0 {
+        if as_c_int(flags) & libc::MS_SYNC == 0 {
             return Ok(Vec::new());
         }
         self.syncs_of_mapped_files(start, start.saturating_add(length))
     }
 
     /// Decodes `pwritev2`, which is intercepted only if its flags ask for a sync.
-    fn decode_pwritev2(&self, args: [u64; 6]) -> Notice {
+    fn decode_pwritev2(&self, args: [u64; 6]) -> FileEffect {
         let [file, .., flags] = args;
-        let scope = sync_scope(int(flags) & libc::RWF_SYNC != 0);
-        Notice::WriteThrough(self.descriptor_path(file), scope)
+        let scope = sync_scope(as_c_int(flags) & libc::RWF_SYNC != 0);
+        FileEffect::WriteThrough(self.descriptor_path(file), scope)
     }
 
     /// Decodes `openat2`, whose flags are the first word of a `struct open_how`.
-    fn decode_openat2(&self, args: [u64; 6]) -> io::Result<Vec<Notice>> {
+    fn decode_openat2(&self, args: [u64; 6]) -> io::Result<Vec<FileEffect>> {
         let [folder, name, open_how, ..] = args;
         let mut first_word = [0; 8];
         self.read(open_how, &mut first_word)?;
-        let flags = int(u64::from_ne_bytes(first_word));
-        Ok(notices_of_open(self.path(folder, name)?, flags))
+        let flags = as_c_int(u64::from_ne_bytes(first_word));
+        Ok(effects_of_open(self.path(folder, name)?, flags))
     }
 
     /// Decodes `fallocate`, which reserves space or changes a range, depending on its mode.
-    fn decode_fallocate(&self, args: [u64; 6]) -> Notice {
+    fn decode_fallocate(&self, args: [u64; 6]) -> FileEffect {
         let [file, mode, offset, length, ..] = args;
         let path = self.descriptor_path(file);
-        match int(mode) {
-            0 => Notice::Allocate(path, offset.saturating_add(length)),
-            libc::FALLOC_FL_KEEP_SIZE => Notice::Allocate(path, 0),
-            _ => Notice::Punch(path),
+        match as_c_int(mode) {
+            0 => FileEffect::Allocate(path, offset.saturating_add(length)),
+            libc::FALLOC_FL_KEEP_SIZE => FileEffect::Allocate(path, 0),
+            _ => FileEffect::Punch(path),
         }
     }
 
@@ -156,7 +161,7 @@ impl Caller {
     }
 
     fn descriptor_path(&self, descriptor: u64) -> PathBuf {
-        match int(descriptor) {
+        match as_c_int(descriptor) {
             libc::AT_FDCWD => self.0.join("cwd"),
             number => self.0.join(format!("fd/{number}")),
         }
@@ -186,7 +191,7 @@ impl Caller {
     }
 
     /// A sync of each file that is mapped between two addresses.
-    fn syncs_of_mapped_files(&self, from: u64, to: u64) -> io::Result<Vec<Notice>> {
+    fn syncs_of_mapped_files(&self, from: u64, to: u64) -> io::Result<Vec<FileEffect>> {
         let maps = fs::read(self.0.join("maps"))?;
         let synced = |line: &[u8]| {
             let mut fields = line.splitn(6, |byte| *byte == b' ');
@@ -197,8 +202,8 @@ impl Caller {
                 let path = self.0.join("root").join(OsStr::from_bytes(path));
                 // If the mapped path no longer exists, the file may have another name, so count all
                 // files as synced.
-                path.metadata().map_or(Notice::SyncAll, |seen| {
-                    Notice::Sync(path, seen, Scope::Data)
+                path.metadata().map_or(FileEffect::SyncAll, |seen| {
+                    FileEffect::Sync(path, seen, Scope::Data)
                 })
             })
         };
@@ -209,10 +214,10 @@ impl Caller {
     }
 }
 
-fn notices_of_open(path: PathBuf, flags: i32) -> Vec<Notice> {
-    let emptied = (flags & libc::O_TRUNC != 0).then(|| Notice::Truncate(path.clone(), 0));
+fn effects_of_open(path: PathBuf, flags: i32) -> Vec<FileEffect> {
+    let emptied = (flags & libc::O_TRUNC != 0).then(|| FileEffect::Truncate(path.clone(), 0));
     let scope = sync_scope(flags & libc::O_SYNC == libc::O_SYNC);
-    let through = (flags & libc::O_DSYNC != 0).then_some(Notice::WriteThrough(path, scope));
+    let through = (flags & libc::O_DSYNC != 0).then_some(FileEffect::WriteThrough(path, scope));
     emptied.into_iter().chain(through).collect()
 }
 
@@ -228,6 +233,6 @@ fn sync_scope(is_whole_inode: bool) -> Scope {
     clippy::cast_possible_truncation,
     reason = "the kernel ignores the upper half of an int"
 )]
-fn int(argument: u64) -> i32 {
+fn as_c_int(argument: u64) -> i32 {
     argument as i32
 }

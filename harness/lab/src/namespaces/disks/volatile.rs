@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::notices;
 use crate::os::kernel::{Decision, StoppedCall};
 use crate::os::open_files;
-use crate::os::shadow::{Loss, Notice, Shadow};
+use crate::os::shadow::{FileEffect, Loss, Shadow};
 
 /// A data folder, with a model of the part that would survive a power loss. A
 /// [`Supervisor`](super::Supervisor) reports the syncs.
@@ -94,7 +94,7 @@ impl VolatileDisk {
             notices::read(call)?
                 .iter()
                 .try_for_each(|notice| match notice {
-                    Notice::Sync(path, seen, _) => shadow.fail_sync(path, seen),
+                    FileEffect::Sync(path, seen, _) => shadow.fail_sync(path, seen),
                     _ => Ok(()),
                 })
         });
@@ -109,7 +109,7 @@ impl VolatileDisk {
             notices.iter().try_for_each(|notice| shadow.note(notice))?;
             Ok(matches!(
                 notices[..],
-                [Notice::Sync(..) | Notice::SyncAll, ..]
+                [FileEffect::Sync(..) | FileEffect::SyncAll, ..]
             ))
         });
         if !synced.unwrap_or(false) {

@@ -10,7 +10,7 @@ const NETWORK: usize = 14;
 const IPV4: [u8; 2] = [0x08, 0x00];
 
 /// Where an IPv4 packet comes from and goes to; `None` if the frame holds none.
-pub(super) fn ends(frame: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
+pub(super) fn ip_addresses(frame: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
     let packet = frame.get(NETWORK..)?;
     if frame[12..NETWORK] != IPV4 {
         return None;
@@ -79,15 +79,15 @@ mod tests {
 
     #[test]
     fn the_ends_of_a_packet_are_read_from_its_frame() {
-        let ends = ends(&frame(IPV4));
+        let ends = ip_addresses(&frame(IPV4));
         assert_eq!(ends, Some(([10, 0, 0, 1].into(), [10, 0, 0, 2].into())));
     }
 
     #[test]
     fn what_is_no_packet_or_a_torn_one_has_no_ends() {
-        assert_eq!(ends(&frame([0x08, 0x06])), None);
+        assert_eq!(ip_addresses(&frame([0x08, 0x06])), None);
         for length in 0..34 {
-            assert_eq!(ends(&frame(IPV4)[..length]), None, "{length} bytes");
+            assert_eq!(ip_addresses(&frame(IPV4)[..length]), None, "{length} bytes");
         }
     }
 

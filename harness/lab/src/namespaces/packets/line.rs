@@ -81,7 +81,7 @@ impl Fate {
 pub(super) struct Line {
     treatment: Treatment,
     /// How often the link's packet faults have been set.
-    pub(super) generation: u64,
+    pub(super) settings_version: u64,
     pub(super) counts: Counts,
     pub(super) arrivals: Arrivals,
     /// When the throttle has passed all earlier frames.
@@ -95,7 +95,7 @@ impl Line {
     /// Sets the treatment of future frames. They do not queue behind earlier ones.
     pub(super) fn treat(&mut self, treatment: Treatment) {
         self.treatment = treatment;
-        self.generation += 1;
+        self.settings_version += 1;
         self.free_at = None;
         self.last_arrival = None;
     }

@@ -36,7 +36,7 @@ pub struct Switch {
 
 #[derive(Debug)]
 struct SwitchState {
-    lines: Mutex<Lines>,
+    links: Mutex<LinkTable>,
     /// An eventfd that wakes the switch's thread after a link's faults have changed.
     waker: OwnedFd,
     watcher: OnceLock<PayloadWatcher>,
@@ -54,7 +54,7 @@ impl std::fmt::Debug for PayloadWatcher {
 }
 
 #[derive(Debug, Default)]
-struct Lines {
+struct LinkTable {
     by_addresses: BTreeMap<Pair, Line>,
     /// Whether a link's faults have changed since the switch's thread last looked.
     changed: bool,
@@ -77,7 +77,7 @@ struct DelayedFrame {
     pair: Pair,
     /// The version of the link's faults when the frame came. A newer version releases the frame at
     /// once.
-    generation: u64,
+    settings_version: u64,
     frame: Vec<u8>,
 }
 
@@ -107,14 +107,14 @@ impl Switch {
         let cables = cables.iter().map(open).collect::<io::Result<Vec<_>>>()?;
         let flags = EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK;
         let shared = Arc::new(SwitchState {
-            lines: Mutex::default(),
+            links: Mutex::default(),
             waker: eventfd(0, flags)?,
             watcher: OnceLock::new(),
         });
         let work = SwitchThread {
             cables,
             shared: Arc::clone(&shared),
-            chance: Chance::new(seed, "packets"),
+            rng: Chance::new(seed, "packets"),
             waiting: BinaryHeap::new(),
             sent: 0,
             buffer: vec![0; FRAME_BYTES_MAX],
@@ -126,21 +126,21 @@ impl Switch {
 
     /// Sets the faults for the packets from one address to another. Waiting packets are released.
     pub fn treat(&self, from: Ipv4Addr, to: Ipv4Addr, treatment: Treatment) {
-        let mut lines = self.shared.lines();
-        lines
+        let mut links = self.shared.lock_links();
+        links
             .by_addresses
             .entry((from, to))
             .or_default()
             .treat(treatment);
-        lines.changed = true;
-        drop(lines);
+        links.changed = true;
+        drop(links);
         self.shared.wake();
     }
 
     /// Counts the packets from one address to another since the start, by their treatment.
     pub fn counts(&self, from: Ipv4Addr, to: Ipv4Addr) -> Counts {
-        let lines = self.shared.lines();
-        lines
+        let links = self.shared.lock_links();
+        links
             .by_addresses
             .get(&(from, to))
             .map(|line| line.counts)
@@ -149,15 +149,15 @@ impl Switch {
 
     /// Drops the packets from one address to another when they are due, or lets them pass again.
     pub(crate) fn set_cut(&self, pair: Pair, is_cut: bool) {
-        let mut lines = self.shared.lines();
-        let dropped = &mut lines.by_addresses.entry(pair).or_default().arrivals.dropped;
+        let mut links = self.shared.lock_links();
+        let dropped = &mut links.by_addresses.entry(pair).or_default().arrivals.dropped;
         *dropped = is_cut.then(|| dropped.unwrap_or(0));
     }
 
     /// How many packets between two addresses were dropped and passed since the first `set_cut`.
     pub(crate) fn arrivals(&self, pair: Pair) -> Arrivals {
-        let lines = self.shared.lines();
-        let line = lines.by_addresses.get(&pair);
+        let links = self.shared.lock_links();
+        let line = links.by_addresses.get(&pair);
         line.map(|line| line.arrivals).unwrap_or_default()
     }
 
@@ -171,7 +171,7 @@ impl Switch {
 
     /// Why the switch has stopped, if it has.
     pub fn failure(&self) -> Option<String> {
-        self.shared.lines().ended.clone()
+        self.shared.lock_links().ended.clone()
     }
 }
 
@@ -186,12 +186,12 @@ impl Drop for Switch {
 }
 
 impl SwitchState {
-    fn lines(&self) -> MutexGuard<'_, Lines> {
-        self.lines.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_links(&self) -> MutexGuard<'_, LinkTable> {
+        self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn end(&self, why: String) {
-        self.lines().ended.get_or_insert(why);
+        self.lock_links().ended.get_or_insert(why);
     }
 
     /// Wakes the thread. The write fails only if the eventfd is full, and so already readable.
@@ -203,7 +203,7 @@ impl SwitchState {
 struct SwitchThread {
     cables: Vec<Cable>,
     shared: Arc<SwitchState>,
-    chance: Chance,
+    rng: Chance,
     waiting: BinaryHeap<Reverse<DelayedFrame>>,
     sent: u64,
     buffer: Vec<u8>,
@@ -211,7 +211,7 @@ struct SwitchThread {
 
 impl SwitchThread {
     fn run(mut self) {
-        while self.shared.lines().ended.is_none() {
+        while self.shared.lock_links().ended.is_none() {
             if let Err(error) = self.round() {
                 tracing::error!(%error, "no frame passes between nodes any more");
                 self.shared.end(error.to_string());
@@ -269,30 +269,33 @@ impl SwitchThread {
             let Some(length) = self.cables[cable].node.receive(&mut self.buffer)? else {
                 break;
             };
-            self.treat(cable, length);
+            self.apply_faults(cable, length);
         }
         Ok(())
     }
 
     /// Applies network faults (loss, delay, corruption, duplication) to the Ethernet frame in the
-    /// first `length` bytes of the buffer. `cable` is the index of the node that sent it.
-    fn treat(&mut self, cable: usize, length: usize) {
+    /// first `length` bytes of the buffer. `sender` is the index of the node that sent it.
+    fn apply_faults(&mut self, sender: usize, length: usize) {
         let frame = &self.buffer[..length];
-        let addresses = frame::ends(frame);
-        self.notify_watcher(addresses, frame);
+        let addresses = frame::ip_addresses(frame);
+
+        // Call the callback of `Switch::watch` first, so that it also sees frames that get lost.
+        self.report_payload(addresses, frame);
 
         // Only links between nodes have faults, so pass ARP and clients' traffic on unchanged.
-        let mut links = self.shared.lines();
+        let mut links = self.shared.lock_links();
         let Some((address_pair, link)) = find_link(&mut links, addresses) else {
             drop(links);
-            self.cables[cable].bridge.send(frame);
+            let bridge_port = &self.cables[sender].bridge;
+            bridge_port.send(frame);
             return;
         };
 
         // Decide at random what happens to the frame. Note the version of the link's settings,
         // because they may change while the frame waits.
-        let fate = link.admit(now(), length, &mut self.chance);
-        let settings_version = link.generation;
+        let fate = link.admit(now(), length, &mut self.rng);
+        let settings_version = link.settings_version;
         drop(links);
         let Some(arrival) = fate.arrival else {
             // The frame is lost.
@@ -301,7 +304,7 @@ impl SwitchThread {
 
         let mut frame = frame.to_vec();
         if fate.damaged {
-            frame::damage(&mut frame, &mut self.chance);
+            frame::damage(&mut frame, &mut self.rng);
         }
 
         // Queue the frame until its arrival time. Numbering keeps equal times in order.
@@ -311,16 +314,16 @@ impl SwitchThread {
             self.waiting.push(Reverse(DelayedFrame {
                 arrival,
                 number: self.sent,
-                cable,
+                cable: sender,
                 pair: address_pair,
-                generation: settings_version,
+                settings_version,
                 frame: frame.clone(),
             }));
         }
     }
 
     /// Shows a frame's payload to the watcher, if there are both.
-    fn notify_watcher(&self, addresses: Option<Pair>, frame: &[u8]) {
+    fn report_payload(&self, addresses: Option<Pair>, frame: &[u8]) {
         if let Some(PayloadWatcher(watcher)) = self.shared.watcher.get()
             && let Some(addresses) = addresses
             && let Some(payload) = frame::payload(frame)
@@ -332,15 +335,15 @@ impl SwitchThread {
 
     /// Makes each delayed frame due at once if its link's faults have changed since it came.
     fn release_outdated(&mut self) {
-        let mut lines = self.shared.lines();
-        if !std::mem::take(&mut lines.changed) {
+        let mut links = self.shared.lock_links();
+        if !std::mem::take(&mut links.changed) {
             return;
         }
         let at_once = now();
         let mut waiting = std::mem::take(&mut self.waiting).into_vec();
         for Reverse(frame) in &mut waiting {
-            let line = lines.by_addresses.get(&frame.pair);
-            if line.is_some_and(|line| line.generation > frame.generation) {
+            let line = links.by_addresses.get(&frame.pair);
+            if line.is_some_and(|line| line.settings_version > frame.settings_version) {
                 frame.arrival = frame.arrival.min(at_once);
             }
         }
@@ -353,10 +356,10 @@ impl SwitchThread {
             if next.arrival > now {
                 break;
             }
-            let mut lines = self.shared.lines();
-            let line = lines.by_addresses.get_mut(&next.pair);
+            let mut links = self.shared.lock_links();
+            let line = links.by_addresses.get_mut(&next.pair);
             let passes = line.is_none_or(|line| line.arrivals.admit());
-            drop(lines);
+            drop(links);
             if let Some(Reverse(next)) = self.waiting.pop()
                 && passes
             {
@@ -367,7 +370,7 @@ impl SwitchThread {
 }
 
 /// Looks up the link from a frame's source to its destination, and returns it with its key.
-fn find_link(links: &mut Lines, addresses: Option<Pair>) -> Option<(Pair, &mut Line)> {
+fn find_link(links: &mut LinkTable, addresses: Option<Pair>) -> Option<(Pair, &mut Line)> {
     let pair = addresses?;
     Some((pair, links.by_addresses.get_mut(&pair)?))
 }

@@ -33,7 +33,7 @@ static COPIES: Mutex<Vec<Weak<OutputCopy>>> = Mutex::new(Vec::new());
 #[derive(Debug)]
 pub(super) struct OutputCopy {
     source: File,
-    reads_max: usize,
+    max_reads_per_drain: usize,
     path: PathBuf,
     secrets: Arc<Secrets>,
     out: Mutex<Destination>,
@@ -45,7 +45,7 @@ struct Destination {
     /// Strips colour codes. It is set only for a terminal, where programs add them.
     colours: Option<ColourFilter>,
     /// The bytes that are not written yet, because they may be the start of a secret to redact.
-    waiting: Vec<u8>,
+    unredacted_tail: Vec<u8>,
 }
 
 /// Brings the file at `path` up to date with all that a child has written so far. On a busy machine
@@ -72,7 +72,8 @@ impl OutputCopy {
     ) -> io::Result<(Arc<Self>, OwnedFd)> {
         // Programs add colour codes only at a terminal, so only then do they need stripping.
         let colour_filter = terminal.as_ref().map(|_| ColourFilter::default());
-        let reads_to_empty_buffer = match terminal {
+        // A terminal returns fewer bytes per read than a pipe, so draining it takes more reads.
+        let max_reads_per_drain = match terminal {
             Some(_) => TERMINAL_READS_MAX,
             None => PIPE_READS_MAX,
         };
@@ -82,13 +83,13 @@ impl OutputCopy {
 
         let copier = Arc::new(OutputCopy {
             source: reader.into(),
-            reads_max: reads_to_empty_buffer,
+            max_reads_per_drain,
             path: path.to_owned(),
             secrets: Arc::clone(secrets),
             out: Mutex::new(Destination {
                 file,
                 colours: colour_filter,
-                waiting: Vec::new(),
+                unredacted_tail: Vec::new(),
             }),
         });
         copier.spawn_thread()?;
@@ -126,7 +127,7 @@ impl OutputCopy {
     pub(super) fn drain(&self) -> bool {
         let mut out = self.out.lock().unwrap_or_else(PoisonError::into_inner);
         let mut piece = vec![0; PIECE];
-        for _ in 0..self.reads_max {
+        for _ in 0..self.max_reads_per_drain {
             let length = match (&self.source).read(&mut piece) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
@@ -157,12 +158,12 @@ impl Destination {
         // Strip colour codes before redacting, because a code inside a secret would keep it from
         // matching.
         match &mut self.colours {
-            Some(filter) => filter.pass(piece, &mut self.waiting),
-            None => self.waiting.extend(piece),
+            Some(filter) => filter.pass(piece, &mut self.unredacted_tail),
+            None => self.unredacted_tail.extend(piece),
         }
         let mut redacted = Vec::new();
-        let taken = secrets.redact_stream(&self.waiting, piece.is_empty(), &mut redacted);
-        self.waiting.drain(..taken);
+        let taken = secrets.redact_stream(&self.unredacted_tail, piece.is_empty(), &mut redacted);
+        self.unredacted_tail.drain(..taken);
         // Ignore a failed write, so that a full disk does not block the program. Writing the
         // history will report the error.
         let _ = self.file.write_all(&redacted);

@@ -208,7 +208,7 @@ impl Started {
 
 impl Start {
     /// A program that is not a node, with all its output in one file.
-    pub(crate) fn plain(program: &str, args: &[String], output: PathBuf) -> Self {
+    pub(crate) fn with_log_file(program: &str, args: &[String], output: PathBuf) -> Self {
         Start {
             program: program.into(),
             args: args.iter().map(OsString::from).collect(),

@@ -33,7 +33,7 @@ const DIRTY_EXPIRY: Duration = Duration::from_secs(30);
 /// A system call that affects durability, reported just before it runs. Any path that leads to the
 /// file will do.
 #[derive(Debug)]
-pub(crate) enum Notice {
+pub(crate) enum FileEffect {
     /// Syncs a file or a folder. The supervisor passes on the metadata that it has read, to save a
     /// costly second lookup.
     Sync(PathBuf, Metadata, Scope),
@@ -48,7 +48,7 @@ pub(crate) enum Notice {
     /// Removes or moves a range of a file.
     Punch(PathBuf),
     /// Gives a file another name, by a rename or a link.
-    Name { from: PathBuf, to: PathBuf },
+    RenameOrLink { from: PathBuf, to: PathBuf },
 }
 
 /// The effect of a power loss on a folder.
@@ -128,7 +128,7 @@ impl Shadow {
 
     /// Updates the model of what is durable on disk, for a system call that is about to run. After
     /// an error the model is incomplete, and must not be written to the folder.
-    pub(crate) fn note(&mut self, notice: &Notice) -> io::Result<()> {
+    pub(crate) fn note(&mut self, notice: &FileEffect) -> io::Result<()> {
         if self.journal.has_too_many_unnamed_files() {
             self.commit()?;
             self.journal.forget_old_unnamed_files();
@@ -136,22 +136,22 @@ impl Shadow {
         self.track_new_write_through_files()?;
 
         match notice {
-            Notice::Sync(path, metadata, scope) => self.sync(path, metadata, *scope),
-            Notice::SyncAll => self.sync_all(),
-            Notice::WriteThrough(path, scope) => self.note_write_through(path, *scope),
-            Notice::Truncate(path, size) => {
+            FileEffect::Sync(path, metadata, scope) => self.sync(path, metadata, *scope),
+            FileEffect::SyncAll => self.sync_all(),
+            FileEffect::WriteThrough(path, scope) => self.note_write_through(path, *scope),
+            FileEffect::Truncate(path, size) => {
                 self.note_extension(path, *size)?;
                 self.note_truncation(path, Some(*size))
             }
-            Notice::Allocate(path, size) => {
+            FileEffect::Allocate(path, size) => {
                 self.preallocate(path)?;
                 self.note_extension(path, *size)
             }
-            Notice::Punch(path) => {
+            FileEffect::Punch(path) => {
                 self.preallocate(path)?;
                 self.note_truncation(path, None)
             }
-            Notice::Name { from, to } => self.note_rename_or_link(from, to),
+            FileEffect::RenameOrLink { from, to } => self.note_rename_or_link(from, to),
         }
     }
 

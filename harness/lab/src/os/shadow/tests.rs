@@ -11,13 +11,13 @@ use tempfile::TempDir;
 use testimony_engine::power::Forgotten;
 use testimony_engine::{Chance, DiskRules};
 
-use super::{Notice, Scope, Shadow};
+use super::{FileEffect, Scope, Shadow};
 
 const BLOCK: usize = 512;
 
-fn sync(path: PathBuf) -> Notice {
+fn sync(path: PathBuf) -> FileEffect {
     let seen = path.metadata().unwrap();
-    Notice::Sync(path, seen, Scope::Data)
+    FileEffect::Sync(path, seen, Scope::Data)
 }
 
 /// A shadowed folder with one file.
@@ -49,7 +49,7 @@ impl Bench {
         File::options().write(true).open(&self.path).unwrap()
     }
 
-    fn note(&mut self, notice: impl FnOnce(PathBuf) -> Notice) {
+    fn note(&mut self, notice: impl FnOnce(PathBuf) -> FileEffect) {
         self.shadow.note(&notice(self.path.clone())).unwrap();
     }
 
@@ -85,7 +85,7 @@ impl Model {
                 0 => {
                     self.blocks.resize(self.blocks.len() + 1_024, vec![0]);
                     let size = (self.blocks.len() * BLOCK) as u64;
-                    bench.note(|path| Notice::Allocate(path, size));
+                    bench.note(|path| FileEffect::Allocate(path, size));
                     fallocate(&file, FallocateFlags::empty(), 0, size).unwrap();
                 }
                 1 => tip += 10 * count,
@@ -195,7 +195,7 @@ fn the_seed_chooses_the_pages_that_were_written_back() {
 #[test]
 fn a_sync_between_a_notice_and_its_call_does_not_hide_the_call() {
     let mut bench = Bench::with("old");
-    bench.note(|path| Notice::Truncate(path, 1));
+    bench.note(|path| FileEffect::Truncate(path, 1));
     bench.commit();
     bench.file().set_len(1).unwrap();
     bench.commit();
@@ -208,7 +208,7 @@ fn a_long_log_commits_a_name_only_with_a_first_write_to_preallocated_space() {
     for (far_write, names_lost) in [(None, 1), (Some(900_000), 0)] {
         let mut bench = Bench::with("");
         let file = bench.file();
-        bench.note(|path| Notice::Allocate(path, 1 << 20));
+        bench.note(|path| FileEffect::Allocate(path, 1 << 20));
         fallocate(&file, FallocateFlags::empty(), 0, 1 << 20).unwrap();
         for page in 0..5 {
             file.write_all_at(b"record", page * 4_096).unwrap();
@@ -227,7 +227,7 @@ fn a_long_log_commits_a_name_only_with_a_first_write_to_preallocated_space() {
 #[test]
 fn a_truncation_that_fails_loses_nothing() {
     let mut bench = Bench::with("old");
-    bench.note(|path| Notice::Truncate(path, 0));
+    bench.note(|path| FileEffect::Truncate(path, 0));
     bench.commit();
     assert_eq!(bench.lose(0, 0), (b"old".to_vec(), Forgotten::default()));
 }
@@ -273,7 +273,7 @@ fn left_by(disk: &str, steps: &str) -> String {
         let last = words[words.len() - 1];
         match words[0] {
             "write" => {
-                shadow.note(&Notice::Truncate(path.clone(), 0)).unwrap();
+                shadow.note(&FileEffect::Truncate(path.clone(), 0)).unwrap();
                 fs::write(path, last).unwrap();
             }
             "patch" => {
@@ -283,7 +283,7 @@ fn left_by(disk: &str, steps: &str) -> String {
             "move" => {
                 let from = path.clone();
                 let to = root.join(last);
-                shadow.note(&Notice::Name { from, to }).unwrap();
+                shadow.note(&FileEffect::RenameOrLink { from, to }).unwrap();
                 fs::rename(path, root.join(last)).unwrap();
             }
             "remove" => fs::remove_file(path).unwrap(),

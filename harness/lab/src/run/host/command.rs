@@ -53,7 +53,7 @@ impl Shell {
         let path = self.folder.join(format!("{number}.txt"));
         let heading = format!("$ {text}\n");
         fs::write(&path, &heading).map_err(broken)?;
-        let start = Start::plain("/bin/sh", &args, path.clone());
+        let start = Start::with_log_file("/bin/sh", &args, path.clone());
         let started = self.spawner.start(start).await.map_err(broken)?;
         let running = Running(Child::new(started).map_err(broken)?);
         let exit = match mebibytes {

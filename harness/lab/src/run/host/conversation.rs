@@ -33,8 +33,8 @@ pub(super) struct ClientProcess {
 
 /// A client program's standard output, and the file that gets a copy of it.
 struct ClientOutput {
-    output: BufReader<pipe::Receiver>,
-    copy: File,
+    stdout: BufReader<pipe::Receiver>,
+    stdout_log: File,
 }
 
 impl ClientProcess {
@@ -52,9 +52,10 @@ impl ClientProcess {
         let stdin_log = File::create(log_folder.join("stdin"))?;
         let stdout_log = File::create(log_folder.join("stdout"))?;
 
-        let mut request = Start::plain(program, args, log_folder.join("stderr"));
-        request.net = network_namespace;
-        let process = spawn_with_pipes(spawner, request).await?;
+        // Spawn the program, inside the network namespace if one is given.
+        let mut spawn_options = Start::with_log_file(program, args, log_folder.join("stderr"));
+        spawn_options.net = network_namespace;
+        let process = spawn_with_pipes(spawner, spawn_options).await?;
 
         let stdout = BufReader::new(pipe::Receiver::from_owned_fd(process.stdout)?);
         let input = spawn_line_writer(process.stdin, stdin_log)?;
@@ -65,10 +66,7 @@ impl ClientProcess {
             folder: log_folder,
             secrets: Arc::clone(spawner.secrets()),
             input,
-            output: Mutex::new(ClientOutput {
-                output: stdout,
-                copy: stdout_log,
-            }),
+            output: Mutex::new(ClientOutput { stdout, stdout_log }),
         })
     }
 
@@ -129,14 +127,14 @@ impl Conversation for ClientProcess {
 
     fn receive(&self) -> BoxFuture<'_, Result<String, String>> {
         Box::pin(async {
-            let ClientOutput { output, copy } = &mut *self.output.lock().await;
+            let ClientOutput { stdout, stdout_log } = &mut *self.output.lock().await;
             let mut line = Vec::new();
-            let read = output.take(LINE_MAX).read_until(b'\n', &mut line).await;
+            let read = stdout.take(LINE_MAX).read_until(b'\n', &mut line).await;
             // The copy of the output only helps with debugging, so a failure to write it does not
             // end the run.
             let mut redacted = Vec::new();
             self.secrets.redact_stream(&line, true, &mut redacted);
-            let _ = copy.write_all(&redacted);
+            let _ = stdout_log.write_all(&redacted);
             match read {
                 Ok(_) if line.ends_with(b"\n") => Ok(String::from_utf8_lossy(&line).into_owned()),
                 Ok(length) if length as u64 == LINE_MAX => {

@@ -12,7 +12,7 @@ use crate::lab::Lab;
 
 /// The pending requests to add removed nodes back to the cluster. Dropping this cancels them.
 #[derive(Default)]
-pub(super) struct MemberRequests {
+pub(super) struct RejoinRequests {
     answers: JoinSet<MemberAnswer>,
 }
 
@@ -21,7 +21,7 @@ struct MemberAnswer {
     is_member: bool,
 }
 
-impl MemberRequests {
+impl RejoinRequests {
     /// Reports finished requests to add a member to the monitor, and starts those that it asks for.
     /// Each times out after `limit`.
     pub(super) fn poll(

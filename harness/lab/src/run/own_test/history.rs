@@ -285,10 +285,9 @@ pub(super) fn merge(
 ) -> io::Result<()> {
     let fault_history = read_json_lines(path)?;
     let mut faults = fault_history.events.into_iter().peekable();
-    let end_time = program_history.clock.known_time;
 
     // Read the first event now, because the program's header is only parsed on the way to it.
-    let mut next_event = read_next_event(&mut program_history, end_time)?;
+    let mut next_event = read_next_event(&mut program_history)?;
     let header = merge_headers(fault_history.header, &program_history);
 
     // Write to a temporary file, so that an error leaves the original intact.
@@ -303,7 +302,7 @@ pub(super) fn merge(
         }
         on_program_event(&event);
         merged.append(event)?;
-        next_event = read_next_event(&mut program_history, end_time)?;
+        next_event = read_next_event(&mut program_history)?;
     }
     for remaining_fault in faults {
         merged.append(remaining_fault)?;
@@ -324,7 +323,9 @@ fn read_json_lines(path: &Path) -> io::Result<Recording> {
 }
 
 /// Reads the next event of a history that has been read once before.
-fn read_next_event(history: &mut HistoryReader, end_time: Nanos) -> io::Result<Option<Event>> {
+fn read_next_event(history: &mut HistoryReader) -> io::Result<Option<Event>> {
+    // The reader was created when the program ended, and has kept that time.
+    let end_time = history.clock.known_time;
     history
         .next_event(end_time)
         .map_err(|why| io::Error::other(format!("{HISTORY} cannot be read again: {why}")))

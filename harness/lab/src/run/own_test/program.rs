@@ -68,7 +68,7 @@ impl TestContext {
         let start = Start {
             env: self.environment(seed)?,
             unbuffered: is_searched && self.plan.may_unbuffer(),
-            ..Start::plain("/bin/sh", &words, self.output(kind))
+            ..Start::with_log_file("/bin/sh", &words, self.output(kind))
         };
         Child::new(self.shell.spawner.start_asserting(start).await?).map(Running)
     }

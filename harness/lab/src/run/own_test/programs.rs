@@ -117,9 +117,12 @@ impl TestPrograms {
         Some(self.context.program_process.load(Ordering::Relaxed))
     }
 
-    /// Returns whether to keep the user's workload program running after the last fault is healed.
-    /// It gets a limited time to complete one more operation, to show that the cluster works again.
-    pub(in crate::run) fn awaits_service(
+    /// Advances the wait for the user's workload program to complete an operation after the last
+    /// fault is healed. Returns whether to keep waiting, and records a timeout for the verdict.
+    ///
+    /// `conductor` is the run's scheduler. `assertions` has those that the program has passed,
+    /// which count as operations if it records none.
+    pub(in crate::run) fn poll_recovery_wait(
         &mut self,
         now: Nanos,
         assertions: &AssertionWatch,
@@ -129,6 +132,7 @@ impl TestPrograms {
             return false;
         }
         let Some(time_limits) = conductor.stretch() else {
+            // Only runs in real time have time limits to wait for.
             return false;
         };
         let monitor = conductor.monitor();
@@ -142,10 +146,11 @@ impl TestPrograms {
             false
         } else if would_report_stall(activity, monitor) {
             // Giving up would accuse the cluster of hanging, so allow it the full time limit.
-            let has_time_left = monitor.is_patient_after_heal(now);
-            self.has_recovery_timed_out = !has_time_left;
-            has_time_left
+            let is_before_deadline = monitor.is_patient_after_heal(now);
+            self.has_recovery_timed_out = !is_before_deadline;
+            is_before_deadline
         } else {
+            // Giving up would not count as a failure, so a shorter wait is usually enough.
             self.is_in_grace_period(now, healed_at, &time_limits, monitor)
         }
     }

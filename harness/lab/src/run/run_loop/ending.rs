@@ -33,12 +33,18 @@ impl RunLoop {
         if !(self.await_program().await? && goes_on) {
             return Ok(());
         }
-        self.watch.begin_to_settle(&self.conductor);
-        if !self.observe_while(|run| run.watch.is_settling()).await? {
+        self.node_watch.begin_to_settle(&self.conductor);
+        if !self
+            .observe_while(|run| run.node_watch.is_settling())
+            .await?
+        {
             return Ok(());
         }
-        self.watch.begin_to_agree(&mut self.conductor);
-        if !self.observe_while(|run| run.watch.is_settling()).await? {
+        self.node_watch.begin_to_agree(&mut self.conductor);
+        if !self
+            .observe_while(|run| run.node_watch.is_settling())
+            .await?
+        {
             return Ok(());
         }
         if let Some(programs) = &mut self.programs {
@@ -59,9 +65,9 @@ impl RunLoop {
         let Some(programs) = &mut self.programs else {
             return false;
         };
-        programs.awaits_service(
+        programs.poll_recovery_wait(
             self.clock.now(),
-            &self.watch.assertions,
+            &self.node_watch.assertions,
             &mut self.conductor,
         )
     }
@@ -94,20 +100,24 @@ impl RunLoop {
     }
 
     /// Runs the test, then stops the clients and the cluster, and writes the result files. The
-    /// cleanup also happens if the test ends with an error.
-    pub(in crate::run) async fn perform(mut self) -> Result<Ended, LabError> {
+    /// cleanup also happens if the test ends with an error. Returns the run's summary and crashes.
+    pub(in crate::run) async fn run_to_completion(mut self) -> Result<Ended, LabError> {
         let run = self.run_and_stop_watching().await;
         let is_finished = run.result.is_ok() && self.conductor.summary().finished;
 
         // Stop the clients. Late answers are only worth waiting for if the test ran to its end.
-        let clients = self.processes;
+        let clients = self.clients;
         if is_finished {
             until_interrupt(clients.await_late_answers(), &mut self.options).await;
         }
-        self.conductor.count_late_dequeues(clients.stop().await);
+        // In a test of a queue, dequeues that were answered after their timeout count as completed.
+        let late_dequeues = clients.stop().await;
+        self.conductor.count_late_dequeues(late_dequeues);
         let mut summary = self.conductor.summary();
+
+        // Cancel the background tasks, since they use the nodes that are about to stop.
         drop(self.fault_tasks);
-        drop(self.observer);
+        drop(self.status_poller);
 
         // Stop the cluster, after finding out why any nodes did not restart.
         if is_finished {
@@ -115,27 +125,32 @@ impl RunLoop {
         }
         let warnings = stop_lab(&*self.lab, self.injections, &summary).await;
         run.warn_unless_failed(&warnings);
-        self.lab.put_away(self.options.keep_data);
+
+        // Unmount the nodes' disks before deleting their data folders.
+        self.lab.release_disks(self.options.keep_data);
         drop(self.lab);
         if !self.options.keep_data {
             self.folder.remove_data(&self.data_folder_owners);
         }
 
-        // Write every file before looking at errors, so that one failure does not lose the others.
+        // Correct the summary, since a fault is not healed if its node never came back.
         let node_exits = self.journal.settle_exits(&mut summary);
+
+        // Write every file before looking at errors, so that one failure does not lose the others.
         let journal_result = self.journal.finish().and_then(|file| file.sync_all());
         let mut writer = ResultWriter {
             folder: &self.folder,
             conductor: &mut self.conductor,
-            behaviours: &self.behaviours,
+            feature_flags: &self.feature_flags,
             ended_at: run.ended_at,
         };
         let write_results = [
             journal_result.map_err(LabError::write(&self.journal_path)),
             self.recording.finish(),
             run.watch_result,
-            writer.write_findings_and_logs(&mut self.watch),
-            writer.write_end_record(self.shell),
+            writer.write_findings_and_logs(&mut self.node_watch),
+            // The shell knows whether one of the user's commands could not be started.
+            writer.write_final_checks(self.shell),
             record_exits(&self.folder, &node_exits),
             self.programs
                 .map_or(Ok(()), |programs| programs.record(&mut summary)),
@@ -161,7 +176,7 @@ impl RunLoop {
             .await
             .and_then(|()| self.check_resources());
 
-        self.held_calls = None;
+        self.blocked_syscalls = None;
         while let Ok(death) = self.death_receiver.try_recv() {
             self.record_death(death);
         }
@@ -198,7 +213,7 @@ impl PhasesOutcome {
 struct ResultWriter<'a> {
     folder: &'a Folder,
     conductor: &'a mut Conductor,
-    behaviours: &'a Behaviours,
+    feature_flags: &'a Behaviours,
     ended_at: Nanos,
 }
 
@@ -206,7 +221,7 @@ impl ResultWriter<'_> {
     /// Writes both the last findings and the conductor's logs, and returns the first error.
     fn write_findings_and_logs(&mut self, watch: &mut NodeWatch) -> Result<(), LabError> {
         // Stored runs of the virtual lab replay only with their own order of these steps.
-        if self.behaviours.closes_assertions_first {
+        if self.feature_flags.closes_assertions_first {
             let findings = watch.close(self.ended_at, self.conductor);
             let logs = record_conductor_logs(self.folder, self.conductor);
             findings.and(logs)
@@ -219,10 +234,10 @@ impl ResultWriter<'_> {
     }
 
     /// Writes which final checks have completed, except in replays of runs that had no such file.
-    fn write_end_record(&mut self, shell: Option<Arc<Shell>>) -> Result<(), LabError> {
+    fn write_final_checks(&mut self, shell: Option<Arc<Shell>>) -> Result<(), LabError> {
         let mut record = self.conductor.monitor().end_record(self.ended_at);
         record.unstarted = shell.and_then(|shell| shell.take_unstarted());
-        if self.behaviours.has_whole_ending {
+        if self.feature_flags.has_whole_ending {
             record_ending(self.folder, &record)?;
         }
         Ok(())

@@ -24,7 +24,7 @@ const TRIAL: u32 = 999_999_999;
 const CONTROL: u32 = TRIAL - 1;
 const PAUSE: Duration = Duration::from_millis(100);
 
-pub(super) struct PaddingTrial {
+pub(super) struct ValueSizeProbe {
     padding: Padding,
     plan: RunSpec,
     /// A process never calls again after an unknown outcome, so each call has a new one.
@@ -52,7 +52,7 @@ impl RunLoop {
     /// It is an error if the value is refused or changed. A hang, a crash or a logged violation is
     /// a finding instead: this then returns `Ok`, and the run ends as any run with a finding does.
     pub(super) async fn try_padding(&mut self) -> Result<(), LabError> {
-        let Some(mut trial) = self.trial.take() else {
+        let Some(mut trial) = self.value_size_probe.take() else {
             return Ok(());
         };
         let lab = Arc::clone(&self.lab);
@@ -75,7 +75,7 @@ impl RunLoop {
 
     /// Whether the run finds out why a padded write failed. Only older stored runs do not.
     fn diagnoses_failures(&self) -> bool {
-        self.behaviours.records_everything
+        self.feature_flags.records_everything
     }
 
     /// Fails if a value of `bytes` was changed or plainly refused, and reports a hang as a finding.
@@ -127,13 +127,13 @@ impl RunLoop {
             exit: death.exit,
             occasion: Occasion::PaddedValue,
         };
-        self.watch
+        self.node_watch
             .sighted(self.clock.now(), &mut self.conductor, sighting);
     }
 
     /// A call that fails with a forbidden line or a failed assertion is no refusal.
     fn has_logged_violation(&mut self) -> bool {
-        self.watch
+        self.node_watch
             .read_logs(self.clock.now(), &mut self.conductor, None);
         let findings = self.conductor.monitor().findings();
         findings.iter().any(Finding::is_violation)
@@ -148,10 +148,10 @@ fn blame_value_size(failure: LabError, bytes: usize) -> LabError {
     }
 }
 
-impl PaddingTrial {
+impl ValueSizeProbe {
     pub(super) fn of(plan: &RunSpec) -> Option<Self> {
         let padding = Padding::of(plan)?;
-        plan.system.is_some().then(|| PaddingTrial {
+        plan.system.is_some().then(|| ValueSizeProbe {
             padding,
             plan: plan.clone(),
             process: ProcessId(TRIAL.into()),

@@ -14,7 +14,7 @@ const VALUE_MAX: usize = 40;
 
 /// An object between two operations.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Object {
+pub(super) enum ModelState {
     /// A register, or a key of a map: what was written, and the texts appended to it since.
     Register(Value, String),
     Counter(i64),
@@ -32,7 +32,7 @@ pub(super) fn changes(action: Action) -> bool {
     !matches!(action, Action::Read | Action::Contains)
 }
 
-impl Object {
+impl ModelState {
     pub(super) fn starting_as(model: Model, initial: Option<&Value>) -> Self {
         let initial = initial.map(Value::canonical).unwrap_or_default();
         let elements = match &initial {
@@ -40,12 +40,12 @@ impl Object {
             _ => Vec::new(),
         };
         match model.contents() {
-            Contents::Value => Object::Register(initial, String::new()),
-            Contents::Number => Object::Counter(integer_or_zero(&initial)),
-            Contents::Set => Object::Set(elements.into_iter().collect()),
-            Contents::Bag => Object::Bag(elements),
-            Contents::Sequence => Object::Sequence(elements.into()),
-            Contents::Holder => Object::Untracked,
+            Contents::Value => ModelState::Register(initial, String::new()),
+            Contents::Number => ModelState::Counter(integer_or_zero(&initial)),
+            Contents::Set => ModelState::Set(elements.into_iter().collect()),
+            Contents::Bag => ModelState::Bag(elements),
+            Contents::Sequence => ModelState::Sequence(elements.into()),
+            Contents::Holder => ModelState::Untracked,
         }
     }
 
@@ -54,22 +54,24 @@ impl Object {
     pub(super) fn apply(&mut self, operation: &Operation<Call, Answer>) {
         let call = &operation.input;
         match self {
-            Object::Register(written, appended) => apply_to_register(written, appended, operation),
-            Object::Counter(count) => apply_to_counter(count, call),
-            Object::Set(elements) => apply_to_set(elements, call),
-            Object::Sequence(elements) => apply_to_sequence(elements, call),
-            Object::Bag(elements) => match call.f {
+            ModelState::Register(written, appended) => {
+                apply_to_register(written, appended, operation);
+            }
+            ModelState::Counter(count) => apply_to_counter(count, call),
+            ModelState::Set(elements) => apply_to_set(elements, call),
+            ModelState::Sequence(elements) => apply_to_sequence(elements, call),
+            ModelState::Bag(elements) => match call.f {
                 Function::Enqueue | Function::Append | Function::Add => {
                     elements.push(argument_of(call));
                 }
                 Function::Dequeue | Function::Remove => match removed_by(operation) {
                     Some(element) => remove_first(elements, element),
                     // An unknown element has left, so the contents are no longer known.
-                    None => *self = Object::Untracked,
+                    None => *self = ModelState::Untracked,
                 },
                 _ => {}
             },
-            Object::Untracked => {}
+            ModelState::Untracked => {}
         }
     }
 
@@ -80,7 +82,7 @@ impl Object {
     ) -> Option<String> {
         let f = &operation.input.f;
         match self {
-            Object::Register(written, appended) => {
+            ModelState::Register(written, appended) => {
                 let is_plain = match &operation.outcome {
                     Outcome::Completed(answer) if *f == Function::Cas => {
                         answer.swapped == Some(true) || answer.actual.is_some()
@@ -89,17 +91,17 @@ impl Object {
                 };
                 (!is_plain).then(|| phrase::value(&register_value(written, appended), VALUE_MAX))
             }
-            Object::Counter(count) => (*f == Function::Add).then(|| count.to_string()),
-            Object::Set(all) => {
+            ModelState::Counter(count) => (*f == Function::Add).then(|| count.to_string()),
+            ModelState::Set(all) => {
                 let is_changed = matches!(f, Function::Add | Function::Remove);
                 is_changed.then(|| ["{", &listed(all.len(), all.iter()), "}"].concat())
             }
-            Object::Sequence(sequence) => (*f != Function::Read)
+            ModelState::Sequence(sequence) => (*f != Function::Read)
                 .then(|| ["[", &listed(sequence.len(), sequence.iter()), "]"].concat()),
-            Object::Bag(all) => {
+            ModelState::Bag(all) => {
                 (*f != Function::Read).then(|| ["{", &listed(all.len(), all.iter()), "}"].concat())
             }
-            Object::Untracked => None,
+            ModelState::Untracked => None,
         }
     }
 }

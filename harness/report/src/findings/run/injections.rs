@@ -3,7 +3,7 @@
 use testimony_engine::{FaultKind, InjectionRecord, InjectionTrouble, Trouble};
 
 use super::RunFacts;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::{links, phrase};
 
 /// The most injections that are named for one reason. The others are counted.
@@ -11,7 +11,7 @@ const NAMED_MAX: usize = 5;
 
 /// Converts an injected fault into the labelled time span that plots shade. A fault that was never
 /// healed lasts until `run_end`.
-pub(super) fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) -> Band {
+pub(super) fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) -> FaultSpan {
     let from = fault.started_at.unwrap_or(fault.requested_at).0;
     let to = match fault.ended_at {
         Some(ended) => ended.0.max(from),
@@ -22,7 +22,7 @@ pub(super) fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) ->
 
     let name = phrase::printable(fault.name());
     let targets = fault.action.targets().names();
-    Band {
+    FaultSpan {
         from,
         to,
         label: links::label(&name, &targets, run.plan.nodes as usize),

@@ -7,7 +7,7 @@ use crate::formats::html::page::{legend, prose};
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::key_history::{self, ANCHOR};
 use crate::plot::timeline::timeline;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 
@@ -39,7 +39,7 @@ pub(crate) fn contradiction(scene: &Scene, surroundings: Option<&Scene>, raw: &s
 }
 
 /// The operations on the key of the counterexample, in a drawing that scrolls sideways.
-pub(super) fn key_history(found: &Counterexample, history: &Scene, faults: &[Band]) -> Markup {
+pub(super) fn key_history(found: &Counterexample, history: &Scene, faults: &[FaultSpan]) -> Markup {
     let drawn = phrase::counted(history.operations.len() as u64, "operation");
     let key = found.key.as_ref().map(phrase::key_name);
     let entries = [

@@ -13,7 +13,7 @@ use crate::formats::text::shrunk;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::dependencies::dependencies;
 use crate::scene::Scene;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::phrase;
 
 const ORDER_COLUMNS: [(Precedence, &str); 4] = [
@@ -24,7 +24,11 @@ const ORDER_COLUMNS: [(Precedence, &str); 4] = [
 ];
 
 /// The contradiction that makes a history illegal.
-pub(super) fn decisive(assessment: &Assessment, recording: &Recording, bands: &[Band]) -> Markup {
+pub(super) fn decisive(
+    assessment: &Assessment,
+    recording: &Recording,
+    bands: &[FaultSpan],
+) -> Markup {
     html! {
         @if let Some(found) = assessment.contradictions.first() {
             (contradiction_section(found, "", recording, bands))
@@ -37,7 +41,7 @@ pub(super) fn isolation(
     assessment: &Assessment,
     judgement: &Judgement,
     recording: &Recording,
-    bands: &[Band],
+    bands: &[FaultSpan],
 ) -> Markup {
     let is_illegal = matches!(judgement.verdict, Verdict::Illegal(_));
     let others = assessment.contradictions.iter().skip(is_illegal.into());
@@ -58,14 +62,14 @@ fn contradiction_section(
     found: &Contradiction,
     preface: &str,
     recording: &Recording,
-    bands: &[Band],
+    bands: &[FaultSpan],
 ) -> Markup {
     let levels = names(&found.levels).join(" and ");
     let title = phrase::sentence(&format!("{preface}{} violates {levels}", found.name));
     section(&title, &contradiction(found, recording, bands))
 }
 
-fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -> Markup {
+fn contradiction(found: &Contradiction, recording: &Recording, bands: &[FaultSpan]) -> Markup {
     let scene = Scene::from_transactions(&found.evidence, recording, bands);
     let has_real_time = recording.header.has_real_time();
     let draw = |sheet| dependencies(sheet, &scene, &found.dependencies, has_real_time);

@@ -18,7 +18,7 @@ use crate::plot::latency::latency;
 use crate::plot::roles::roles;
 use crate::plot::space_time::space_time;
 use crate::plot::throughput::throughput;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::{links, phrase};
 
 /// Injections listed at most.
@@ -169,7 +169,7 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
 /// Renders plots that share one time axis and show the same faults.
 struct TimePlotter {
     run_end: u64,
-    faults: Vec<Band>,
+    faults: Vec<FaultSpan>,
 }
 
 impl TimePlotter {
@@ -192,7 +192,10 @@ impl TimePlotter {
 }
 
 /// Lists the CSS class and the label of each outcome that occurs, and of faults if there are any.
-fn outcome_legend(calls: &[Sample], fault_spans: &[Band]) -> Vec<(&'static str, &'static str)> {
+fn outcome_legend(
+    calls: &[Sample],
+    fault_spans: &[FaultSpan],
+) -> Vec<(&'static str, &'static str)> {
     let mut entries = vec![
         ("completed", "completed"),
         ("failed", "failed"),

@@ -105,6 +105,14 @@ impl<'a> Run<'a> {
     pub(super) fn new(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
         let outcome = report.outcome();
         let config = &run.spec;
+        let test_environment = &config.lab;
+        let unsupported_faults = &config.keys().left_out;
+        let problems_of_nodes = &run.findings;
+        let history_verdict = report.judgement.map(|judgement| judged(report, judgement));
+        let defects_of_test = report.shortcomings();
+        let violated_invariant = run.found(FindingKind::Invariant);
+        let damage_of_violation = Harm::assess(report);
+        let timeline = run.recap;
 
         Run {
             // What was tested, and how to repeat it.
@@ -112,7 +120,7 @@ impl<'a> Run<'a> {
             target: run.target(),
             program: server_path_and_version(run),
             bug: config.bug.as_deref(),
-            lab: &config.lab,
+            lab: test_environment,
             seed: config.seed,
             variables: config.variables(),
             secrets: config.secret_names(),
@@ -123,24 +131,24 @@ impl<'a> Run<'a> {
             outcome,
             exit_code: outcome.exit_code(),
             finding: kind_of_violation(report),
-            findings: &run.findings,
-            judged: report.judgement.map(|judgement| judged(report, judgement)),
+            findings: problems_of_nodes,
+            judged: history_verdict,
             levels: report.detail.levels.as_ref().map(isolation::levels),
-            shortcomings: report.shortcomings(),
-            invariant: run.found(FindingKind::Invariant),
+            shortcomings: defects_of_test,
+            invariant: violated_invariant,
             unavailable: outage_message(run),
-            harm: Harm::assess(report),
+            harm: damage_of_violation,
 
             // What happened during the run.
             summary: run.summary,
             errors: report.errors(),
-            story: run.recap,
+            story: timeline,
             stopped_early: run.stopped_early,
             coverage: Coverage::measure(report, run),
-            left_out: &config.keys().left_out,
+            left_out: unsupported_faults,
             stretched_by_seconds: seconds_behind_schedule(run),
 
-            // Where its files are.
+            // Where its files are. A report is named after its run's folder.
             folder: &report.name,
             logs: run.logs,
         }

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use crate::plot::canvas::axis::Linear;
 use crate::plot::canvas::label::Px;
 use crate::plot::canvas::sheet::Sheet;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::phrase;
 
 /// Where the plot begins: room for the labels of the other axis.
@@ -21,12 +21,12 @@ pub(crate) struct Frame {
     /// When the run ended, in nanoseconds.
     pub(crate) end: u64,
     /// The faults.
-    pub(crate) bands: Vec<Band>,
+    pub(crate) bands: Vec<FaultSpan>,
 }
 
 impl Frame {
     /// A frame from 0 to `end` nanoseconds.
-    pub(crate) fn new(sheet: Sheet, end: u64, bands: Vec<Band>) -> Self {
+    pub(crate) fn new(sheet: Sheet, end: u64, bands: Vec<FaultSpan>) -> Self {
         let end = bands.iter().map(|band| band.to).fold(end, u64::max).max(1);
         Frame {
             sheet,

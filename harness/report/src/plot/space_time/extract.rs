@@ -8,7 +8,7 @@ use testimony_engine::{Happening, Moment};
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::findings::story::{Focus, SelectedOperations, remark_in_words};
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::words::phrase;
 
 /// The most messages that are drawn.
@@ -77,7 +77,7 @@ pub(super) struct Extract {
     pub(super) bars: Vec<Bar>,
     pub(super) node_states: Vec<Bar>,
     pub(super) markers: Vec<Sign>,
-    pub(super) faults: Vec<Band>,
+    pub(super) faults: Vec<FaultSpan>,
     /// Messages of the window that are not drawn, by kind.
     left_out: BTreeMap<String, usize>,
 }
@@ -479,10 +479,10 @@ fn window_with_margin(from: u64, to: u64, run_end: u64) -> TimeWindow {
 }
 
 /// The first faults that overlap the window, clipped to it.
-fn faults_in_window(report: &Report<'_>, window: TimeWindow) -> Vec<Band> {
+fn faults_in_window(report: &Report<'_>, window: TimeWindow) -> Vec<FaultSpan> {
     let bands = report.bands().into_iter();
     let inside = bands.filter(|band| band.from <= window.to && band.to >= window.from);
-    let mut inside: Vec<Band> = inside.take(FAULTS_MAX).collect();
+    let mut inside: Vec<FaultSpan> = inside.take(FAULTS_MAX).collect();
     for band in &mut inside {
         band.from = band.from.max(window.from);
         band.to = band.to.min(window.to);

@@ -5,7 +5,7 @@ use testimony_core::{Answer, Call, Function, Operation, Origin, Outcome};
 
 use super::timeline;
 use crate::plot::canvas::sheet::Sheet;
-use crate::scene::band::Band;
+use crate::scene::band::FaultSpan;
 use crate::scene::{Scene, Shown};
 
 /// A scene with one process for each read. Reads and faults are given as `(from, to)`.
@@ -30,7 +30,7 @@ fn scene(reads: &[(u64, u64)], faults: &[(u64, u64)]) -> Scene {
             end: Some(origin(to)),
         })
     };
-    let band = |&(from, to): &(u64, u64)| Band {
+    let band = |&(from, to): &(u64, u64)| FaultSpan {
         from,
         to,
         label: "kill".to_owned(),
