@@ -27,7 +27,7 @@ use crate::account::Account;
 use crate::decode::encoding::{BYTE_ORDER_MARK, DETECTION_BYTES, TextEncoding};
 use crate::decode::relay;
 use crate::interpret::Conventions;
-use crate::parse::jsonl::{below_zero, header, is_blank, placed};
+use crate::parse::jsonl::{below_zero, error_on_line, header, is_blank};
 use crate::parse::{self, detection};
 use crate::reading::options::{Format, ReadOptions};
 use blocks::Blocks;
@@ -278,7 +278,7 @@ fn is_plain_json_lines(
     let stated_format = options.read.format;
     match stated_format.or_else(|| detection::detect(start, conventions)) {
         Some(format) => Ok(format == Format::JsonLines),
-        None => Err(detection::no_history(start).into()),
+        None => Err(detection::unknown_format_error(start).into()),
     }
 }
 
@@ -364,7 +364,7 @@ impl<R: Read + Send> JsonLines<R> {
                 }
                 let header = header(text, &mut Strings::default());
                 return Ok(JsonLines {
-                    header: header.map_err(|error| placed(line, error))?,
+                    header: header.map_err(|error| error_on_line(line, error))?,
                     header_line_number: line,
                     header_lacks_newline: newline.is_none(),
                     rest_of_first_block: block.split_off(at.min(block.len())),

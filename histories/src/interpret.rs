@@ -3,7 +3,7 @@
 //! Our format says of each part of an event what it is. Others leave it open: what an operation
 //! answered stands in the `value` of its completion, a key stands before its value in a pair,
 //! clients have names. These conventions have their one home here. A reader of a foreign format
-//! hands over its events as they stand in the file, to a [`Raw`] recording. When the file has
+//! hands over its events as they stand in the file, to an [`Interpreter`]. When the file has
 //! ended, rules are inferred from it, and then applied to one operation at a time, so that
 //! afterwards the events are as our format has them.
 //!
@@ -31,7 +31,7 @@ use testimony_core::{Model, ReadError, ReadProblem};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Named;
 pub(crate) use outcomes::SuggestedOutcome;
-pub(crate) use raw::{Raw, RecordShape};
+pub(crate) use raw::{Interpreter, RecordShape};
 pub(crate) use rules::clients::{is_known, names_fault};
 pub(crate) use rules::keys::KeyedValueHint;
 pub(crate) use rules::roles::is_blank;
@@ -40,7 +40,7 @@ pub(crate) use rules::synonyms::{
 };
 pub(crate) use settled::Interpreted;
 pub(crate) use transactions::{is_transaction, unnamed_process};
-pub(crate) use unpacking::{Events, PossibleMismatches, Unpacker};
+pub(crate) use unpacking::{Events, UnclearFailures, Unpacker};
 
 /// The user's instructions for reading a foreign format, beyond [`ReadOptions`].
 ///
@@ -197,7 +197,7 @@ impl Conventions {
     }
 
     /// Whether any instruction needs the reader of foreign formats, even for our own format.
-    pub(crate) fn rereads(&self) -> bool {
+    pub(crate) fn has_user_instructions(&self) -> bool {
         let is_number = |name: &Arc<str>| name.parse::<u64>().is_ok();
         // Our own formats state every outcome, so an entry for missing outcomes changes nothing.
         let is_of_silence =

@@ -18,9 +18,10 @@ use testimony_core::{Recording, Warning};
 use crate::account::{Account, DraftReading};
 use crate::decode::encoding::{self, DETECTION_BYTES, TextEncoding, Zeros};
 use crate::decode::window::Window;
-use crate::interpret::{Conventions, Interpreted, Raw};
+use crate::interpret::{Conventions, Interpreted, Interpreter};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
+use sessions::detect_binary;
 
 pub use testimony_core::{EventWriter, ReadError, ReadProblem};
 
@@ -33,7 +34,7 @@ pub use sessions::join_cobra_logs;
 impl Format {
     /// The format that a file's content has the look of; JSON lines if it looks like none.
     pub fn detect(bytes: &[u8]) -> Self {
-        if let Some(format) = sessions::detect_binary(bytes) {
+        if let Some(format) = detect_binary(bytes) {
             return format;
         }
         let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
@@ -75,7 +76,7 @@ pub fn read_accounted(
     conventions: &Conventions,
 ) -> Result<(Recording, Option<Account>), ReadError> {
     match parse_file(bytes, options, conventions)? {
-        ParsedFile::Stated(recording) => Ok((*recording, None)),
+        ParsedFile::Verbatim(recording) => Ok((*recording, None)),
         ParsedFile::Interpreted(mut interpreted) => {
             interpreted.unpack_all()?;
             Ok((interpreted.recording, Some(interpreted.account)))
@@ -104,7 +105,7 @@ pub fn draft(
         Format::Records | Format::Table => {
             let without_byte_order_mark = text.trim_start_matches('\u{feff}');
             let mut window = Window::whole(without_byte_order_mark);
-            let mut raw = Raw::new(format, options, conventions).ok()?;
+            let mut raw = Interpreter::new(format, options, conventions).ok()?;
             records::draft(format, &mut window, &mut raw)
         }
         _ => None,
@@ -136,14 +137,14 @@ fn draft_for_edn(
 /// A file that has been read.
 pub(crate) enum ParsedFile {
     /// The format is unambiguous, and the user gave no instructions that change its events.
-    Stated(Box<Recording>),
+    Verbatim(Box<Recording>),
     Interpreted(Box<Interpreted>),
 }
 
 impl ParsedFile {
     fn warn(&mut self, warning: Warning) {
         match self {
-            ParsedFile::Stated(recording) => recording.warnings.push(warning),
+            ParsedFile::Verbatim(recording) => recording.warnings.push(warning),
             ParsedFile::Interpreted(interpreted) => interpreted.recording.warnings.push(warning),
         }
     }
@@ -152,27 +153,33 @@ impl ParsedFile {
 /// Whether the options or conventions change the events even of a format that states each part, so
 /// that a line cannot be read by itself.
 pub fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
-    conventions.rereads() || options.failed_cas != FailedCas::Detect || options.keyed == Keyed::Yes
+    conventions.has_user_instructions()
+        || options.failed_cas != FailedCas::Detect
+        || options.keyed == Keyed::Yes
 }
 
 /// Parses a history file, detecting its encoding and, unless the user gave one, its format.
+///
+/// `options` say how to parse the file, and `conventions` what its fields and names mean.
 pub(crate) fn parse_file(
     bytes: &[u8],
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<ParsedFile, ReadError> {
     // Look for binary formats first, because decoding them as text would corrupt them.
-    if let Some(format) = sessions::detect_binary(bytes)
+    if let Some(format) = detect_binary(bytes)
         && options.format.is_none_or(|requested| requested == format)
     {
         return parse_as(format, bytes, options, conventions);
     }
 
+    // Convert UTF-16 and lone `\r` line endings now. Whether other text is UTF-8 or Windows-1252
+    // shows only during parsing.
     let text = encoding::plain(bytes);
     let format = options
         .format
         .or_else(|| detection::detect(&text, conventions))
-        .ok_or_else(|| detection::no_history(&text))?;
+        .ok_or_else(|| detection::unknown_format_error(&text))?;
 
     // Our own format needs no repairs: it is always UTF-8, and its parser handles a damaged end.
     if format == Format::JsonLines {
@@ -219,13 +226,14 @@ fn parse_as(
     conventions: &Conventions,
 ) -> Result<ParsedFile, ReadError> {
     // EDN, foreign JSON and tables have a streaming reader, which does both steps.
-    if is_read_in_parts(format) {
-        let mut text = Window::whole(encoding::utf8(bytes)?);
-        let interpreted = read_window(format, &mut text, options, conventions)?;
+    if has_streaming_reader(format) {
+        let mut read_buffer = Window::whole(encoding::utf8(bytes)?);
+        let interpreted = read_streaming(format, &mut read_buffer, options, conventions)?;
         return Ok(ParsedFile::Interpreted(interpreted.into()));
     }
 
-    let mut interpreter = Raw::new(format, options, conventions)?;
+    // The remaining formats have fixed field names, so a request for others cannot be obeyed.
+    let mut interpreter = Interpreter::new(format, options, conventions)?;
     reject_renamed_fields(format, &interpreter)?;
 
     match format {
@@ -237,7 +245,7 @@ fn parse_as(
         _ => {
             let recording = parse_unambiguous(format, bytes, options, &mut interpreter)?;
             if !needs_interpreting(&interpreter, options, conventions) {
-                return Ok(ParsedFile::Stated(recording.into()));
+                return Ok(ParsedFile::Verbatim(recording.into()));
             }
             interpreter.take_unambiguous(recording)?;
         }
@@ -251,7 +259,7 @@ fn parse_unambiguous(
     format: Format,
     bytes: &[u8],
     options: &ReadOptions,
-    raw: &mut Raw<'_>,
+    raw: &mut Interpreter<'_>,
 ) -> Result<Recording, ReadError> {
     match format {
         Format::JsonLines => jsonl::read(bytes, options),
@@ -266,14 +274,18 @@ fn parse_unambiguous(
 }
 
 /// Whether the events from [`parse_unambiguous`] have to be changed before they can be used.
-fn needs_interpreting(raw: &Raw<'_>, options: &ReadOptions, conventions: &Conventions) -> bool {
+fn needs_interpreting(
+    raw: &Interpreter<'_>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> bool {
     let user_changes_events = rereads(options, conventions) || conventions.clock_error > 0;
     let has_several_runs = !raw.ledger.account.restarts.is_empty();
     user_changes_events || has_several_runs || raw.has_keyed_reads
 }
 
 /// Fails if the user has named fields although `format` has fixed ones.
-fn reject_renamed_fields(format: Format, raw: &Raw<'_>) -> Result<(), ReadError> {
+fn reject_renamed_fields(format: Format, raw: &Interpreter<'_>) -> Result<(), ReadError> {
     // Fields for the key or the transaction may be named in any format, since `interpret` reads
     // them.
     let names_fields = raw
@@ -296,19 +308,19 @@ fn reject_renamed_fields(format: Format, raw: &Raw<'_>) -> Result<(), ReadError>
 }
 
 /// Whether a format can be read through a [`Window`].
-pub(crate) fn is_read_in_parts(format: Format) -> bool {
+pub(crate) fn has_streaming_reader(format: Format) -> bool {
     use Format::{Edn, PorcupineKv, Records, Table};
     matches!(format, Edn | PorcupineKv | Records | Table)
 }
 
 /// Reads EDN, foreign JSON or a table through a [`Window`].
-pub(crate) fn read_window(
+pub(crate) fn read_streaming(
     format: Format,
     text: &mut Window<'_>,
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<Interpreted, ReadError> {
-    let mut raw = Raw::new(format, options, conventions)?;
+    let mut raw = Interpreter::new(format, options, conventions)?;
     let read_records = match format {
         Format::Records => records::read_json,
         Format::Table => records::read_table,
@@ -325,7 +337,7 @@ pub(crate) fn read_window(
 
     // Pairing by client is much faster than by id, so ids are used only once that has failed.
     text.rewind()?;
-    raw = Raw::new(format, options, conventions)?;
+    raw = Interpreter::new(format, options, conventions)?;
     raw.needs_ids = true;
     read_records(text, &mut raw)?;
     raw.finish()

@@ -16,7 +16,7 @@ use crate::account::Account;
 use crate::decode::encoding::TextEncoding;
 use crate::decode::relay;
 use crate::decode::window::{AHEAD, Window};
-use crate::interpret::{Conventions, Events, Interpreted, PossibleMismatches, Unpacker};
+use crate::interpret::{Conventions, Events, Interpreted, UnclearFailures, Unpacker};
 use crate::parse::jsonl::EventLine;
 use crate::parse::{self, ParsedFile, detection};
 use crate::reading::options::{Format, ReadOptions};
@@ -38,7 +38,7 @@ pub(super) fn read<'a>(
     // Try to stream a long file, so that its text is never in memory as a whole.
     if let Some(format) = streamable_format(&mut buffer, &mut source, options, conventions)? {
         let streamed = Window::over(&buffer, &mut source)
-            .and_then(|mut text| parse::read_window(format, &mut text, options, conventions));
+            .and_then(|mut text| parse::read_streaming(format, &mut text, options, conventions));
         match streamed {
             Ok(interpreted) => return Ok(ParsedFile::Interpreted(Box::new(interpreted))),
             Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
@@ -68,7 +68,7 @@ fn streamable_format(
     let bytes_read = source.take(AHEAD as u64).read_to_end(buffer)?;
     let is_long = bytes_read == AHEAD;
     Ok(format.filter(|&format| {
-        parse::is_read_in_parts(format)
+        parse::has_streaming_reader(format)
             && is_long
             && TextEncoding::of(&buffer[..AHEAD]) == TextEncoding::PlainText
     }))
@@ -102,7 +102,7 @@ pub fn read_events<R: Read + Send>(
     keeps: &dyn Fn(&Event, u32) -> bool,
 ) -> Result<Vec<(Event, u32)>, CompactError> {
     let recording = match read_from(open, options, conventions)? {
-        ParsedFile::Stated(recording) => *recording,
+        ParsedFile::Verbatim(recording) => *recording,
         ParsedFile::Interpreted(mut interpreted) => {
             interpreted.unpack(&|placed| keeps(&placed.event, placed.line))?;
             interpreted.recording
@@ -139,7 +139,7 @@ pub(super) fn pair(
 ) -> Result<Intake, CompactError> {
     let mut file = match parsed {
         ParsedFile::Interpreted(file) => *file,
-        ParsedFile::Stated(recording) => return pair_event_list(*recording, options),
+        ParsedFile::Verbatim(recording) => return pair_event_list(*recording, options),
     };
     let (model, model_from) = choose_model(&file.recording, options, file.suggested)
         .ok_or_else(|| no_model_error(&file))?;
@@ -250,9 +250,9 @@ fn take_all(
     events: &Events,
     pairing: &mut ColumnPairing,
     threads: usize,
-) -> Result<PossibleMismatches, ReadError> {
+) -> Result<UnclearFailures, ReadError> {
     let threads = threads.min(events.len() / BATCH);
-    let mut all = PossibleMismatches::default();
+    let mut all = UnclearFailures::default();
     relay::run(
         &mut relay::scanners(threads, || (Scanner::default(), events.unpacker())),
         events.ranges(BATCH),
@@ -268,7 +268,7 @@ fn take_all(
 /// The event at a position, which has been unpacked before.
 fn recall(events: &Unpacker<'_>, position: usize) -> EventLine {
     let mut found = None;
-    let _ = events.each(position..position + 1, |_, placed| {
+    let _ = events.for_each_event(position..position + 1, |_, placed| {
         found = Some(EventLine {
             event: placed.event.clone(),
             columns: placed.columns,

@@ -26,7 +26,7 @@ use testimony_core::{
 use super::batch::{NumberedBatch, Recall};
 use super::rules::ModelRules;
 use crate::columns::row::{Batch, BatchEnd, EventRow, RowProcess};
-use crate::parse::jsonl::{event, placed};
+use crate::parse::jsonl::{error_on_line, event};
 use crate::reading::gather::Latest;
 
 /// Builds a compact history from batches of scanned rows.
@@ -170,7 +170,7 @@ impl ColumnPairing {
                 let line = line(at);
                 self.warnings.push(Warning::TornLastLine { line });
             }
-            BatchEnd::Bad { line: at, error } => return Err(placed(line(at), error)),
+            BatchEnd::Bad { line: at, error } => return Err(error_on_line(line(at), error)),
         }
         self.lines = self.lines.saturating_add(batch.lines);
         Ok(())

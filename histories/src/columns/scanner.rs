@@ -18,7 +18,7 @@ use testimony_core::{Event, Kind, Process, ReadError, Value};
 
 use crate::columns::row::{Batch, BatchEnd, Datum, EventRow, RowProcess};
 use crate::decode::tokens;
-use crate::interpret::{PossibleMismatches, Unpacker};
+use crate::interpret::{UnclearFailures, Unpacker};
 use crate::parse::jsonl::{event, is_blank, is_torn};
 
 /// Reads blocks of lines.
@@ -88,10 +88,10 @@ impl Scanner {
         &mut self,
         events: &Unpacker<'_>,
         positions: Range<usize>,
-    ) -> (Batch, Result<PossibleMismatches, ReadError>) {
+    ) -> (Batch, Result<UnclearFailures, ReadError>) {
         self.places.clear();
         self.batch.rows.reserve(positions.len());
-        let silent = events.each(positions, |start, placed| {
+        let silent = events.for_each_event(positions, |start, placed| {
             let line = placed.line.saturating_sub(1);
             self.push_event(
                 &placed.event,

@@ -27,7 +27,7 @@ pub(crate) struct Window<'a> {
     /// The bytes of a last, possibly incomplete UTF-8 character, kept for the next refill.
     incomplete_char: Vec<u8>,
     line_counter: LineCounter,
-    /// Up to which byte of the whole text [`Window::read_in_parts`] reads nothing.
+    /// Up to which byte of the whole text [`Window::read_in_parallel`] reads nothing.
     sequential_until: usize,
 }
 
@@ -184,14 +184,14 @@ impl<'a> Window<'a> {
         self.line_counter.place(self.text.as_bytes(), at)
     }
 
-    /// Whether [`Window::read_in_parts`] may read anything from `at` on.
+    /// Whether [`Window::read_in_parallel`] may read anything from `at` on.
     pub(crate) fn has_parts(&self, at: usize, size: usize) -> bool {
         self.line_counter.dropped + at >= self.sequential_until && self.text.len() - at > 2 * size
     }
 
     /// Parses the records from the offset `start` on in parallel, and calls `consume` on each
     /// part's results in file order. Returns the offset at which the caller must go on parsing.
-    pub(crate) fn read_in_parts<S: PartScanner>(
+    pub(crate) fn read_in_parallel<S: PartScanner>(
         &mut self,
         start: usize,
         part_size: usize,

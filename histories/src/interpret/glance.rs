@@ -12,7 +12,7 @@ use super::rules::keys::Signs;
 use super::rules::synonyms::{removes, returns_value_or_null};
 use super::rules::wrappers::Shapes;
 use super::transactions::{self, Audits};
-use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair};
 use crate::reading::outcomes::is_zero;
 use locks::LockNames;
 
@@ -113,7 +113,7 @@ impl FileStatistics {
 
     /// Notes how an operation names its key.
     #[inline]
-    fn observe_key(&mut self, number: u32, call: &Placed, success: Option<&Placed>) {
+    fn observe_key(&mut self, number: u32, call: &LocatedEvent, success: Option<&LocatedEvent>) {
         if let Some(Value::List(_)) = call.event.key {
             self.observe_list_key(call, success);
         }
@@ -123,7 +123,7 @@ impl FileStatistics {
 
     /// Notes the shapes of an operation's argument and answer.
     #[inline]
-    fn observe_values(&mut self, call: &Event, success: Option<&Placed>) {
+    fn observe_values(&mut self, call: &Event, success: Option<&LocatedEvent>) {
         if call.f == Function::Read
             && let Some(argument) = &call.value
             && let Some(end) = success
@@ -163,7 +163,7 @@ impl FileStatistics {
 
     /// Counts a client's call, and updates the facts about its function.
     #[inline]
-    fn count_call(&mut self, number: u32, placed: &Placed, success: Option<&Placed>) {
+    fn count_call(&mut self, number: u32, placed: &LocatedEvent, success: Option<&LocatedEvent>) {
         let call = &placed.event;
         let calls = match self.functions.get_mut(&call.f) {
             Some(calls) => calls,
@@ -188,7 +188,7 @@ impl FileStatistics {
 
     /// Notes a call whose key is a list. That may name several keys, as in `MGET`, unless updates
     /// have such keys too.
-    fn observe_list_key(&mut self, call: &Placed, success: Option<&Placed>) {
+    fn observe_list_key(&mut self, call: &LocatedEvent, success: Option<&LocatedEvent>) {
         self.updates_listed_key |= !returns_value_or_null(&call.event.f);
         if let Some(success) = success
             && matches!(success.event.value, Some(Value::List(_) | Value::Map(_)))
@@ -200,7 +200,7 @@ impl FileStatistics {
 
     /// Notes the first read that asks for several keys or for a list, as no read of a register
     /// does.
-    fn observe_read_argument(&mut self, asked: &Value, end: &Placed) {
+    fn observe_read_argument(&mut self, asked: &Value, end: &LocatedEvent) {
         let place = || end.place(|columns| columns.value);
         match (whole_and_unkeyed(asked)[1], &end.event.value) {
             (Value::Null, _) => {}

@@ -10,7 +10,7 @@ use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
 
 use crate::account::ledger::{Ledger, Why};
 use crate::account::words::TRANSACTIONS;
-use crate::interpret::packed::Placed;
+use crate::interpret::packed::LocatedEvent;
 
 /// The evidence so far on whether the events belong to streams.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl Messages {
     /// Returns whether to keep the event.
     pub(super) fn unwrap(
         &mut self,
-        placed: &mut Placed,
+        placed: &mut LocatedEvent,
         ledger: &mut Ledger,
     ) -> Result<bool, ReadError> {
         let event = &mut placed.event;
@@ -59,7 +59,7 @@ impl Messages {
     }
 
     /// Turns a list with one send or poll into a plain call. Fails on a Kafka transaction.
-    fn unwrap_send_or_poll(&mut self, placed: &mut Placed) -> Result<(), ReadError> {
+    fn unwrap_send_or_poll(&mut self, placed: &mut LocatedEvent) -> Result<(), ReadError> {
         let event = &mut placed.event;
         match kafka_steps(event) {
             [] => Ok(()),

@@ -28,7 +28,8 @@ use crate::account::ledger::{Ledger, Why};
 use crate::account::order::Restarts;
 use crate::account::unread::RecordClass;
 use crate::decode::window::PART;
-use crate::interpret::packed::{NAMELESS, Packed, Pair, PairEnd, Placed};
+use crate::interpret::packed::{LocatedEvent, NAMELESS, Packed, Pair, PairEnd};
+use crate::reading::definition::Reading;
 use crate::reading::fields::Part;
 use crate::reading::options::{FailedCas, Format, ReadOptions};
 use crate::reading::outcomes::Meaning;
@@ -53,7 +54,7 @@ pub(crate) enum RecordShape {
 }
 
 /// Takes what a reader finds, pairs calls with completions, and packs them.
-pub(crate) struct Raw<'a> {
+pub(crate) struct Interpreter<'a> {
     pub(super) conventions: &'a Conventions,
     pub(crate) options: &'a ReadOptions,
     pub(super) format: Format,
@@ -75,7 +76,7 @@ pub(crate) struct Raw<'a> {
     pub(crate) needs_ids: bool,
     /// The field that pairs events which name no client.
     pub(crate) pairing_field: Option<Arc<str>>,
-    linked: BTreeMap<u64, LinkedCall>,
+    open_calls_by_id: BTreeMap<u64, LinkedCall>,
     /// Whether updates have numbers in a field for answers.
     pub(crate) updates_answer_with_numbers: bool,
     /// Whether reads have the form `[key nil]`, in an otherwise unambiguous format.
@@ -85,7 +86,7 @@ pub(crate) struct Raw<'a> {
     pub(super) statistics: FileStatistics,
     pub(super) extras: Extras,
     pub(super) outcomes: Outcomes,
-    pub(crate) swaps: SwapAnswers,
+    pub(crate) cas_answers: SwapAnswers,
     pub(crate) actuals: NullActuals,
     pub(super) updates: Updates,
     /// Whether each key starts as the empty string, as in Porcupine's map.
@@ -100,7 +101,7 @@ pub(crate) struct Raw<'a> {
     )]
     spare_pairs: Vec<Box<Pair>>,
     /// Events that wait to be sorted by time.
-    unsorted: Vec<(Placed, SuggestedOutcome)>,
+    unsorted: Vec<(LocatedEvent, SuggestedOutcome)>,
     latest_index: Option<u64>,
     /// Whether each event's index was above that of the event before it.
     pub(super) indices_rise: bool,
@@ -109,59 +110,65 @@ pub(crate) struct Raw<'a> {
     has_user_instructions: bool,
 }
 
-impl<'a> Raw<'a> {
-    /// Starts an empty recording for a file in `format`. Fails if the user has named an unknown
-    /// part of an operation.
+impl<'a> Interpreter<'a> {
+    /// Creates an interpreter, which turns the events parsed from a file into operations.
+    ///
+    /// `conventions` has the user's instructions, such as "the column `id` holds the key". Fails if
+    /// one of them assigns a column to something that operations do not have.
     pub(crate) fn new(
         format: Format,
         options: &'a ReadOptions,
         conventions: &'a Conventions,
     ) -> Result<Self, ReadError> {
-        let user_reading = conventions.user_reading()?;
+        let field_mapping = conventions.user_reading()?;
 
-        // The user may have named the fields that form the key or name a transaction.
-        let mut extras = Extras::default();
-        extras.key = user_reading.fields(Part::Key).unwrap_or_default().to_vec();
-        extras.transaction = user_reading
-            .fields(Part::Transaction)
-            .and_then(|fields| fields.first().cloned());
-
-        Ok(Raw {
-            has_user_instructions: conventions.rereads(),
-            conventions,
-            options,
+        Ok(Interpreter {
+            // The settings.
             format,
+            options,
+            conventions,
+            has_user_instructions: conventions.has_user_instructions(),
+            separates_clients: false,
+
+            // Defaults, which the parser may override once it has seen the start of the file.
             shape: RecordShape::Jepsen,
             header: Header::default(),
             order: Order::Lines,
-            warnings: Vec::new(),
-            updates: Updates::new(&user_reading),
-            ledger: Ledger::new(user_reading),
-            packed: Packed::default(),
+            starts_as_empty_text: false,
+
+            // Evidence on what the file's fields and answers mean, collected for each topic.
+            statistics: FileStatistics::default(),
+            extras: extra_field_tracker(&field_mapping),
+            updates: Updates::new(&field_mapping),
+            outcomes: Outcomes::default(),
+            cas_answers: SwapAnswers::default(),
+            actuals: NullActuals::default(),
+            messages: Messages::default(),
             has_clients: false,
             has_unread_fields_without_client: false,
-            separates_clients: false,
+            has_keyed_reads: false,
+            updates_answer_with_numbers: false,
+
+            // The state for matching each call with its completion, by client or by id.
+            open_calls: Vec::new(),
+            open_calls_by_id: BTreeMap::new(),
             has_ids: false,
             needs_ids: false,
             pairing_field: None,
-            linked: BTreeMap::new(),
-            updates_answer_with_numbers: false,
-            has_keyed_reads: false,
-            unread_header_fields: Vec::new(),
-            statistics: FileStatistics::default(),
-            extras,
-            outcomes: Outcomes::default(),
-            swaps: SwapAnswers::default(),
-            actuals: NullActuals::default(),
-            starts_as_empty_text: false,
-            messages: Messages::default(),
-            open_calls: Vec::new(),
             spare_pairs: Vec::new(),
+
+            // The state for ordering events, and for noticing several runs in one file.
             unsorted: Vec::new(),
             latest_index: None,
             indices_rise: true,
             restarts_of_times: Restarts::default(),
             restarts_of_indices: Restarts::default(),
+
+            // The output: compactly encoded operations, and a log of what was guessed or skipped.
+            packed: Packed::default(),
+            ledger: Ledger::new(field_mapping),
+            warnings: Vec::new(),
+            unread_header_fields: Vec::new(),
         })
     }
 
@@ -172,7 +179,7 @@ impl<'a> Raw<'a> {
         self.header = recording.header;
         self.warnings = recording.warnings;
         for (at, event) in recording.events.into_iter().enumerate() {
-            let placed = Placed {
+            let placed = LocatedEvent {
                 event,
                 line: recording.lines.get(at).copied().unwrap_or(0),
                 columns: recording.columns.get(at).copied().unwrap_or_default(),
@@ -217,7 +224,11 @@ impl<'a> Raw<'a> {
             .iter_mut()
             .flatten()
             .flat_map(|(_, pair)| &mut pair.call)
-            .chain(self.linked.values_mut().map(|call| &mut call.placed));
+            .chain(
+                self.open_calls_by_id
+                    .values_mut()
+                    .map(|call| &mut call.placed),
+            );
         for placed in open.chain(self.unsorted.iter_mut().map(|(placed, _)| placed)) {
             placed.event.time = placed.event.time.map(|time| time.wrapping_sub(zero));
         }
@@ -231,7 +242,7 @@ impl<'a> Raw<'a> {
     /// Takes the next event.
     pub(crate) fn event(
         &mut self,
-        placed: Placed,
+        placed: LocatedEvent,
         suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         self.take_event(&mut Some(placed), suggested)
@@ -240,7 +251,7 @@ impl<'a> Raw<'a> {
     /// Takes the next event out of a slot, which saves moving it twice.
     pub(crate) fn take_event(
         &mut self,
-        slot: &mut Option<Placed>,
+        slot: &mut Option<LocatedEvent>,
         suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
@@ -262,7 +273,7 @@ impl<'a> Raw<'a> {
     /// Counts an event, and gives it the function that the models know. Returns false if it is left
     /// out.
     #[inline]
-    fn admit(&mut self, placed: &mut Placed) -> Result<bool, ReadError> {
+    fn admit(&mut self, placed: &mut LocatedEvent) -> Result<bool, ReadError> {
         self.ledger.account.records += 1;
         if !self.rename_or_skip(&mut placed.event, placed.line) {
             return Ok(false);
@@ -344,7 +355,7 @@ impl<'a> Raw<'a> {
     /// Takes the event out of `slot`, and pairs each call with the next completion of its process.
     fn pair_event(
         &mut self,
-        slot: &mut Option<Placed>,
+        slot: &mut Option<LocatedEvent>,
         suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
@@ -384,7 +395,7 @@ impl<'a> Raw<'a> {
 
     /// Takes `call`, and keeps it as the open call of its process.
     #[inline]
-    fn begin_operation(&mut self, process_code: u32, call: &mut Option<Placed>) {
+    fn begin_operation(&mut self, process_code: u32, call: &mut Option<LocatedEvent>) {
         let number = self.packed.reserve(process_code);
         self.packed.steps.push(PairEnd::call(number));
         let mut pair = self.empty_pair();
@@ -397,7 +408,7 @@ impl<'a> Raw<'a> {
     fn complete_operation(
         &mut self,
         process_code: u32,
-        completion: &mut Option<Placed>,
+        completion: &mut Option<LocatedEvent>,
         suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         let open_call = self.open_call_mut(process_code).take();
@@ -417,7 +428,7 @@ impl<'a> Raw<'a> {
     /// Notes whether indices keep rising, and where indices or times start again, which suggests
     /// that the file holds several runs.
     #[inline]
-    fn track_indices_and_times(&mut self, placed: &Placed, process_code: u32) {
+    fn track_indices_and_times(&mut self, placed: &LocatedEvent, process_code: u32) {
         let index = if placed.is_indexed {
             placed.event.index
         } else {
@@ -498,7 +509,7 @@ impl<'a> Raw<'a> {
     /// format, or if the user says so.
     #[inline]
     fn is_client_operation(&self, pair: &Pair) -> bool {
-        let Some(Placed { event, .. }) = pair.events().next() else {
+        let Some(LocatedEvent { event, .. }) = pair.events().next() else {
             return false;
         };
         if event.is_of_client() {
@@ -535,7 +546,7 @@ impl<'a> Raw<'a> {
         let is_whole_operation = self.shape == RecordShape::Operations;
         if is_whole_operation
             && self.model() == Some(Model::Watch)
-            && let Some(Placed { event, .. }) = &mut pair.end
+            && let Some(LocatedEvent { event, .. }) = &mut pair.end
         {
             event.result = event.value.take_if(|value| matches!(value, Value::Int(_)));
         }
@@ -569,7 +580,7 @@ impl<'a> Raw<'a> {
     #[inline]
     fn infer_outcome(&mut self, number: u32, pair: &mut Pair, mut suggested: SuggestedOutcome) {
         self.actuals
-            .read(pair, &suggested, self.options.failed_cas, &self.ledger);
+            .resolve_null(pair, &suggested, self.options.failed_cas, &self.ledger);
 
         let first_event = pair.call.as_ref().or(pair.end.as_ref());
         match first_event.map(|placed| &placed.event.f) {
@@ -629,7 +640,7 @@ impl<'a> Raw<'a> {
             return None;
         }
         let answer_field = self.extras.answer.as_deref().unwrap_or("result");
-        self.swaps
+        self.cas_answers
             .read(pair, suggested, answer_field, &mut self.ledger)
     }
 
@@ -710,6 +721,17 @@ impl<'a> Raw<'a> {
             _ => Err(ReadError::of_file(ReadProblem::OutOfMemory)),
         }
     }
+}
+
+/// Creates the tracker of non-standard fields. The user may have named some of them as forming the
+/// key or naming a transaction.
+fn extra_field_tracker(field_mapping: &Reading) -> Extras {
+    let mut extras = Extras::default();
+    extras.key = field_mapping.fields(Part::Key).unwrap_or_default().to_vec();
+    extras.transaction = field_mapping
+        .fields(Part::Transaction)
+        .and_then(|fields| fields.first().cloned());
+    extras
 }
 
 /// Replaces a synonym by the standard function. Reads, `put` and `set` keep their names.

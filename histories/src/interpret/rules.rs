@@ -21,7 +21,7 @@ use testimony_core::{Contents, Event, Function, Kind, Model, Process, ReadError,
 
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
-use crate::interpret::packed::{Packed, Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Packed, Pair};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::options::{FailedCas, Keyed};
 use answers::AnswerFacts;
@@ -372,7 +372,11 @@ impl Rules {
 
     /// Sets an operation's key, from a value of the form `[key value]` or from extra fields.
     #[inline]
-    fn extract_key(&self, call: &mut Placed, mut end: Option<&mut Event>) -> Result<(), ReadError> {
+    fn extract_key(
+        &self,
+        call: &mut LocatedEvent,
+        mut end: Option<&mut Event>,
+    ) -> Result<(), ReadError> {
         self.key_split.apply(call, end.as_deref_mut())?;
         if !self.key.is_empty() {
             keys::compose(&self.key, &mut call.event, end);

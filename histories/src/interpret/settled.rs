@@ -14,14 +14,14 @@ use testimony_core::{
     Recording, Value, Warning,
 };
 
-use super::raw::{Raw, RecordShape};
+use super::raw::{Interpreter, RecordShape};
 use super::rules::Rules;
 use super::rules::clients::{ClientNumbers, is_known};
 use super::transactions::{self, rows, start};
 use super::unpacking::Events;
 use crate::account::Account;
 use crate::account::order::Disagreements;
-use crate::interpret::packed::{Packed, Placed, TimedEvent};
+use crate::interpret::packed::{LocatedEvent, Packed, TimedEvent};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 use crate::reading::options::{FailedCas, Format, Keyed};
@@ -67,7 +67,10 @@ impl Interpreted {
     }
 
     /// Puts those events into [`Interpreted::recording`] that `keeps` asks for.
-    pub(crate) fn unpack(&mut self, keeps: &dyn Fn(&Placed) -> bool) -> Result<(), ReadError> {
+    pub(crate) fn unpack(
+        &mut self,
+        keeps: &dyn Fn(&LocatedEvent) -> bool,
+    ) -> Result<(), ReadError> {
         std::mem::take(&mut self.events).unpack(&mut self.recording, keeps)
     }
 }
@@ -76,7 +79,7 @@ pub(super) fn cannot_obey(why: &str) -> ReadError {
     ReadError::of_file(ReadProblem::CannotObey(why.into()))
 }
 
-impl Raw<'_> {
+impl Interpreter<'_> {
     /// Completes the import of a log after its last record: orders its events, works out how to
     /// convert them to our format, and reports what had to be guessed. O(n log n).
     pub(crate) fn finish(mut self) -> Result<Interpreted, ReadError> {
@@ -654,7 +657,10 @@ impl Raw<'_> {
             .iter()
             .zip(events.indices())
             .filter(|(step, _)| {
-                !step.is_end() && unrecorded_arguments.binary_search(&step.pair()).is_ok()
+                !step.is_end()
+                    && unrecorded_arguments
+                        .binary_search(&step.operation_id())
+                        .is_ok()
             });
         self.warnings.push(Warning::UnlearntArguments {
             line: events.packed.line(*first),

@@ -2,12 +2,12 @@
 
 use testimony_core::ReadError;
 
-use super::raw::{Raw, RecordShape};
+use super::raw::{Interpreter, RecordShape};
 use crate::account::{Concern, Doubt};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Unit;
 
-impl Raw<'_> {
+impl Interpreter<'_> {
     /// Converts all times to non-negative nanoseconds, once the file has ended. Asks the user about
     /// their unit if they look like dates in another unit. O(n).
     pub(crate) fn normalize_times(&mut self) -> Result<(), ReadError> {

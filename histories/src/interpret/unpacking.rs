@@ -7,7 +7,7 @@ use testimony_core::place::Occurrences;
 use testimony_core::{ReadError, Recording, Warning};
 
 use super::rules::Rules;
-use crate::interpret::packed::{Names, Packed, Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Names, Packed, Pair, PairEnd};
 
 /// Packed events, and the rules that are applied to each pair of them.
 #[derive(Default)]
@@ -20,15 +20,15 @@ pub(crate) struct Events {
 
 /// Counts the compare-and-sets that were read as plain failures, but may be mismatches.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct PossibleMismatches(Option<Occurrences>);
+pub(crate) struct UnclearFailures(Option<Occurrences>);
 
-impl PossibleMismatches {
+impl UnclearFailures {
     fn add_line(&mut self, line: u32) {
-        self.add(PossibleMismatches(Some(Occurrences { line, times: 1 })));
+        self.add(UnclearFailures(Some(Occurrences { line, times: 1 })));
     }
 
-    pub(crate) fn add(&mut self, more: PossibleMismatches) {
-        if let PossibleMismatches(Some(Occurrences { line, times })) = more {
+    pub(crate) fn add(&mut self, more: UnclearFailures) {
+        if let UnclearFailures(Some(Occurrences { line, times })) = more {
             let total = self.0.get_or_insert(Occurrences { line, times: 0 });
             total.line = line.min(total.line);
             total.times += times;
@@ -59,6 +59,11 @@ impl Events {
         starts.map(move |start| start..self.len().min(start + size))
     }
 
+    /// The events at `positions`, each as a reference to the call or the end of an operation.
+    fn encoded(&self, positions: Range<usize>) -> &[PairEnd] {
+        &self.packed.steps[positions]
+    }
+
     pub(crate) fn unpacker(&self) -> Unpacker<'_> {
         let names = self.packed.copy_names();
         Unpacker {
@@ -71,9 +76,9 @@ impl Events {
     pub(super) fn unpack(
         self,
         into: &mut Recording,
-        keeps: &dyn Fn(&Placed) -> bool,
+        keeps: &dyn Fn(&LocatedEvent) -> bool,
     ) -> Result<(), ReadError> {
-        let silent = self.unpacker().each(0..self.len(), |_, placed| {
+        let silent = self.unpacker().for_each_event(0..self.len(), |_, placed| {
             if keeps(placed) {
                 into.events.push(placed.event.clone());
                 into.lines.push(placed.line);
@@ -104,18 +109,18 @@ impl Unpacker<'_> {
     /// the compare-and-sets that failed for an unclear reason, so that the user can be warned.
     ///
     /// An operation has two events, its call and its end, which can only be decoded together.
-    pub(crate) fn each(
+    pub(crate) fn for_each_event(
         &self,
         positions: Range<usize>,
-        mut visit: impl FnMut(usize, &Placed),
-    ) -> Result<PossibleMismatches, ReadError> {
-        let mut unclear_failures = PossibleMismatches::default();
+        mut visit: impl FnMut(usize, &LocatedEvent),
+    ) -> Result<UnclearFailures, ReadError> {
+        let mut unclear_failures = UnclearFailures::default();
         let mut cached_ends = FxHashMap::default();
 
-        let encoded_events = &self.events.packed.steps[positions.clone()];
+        let encoded_events = self.events.encoded(positions.clone());
         let mut events = positions.zip(encoded_events).peekable();
         while let Some((position, event)) = events.next() {
-            let operation_id = event.pair();
+            let operation_id = event.operation_id();
             if event.is_end() {
                 let mut end = self.take_or_decode_end(operation_id, &mut cached_ends)?;
                 self.emit(position, end.as_mut(), &mut visit);
@@ -126,7 +131,7 @@ impl Unpacker<'_> {
             self.emit(position, operation.call.as_mut(), &mut visit);
 
             // Cache the end to avoid decoding it again, unless it comes next anyway.
-            let adjacent_end = events.next_if(|(_, next)| next.pair() == operation_id);
+            let adjacent_end = events.next_if(|(_, next)| next.operation_id() == operation_id);
             if adjacent_end.is_some() {
                 self.emit(position + 1, operation.end.as_mut(), &mut visit);
             } else if let Some(end) = operation.end {
@@ -141,7 +146,7 @@ impl Unpacker<'_> {
     fn decode_operation(
         &self,
         number: u32,
-        unclear_failures: &mut PossibleMismatches,
+        unclear_failures: &mut UnclearFailures,
     ) -> Result<Pair, ReadError> {
         let mut pair = self.events.packed.pair_with(number, &self.names);
         let may_be_mismatch = self.events.rules.apply(number, &mut pair)?;
@@ -156,14 +161,14 @@ impl Unpacker<'_> {
     fn take_or_decode_end(
         &self,
         number: u32,
-        cached_ends: &mut FxHashMap<u32, Placed>,
-    ) -> Result<Option<Placed>, ReadError> {
+        cached_ends: &mut FxHashMap<u32, LocatedEvent>,
+    ) -> Result<Option<LocatedEvent>, ReadError> {
         if let Some(end) = cached_ends.remove(&number) {
             return Ok(Some(end));
         }
 
         // A pair that spans two ranges is decoded twice, so it is counted only at its call.
-        let mut discarded_count = PossibleMismatches::default();
+        let mut discarded_count = UnclearFailures::default();
         Ok(self.decode_operation(number, &mut discarded_count)?.end)
     }
 
@@ -172,8 +177,8 @@ impl Unpacker<'_> {
     fn emit(
         &self,
         position: usize,
-        event: Option<&mut Placed>,
-        visit: &mut impl FnMut(usize, &Placed),
+        event: Option<&mut LocatedEvent>,
+        visit: &mut impl FnMut(usize, &LocatedEvent),
     ) {
         if let Some(event) = event {
             visit(position, self.with_index(position, event));
@@ -182,7 +187,7 @@ impl Unpacker<'_> {
 
     /// Gives an event its position as its index, unless it can keep an index of its own.
     #[inline]
-    fn with_index<'p>(&self, position: usize, placed: &'p mut Placed) -> &'p Placed {
+    fn with_index<'p>(&self, position: usize, placed: &'p mut LocatedEvent) -> &'p LocatedEvent {
         if self.events.renumbers || !placed.is_indexed {
             placed.event.index = position as u64;
         }

@@ -7,7 +7,7 @@ use testimony_core::{Function, Model, Place, ReadError, ReadProblem, Warning};
 
 use super::extras::Extras;
 use super::outcomes::WordAt;
-use super::raw::{Raw, RecordShape};
+use super::raw::{Interpreter, RecordShape};
 use super::rules::clauses::Clauses;
 use super::rules::roles::Role;
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, returns_value_or_null, writes};
@@ -20,7 +20,7 @@ use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::{Part, Unit};
 use crate::reading::outcomes::Meaning;
 
-impl Raw<'_> {
+impl Interpreter<'_> {
     /// Infers which extra fields modify updates, as an expected value or a time to live does, and
     /// adds the rules that apply them. All other rules must be known already.
     pub(super) fn infer_clauses(
@@ -269,7 +269,7 @@ impl Raw<'_> {
         }
         unread::doubt_all(&fields_to_doubt, file, &mut self.ledger);
 
-        self.swaps
+        self.cas_answers
             .doubt(self.extras.answer_field(), &mut self.ledger);
         self.outcomes.doubt_successes(&mut self.ledger);
         if let Some(line) = self.outcomes.first_unanswered_read {

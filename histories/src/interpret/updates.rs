@@ -25,7 +25,7 @@ use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::{SAMPLES_MAX, holds_previous};
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, has_result, removes, writes};
 use crate::account::words::REMOVAL_WORDS;
-use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair};
 use crate::reading::definition::{Clause, Reading};
 use crate::reading::outcomes::{is_zero, truth};
 use slots::AnswerSlots;
@@ -259,7 +259,7 @@ impl Updates {
 
     /// Counts the conditional writes with an answer, and notes the first that echoes its argument.
     /// Such an answer may tell of success, or be the value that was found.
-    fn observe_conditional_write(&mut self, call: &Event, end: &Placed, answer_field: &str) {
+    fn observe_conditional_write(&mut self, call: &Event, end: &LocatedEvent, answer_field: &str) {
         if field(&end.event, answer_field).is_none() {
             return;
         }
@@ -273,7 +273,7 @@ impl Updates {
     fn observe_answer(
         &mut self,
         call: &Event,
-        completion: &Placed,
+        completion: &LocatedEvent,
         expected: Option<&Value>,
         answer_field: &str,
     ) {

@@ -159,7 +159,7 @@ fn is_porcupine_kv(line: &str) -> bool {
 }
 
 /// The error about a file that is no history: what it looks like, and how one begins.
-pub(crate) fn no_history(bytes: &[u8]) -> ReadError {
+pub(crate) fn unknown_format_error(bytes: &[u8]) -> ReadError {
     let found = match bytes {
         [b'P', b'K', 3, 4, ..] => "a spreadsheet or a ZIP archive (save it as CSV, or unpack it)",
         [0xfd, b'7', b'z', b'X', b'Z', ..] => "a file packed with xz (unpack it with xz -d)",

@@ -21,7 +21,7 @@ mod reader;
 mod syntax;
 mod writer;
 
-pub(crate) use events::{error_value, function, process};
+pub(crate) use events::{error_value, parse_function, parse_process};
 pub(crate) use reader::{event_of_line, first_operation, forms, native_header, read};
 pub(crate) use syntax::{Form, FormKind, SyntaxError};
 pub(crate) use writer::write;

@@ -8,8 +8,8 @@ use testimony_core::place::{excerpt, ordinal};
 use testimony_core::{Columns, Event, Kind, Place, ReadError, ReadProblem, Value, Warning};
 
 use crate::decode::encoding::{TextLine, lines};
-use crate::interpret::Raw;
-use crate::interpret::packed::Placed;
+use crate::interpret::Interpreter;
+use crate::interpret::packed::LocatedEvent;
 use crate::parse::detection::is_comment;
 use crate::parse::edn::{self, Form, SyntaxError};
 
@@ -29,7 +29,7 @@ pub(crate) fn is_log(text: &str) -> bool {
 
 /// Parses Jepsen's `history.txt`, which has one event on each line, and hands the events to `raw`.
 /// O(n) in its length.
-pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+pub(crate) fn read_text(text: &str, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
     let mut events = JepsenEvents { raw, count: 0 };
     let mut follows_error_message = false;
@@ -84,7 +84,7 @@ pub fn with_polled_messages(history: &str, text: &str) -> Option<String> {
         match event {
             Some((event, _)) if event.kind == Kind::Ok && event.f.name() == "poll" => {
                 let poll = polls.next()?;
-                let process = edn::process(poll.process.form().ok()?).ok()?;
+                let process = edn::parse_process(poll.process.form().ok()?).ok()?;
                 if process != event.process || poll.value.form().is_err() {
                     return None;
                 }
@@ -98,7 +98,7 @@ pub fn with_polled_messages(history: &str, text: &str) -> Option<String> {
 
 /// Reads the events of `jepsen.log`; its other lines say nothing that is judged. O(n) in its
 /// length.
-pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+pub(crate) fn read_log(text: &str, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
     let mut events = JepsenEvents { raw, count: 0 };
     for TextLine {
         number,
@@ -175,7 +175,7 @@ pub(crate) fn logged(line: &str) -> Option<usize> {
 }
 
 struct JepsenEvents<'a, 'r> {
-    raw: &'a mut Raw<'r>,
+    raw: &'a mut Interpreter<'r>,
     count: u64,
 }
 
@@ -210,7 +210,7 @@ impl JepsenEvents<'_, '_> {
     /// Counts an event, and adds it to the history.
     fn add_event(&mut self, event: Event, line: u32, columns: Columns) -> Result<(), ReadError> {
         self.count += 1;
-        let placed = Placed {
+        let placed = LocatedEvent {
             event,
             line,
             columns,
@@ -344,8 +344,8 @@ impl<'a> JepsenLine<'a> {
             value: ordinal(self.value.at),
             ..Columns::default()
         };
-        let process = edn::process(self.process.form()?)?;
-        let f = edn::function(self.f.form()?)?;
+        let process = edn::parse_process(self.process.form()?)?;
+        let f = edn::parse_function(self.f.form()?)?;
         let mut event = Event::new(process, self.kind, f);
         event.value = match self.value.form() {
             Ok(form) => Some(form.value()?),

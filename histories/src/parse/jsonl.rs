@@ -6,4 +6,4 @@ mod reader;
 
 pub use event_reader::EventReader;
 pub(crate) use line::{EventLine, below_zero, event, header, is_field};
-pub(crate) use reader::{is_blank, is_torn, placed, read};
+pub(crate) use reader::{error_on_line, is_blank, is_torn, read};

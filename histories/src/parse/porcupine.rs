@@ -11,7 +11,7 @@ use testimony_core::{
 };
 
 use crate::parse::edn::{self, Form, FormKind, SyntaxError};
-use crate::reading::gather::Gather;
+use crate::reading::gather::RecordingBuilder;
 use crate::reading::options::ReadOptions;
 use crate::reading::outcomes;
 
@@ -27,7 +27,7 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
         model: Some(Model::CasRegister),
         ..Header::default()
     };
-    let mut builder = Gather::new(header, Order::Lines, options.sort_by_time);
+    let mut builder = RecordingBuilder::new(header, Order::Lines, options.sort_by_time);
     let mut skipped_lines = Occurrences::default();
     let mut has_events = false;
 
@@ -54,7 +54,7 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
 
 /// Adds a logged event to the recording. Such an event has neither an index nor a time.
 fn add_event(
-    builder: &mut Gather,
+    builder: &mut RecordingBuilder,
     event: Event,
     line: u32,
     columns: Columns,
@@ -77,7 +77,7 @@ fn error_on_line(error: SyntaxError, line: u32) -> ReadError {
 }
 
 /// Adds a warning if any lines were skipped.
-fn warn_of_skipped_lines(builder: &mut Gather, skipped: Occurrences) {
+fn warn_of_skipped_lines(builder: &mut RecordingBuilder, skipped: Occurrences) {
     let Occurrences { line, times } = skipped;
     if times > 0 {
         builder.warn(Warning::LinesSkipped { line, times });
@@ -181,7 +181,11 @@ fn from_forms(
         ..Columns::default()
     };
 
-    let mut event = Event::new(edn::process(process)?, kind, edn::function(function)?);
+    let mut event = Event::new(
+        edn::parse_process(process)?,
+        kind,
+        edn::parse_function(function)?,
+    );
     set_value_or_timeout(&mut event, value)?;
     if let Some(error) = optional_error {
         event.error = Some(edn::error_value(error)?);

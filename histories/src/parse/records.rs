@@ -31,7 +31,9 @@ use crate::account::ledger::{Ledger, Why};
 use crate::account::words::NO_VALUE;
 use crate::account::{Concern, Doubt, DraftReading};
 use crate::decode::window::Window;
-use crate::interpret::{Raw, RecordShape, is_known, known, names_fault, store_command_function};
+use crate::interpret::{
+    Interpreter, RecordShape, is_known, known, names_fault, store_command_function,
+};
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::options::Format;
@@ -48,7 +50,7 @@ pub(crate) use table::has_columns;
 const MEMBERS_MAX: usize = 64;
 
 /// Reads objects of JSON. O(n) in their number.
-pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
     let mut collector = RecordCollector::new(raw);
     collector.layout.spells_null = true;
     let read = json::read(text, &mut collector);
@@ -56,7 +58,10 @@ pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), 
 }
 
 /// Reads a table. O(n) in the number of its rows.
-pub(crate) fn read_table(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+pub(crate) fn read_table(
+    text: &mut Window<'_>,
+    raw: &mut Interpreter<'_>,
+) -> Result<(), ReadError> {
     let mut collector = RecordCollector::new(raw);
     let read = table::read(text, &mut collector);
     collector.finish(read)
@@ -66,7 +71,7 @@ pub(crate) fn read_table(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(),
 pub(crate) fn draft(
     format: Format,
     text: &mut Window<'_>,
-    raw: &mut Raw<'_>,
+    raw: &mut Interpreter<'_>,
 ) -> Option<DraftReading> {
     let mut collector = RecordCollector::new(raw);
     // A draft is made for files that cannot be read, so errors are expected here.
@@ -81,7 +86,7 @@ pub(crate) fn draft(
 
 /// Takes the records of a file.
 struct RecordCollector<'a, 'r> {
-    raw: &'a mut Raw<'r>,
+    raw: &'a mut Interpreter<'r>,
     layout: Layout,
     /// The first records, until the layout has been inferred from them.
     sample: Option<Vec<Record>>,
@@ -114,7 +119,7 @@ struct RecordCollector<'a, 'r> {
 }
 
 impl<'a, 'r> RecordCollector<'a, 'r> {
-    fn new(raw: &'a mut Raw<'r>) -> Self {
+    fn new(raw: &'a mut Interpreter<'r>) -> Self {
         raw.has_read_the_key();
         raw.order = Order::Time;
         let user_reading = &raw.ledger.user_reading;
@@ -231,7 +236,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     fn learn_from_values(&mut self, records: &[Record], are_events: bool) {
         let sample = Sample::new(records);
         sample.correct(&mut self.layout, are_events);
-        self.raw.swaps.answers_are_values = sample.compares_to_values();
+        self.raw.cas_answers.answers_are_values = sample.compares_to_values();
         self.reads_into_values = sample.reads_into_values();
         self.outcomes.writes_error_texts = sample.writes_error_texts();
         self.outcomes.has_empty_errors =
@@ -286,7 +291,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if let Some(mut links) = self.call_links.clone() {
             for record in &mut records {
                 // Ignore errors here; they are reported when the record is really read.
-                drop(links.link(record));
+                drop(links.assign_call_number(record));
             }
         }
         records
@@ -527,7 +532,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 }
 
 /// Copies one setting, such as `"model": "queue"`, into the header, or notes it as unread.
-fn apply_setting(raw: &mut Raw<'_>, name: &Arc<str>, value: &Value, line: u32) {
+fn apply_setting(raw: &mut Interpreter<'_>, name: &Arc<str>, value: &Value, line: u32) {
     let normalized_name = words(name).concat();
     match (&*normalized_name, value) {
         ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
@@ -579,7 +584,7 @@ fn is_update_with_numeric_answer(record: &Record) -> bool {
 /// Classifies a record; `None` if it has no part of an operation.
 fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
     let has = |part| record.cell(part).is_some();
-    let is_called = has(Part::F) || has(Part::Type) || record.has_micro_operations();
+    let is_called = has(Part::F) || has(Part::Type) || record.holds_transaction();
     if event::is_event(record) {
         return Ok(Some(RecordShape::Events));
     }

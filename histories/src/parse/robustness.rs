@@ -37,9 +37,9 @@ pub fn read_etcd_report(files: &[(String, String)]) -> Result<Recording, String>
             let record = syntax.value().map_err(|error| error.problem.to_string());
             let taken = record.and_then(|record| {
                 if name.ends_with("watch.json") {
-                    report.watch(GoJson(&record))
+                    report.watch(JsonNode(&record))
                 } else {
-                    report.request(GoJson(&record))
+                    report.request(JsonNode(&record))
                 }
             });
             taken.map_err(|problem| format!("{}: {problem}", report.place))?;
@@ -50,23 +50,23 @@ pub fn read_etcd_report(files: &[(String, String)]) -> Result<Recording, String>
 
 /// A part of a record. One that is missing is null.
 #[derive(Clone, Copy)]
-struct GoJson<'a>(&'a Value);
+struct JsonNode<'a>(&'a Value);
 
-impl<'a> GoJson<'a> {
+impl<'a> JsonNode<'a> {
     fn at(self, name: &str) -> Self {
         let found = match self.0 {
             Value::Map(fields) => fields.iter().find(|(key, _)| **key == *name),
             _ => None,
         };
-        GoJson(found.map_or(&Value::Null, |(_, value)| value))
+        JsonNode(found.map_or(&Value::Null, |(_, value)| value))
     }
 
-    fn items(self) -> impl Iterator<Item = GoJson<'a>> + Clone {
+    fn items(self) -> impl Iterator<Item = JsonNode<'a>> + Clone {
         let items = match self.0 {
             Value::List(items) => &items[..],
             _ => &[],
         };
-        items.iter().map(GoJson)
+        items.iter().map(JsonNode)
     }
 
     fn text(self) -> Arc<str> {
@@ -97,14 +97,21 @@ impl<'a> GoJson<'a> {
     }
 }
 
+/// When an operation was called, and when it returned.
+#[derive(Clone, Copy)]
+struct CallTimes {
+    called: u64,
+    returned: u64,
+}
+
 /// An operation of the history.
 struct Translated {
     /// The calling client. An operation without one gets a process of its own.
     process: Option<u64>,
-    times: [u64; 2],
+    times: CallTimes,
     call: Event,
-    ending: Kind,
-    answer: Option<Value>,
+    outcome: Kind,
+    result: Option<Value>,
     /// The lease that the operation revokes.
     revokes: Option<Value>,
 }
@@ -127,7 +134,7 @@ struct Unjudged {
 }
 
 impl Robustness {
-    fn note_unjudged(&mut self, what: &'static str) {
+    fn report_as_unchecked(&mut self, what: &'static str) {
         let first = || Unjudged {
             times: 0,
             first: self.place.clone(),
@@ -136,43 +143,51 @@ impl Robustness {
     }
 
     /// Adds an operation whose outcome is unknown so far.
-    fn begin(&mut self, f: Function, times: [u64; 2]) -> &mut Translated {
+    fn add_operation(&mut self, f: Function, times: CallTimes) -> &mut Translated {
         let mut call = Event::new(Process::Client(0), Kind::Invoke, f);
         call.extra = Some([("from".into(), Value::str(&self.place))].into());
         self.operations.push(Translated {
             process: None,
             times,
             call,
-            ending: Kind::Info,
-            answer: None,
+            outcome: Kind::Info,
+            result: None,
             revokes: None,
         });
         self.operations.last_mut().expect("just pushed")
     }
 
-    fn request(&mut self, record: GoJson<'_>) -> Result<(), String> {
+    fn request(&mut self, record: JsonNode<'_>) -> Result<(), String> {
         let input = record.at("Input");
         let output = record.at("Output");
         let client = record.number("ClientId")?;
         let called = record.number("Call")?;
         let has_error = output.at("Error").is_set() || output.at("ClientError").is_set();
         let times = if has_error {
-            [called, called]
+            CallTimes {
+                called,
+                returned: called,
+            }
         } else {
-            [called, record.number("Return")?.max(called)]
+            CallTimes {
+                called,
+                returned: record.number("Return")?.max(called),
+            }
         };
         let output = if has_error { None } else { Some(output) };
         match &*input.at("Type").text() {
             "range" => return self.range(input.at("Range"), output, client, times),
             "txn" => return self.transaction(input.at("Txn"), output, client, times),
             "leaseRevoke" => {
-                self.note_unjudged("revocations of leases, which may remove any of their keys");
+                self.report_as_unchecked(
+                    "revocations of leases, which may remove any of their keys",
+                );
                 let lease = input.at("LeaseRevoke").at("LeaseID").0.clone();
-                self.begin(Function::Batch, times).revokes = Some(lease);
+                self.add_operation(Function::Batch, times).revokes = Some(lease);
             }
-            "leaseGrant" => self.note_unjudged("grants of leases"),
-            "compact" => self.note_unjudged("compactions"),
-            "defragment" => self.note_unjudged("defragmentations"),
+            "leaseGrant" => self.report_as_unchecked("grants of leases"),
+            "compact" => self.report_as_unchecked("compactions"),
+            "defragment" => self.report_as_unchecked("defragmentations"),
             other => return Err(format!("a request of type {other:?} cannot be judged")),
         }
         Ok(())
@@ -182,15 +197,15 @@ impl Robustness {
     /// response covered.
     fn range(
         &mut self,
-        request: GoJson<'_>,
-        output: Option<GoJson<'_>>,
+        request: JsonNode<'_>,
+        output: Option<JsonNode<'_>>,
         client: u64,
-        times: [u64; 2],
+        times: CallTimes,
     ) -> Result<(), String> {
         let asks_for_values = !request.at("KeysOnly").is_set();
         let with_values = if asks_for_values { output } else { None };
         let Some(output) = with_values else {
-            self.note_unjudged("ranges that failed, or asked only for keys");
+            self.report_as_unchecked("ranges that failed, or asked only for keys");
             return Ok(());
         };
 
@@ -199,12 +214,12 @@ impl Robustness {
         let past_revision = positive_number(request, "Revision");
         let answer = range_answer(output, past_revision)?;
 
-        let read = self.begin(Function::Read, times);
+        let read = self.add_operation(Function::Read, times);
         read.call.key = Some(Value::list([start, end]));
         read.call.value = past_revision.map(Value::from);
         read.process = Some(client);
-        read.ending = Kind::Ok;
-        read.answer = Some(answer);
+        read.outcome = Kind::Ok;
+        read.result = Some(answer);
         Ok(())
     }
 
@@ -213,10 +228,10 @@ impl Robustness {
     /// Such a transaction is an if-then-else: its conditions decide which of two branches runs.
     fn transaction(
         &mut self,
-        txn: GoJson<'_>,
-        output: Option<GoJson<'_>>,
+        txn: JsonNode<'_>,
+        output: Option<JsonNode<'_>>,
         client: u64,
-        times: [u64; 2],
+        times: CallTimes,
     ) -> Result<(), String> {
         // Without a response, either branch may have taken effect.
         let Some(output) = output else {
@@ -230,33 +245,33 @@ impl Robustness {
 
         // Only changes are checked, so tell the user about everything else that is left out.
         if changes.is_empty() {
-            self.note_unjudged("transactions that changed nothing");
+            self.report_as_unchecked("transactions that changed nothing");
             return Ok(());
         }
         if has_conditions_or_reads(txn, branch) {
-            self.note_unjudged(
+            self.report_as_unchecked(
                 "the conditions and ranges of transactions, whose changes are judged",
             );
         }
 
-        let operation = self.begin(Function::Batch, times);
+        let operation = self.add_operation(Function::Batch, times);
         operation.process = Some(client);
-        operation.ending = Kind::Ok;
-        operation.answer = Some(revision.into());
-        update(operation, changes);
+        operation.outcome = Kind::Ok;
+        operation.result = Some(revision.into());
+        set_changes(operation, changes);
         Ok(())
     }
 
     /// Adds an update of unknown outcome for each branch of a transaction that changes anything.
     fn add_both_branches_as_possible(
         &mut self,
-        txn: GoJson<'_>,
-        times: [u64; 2],
+        txn: JsonNode<'_>,
+        times: CallTimes,
     ) -> Result<(), String> {
         for branch in [txn.at("OperationsOnSuccess"), txn.at("OperationsOnFailure")] {
             let changes = self.changes(branch, None)?;
             if !changes.is_empty() {
-                update(self.begin(Function::Batch, times), changes);
+                set_changes(self.add_operation(Function::Batch, times), changes);
             }
         }
         Ok(())
@@ -265,11 +280,11 @@ impl Robustness {
     /// The changes that a branch of a transaction made, or may have made if `results` is absent.
     fn changes(
         &mut self,
-        branch: GoJson<'_>,
-        results: Option<GoJson<'_>>,
+        branch: JsonNode<'_>,
+        results: Option<JsonNode<'_>>,
     ) -> Result<Changes, String> {
         let mut changes = Changes::new();
-        let mut results = results.into_iter().flat_map(GoJson::items);
+        let mut results = results.into_iter().flat_map(JsonNode::items);
         for step in branch.items() {
             let put = step.at("Put");
             let result = results.next();
@@ -291,18 +306,21 @@ impl Robustness {
 
     /// Adds a watch with the events that it received. A report does not say when a watch was
     /// opened, so the operation begins with its first response.
-    fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
+    fn watch(&mut self, record: JsonNode<'_>) -> Result<(), String> {
         let mut received = Vec::new();
-        let mut times = None::<[u64; 2]>;
+        let mut times = None::<CallTimes>;
         let responses = record.at("Responses").items();
         for response in responses.filter(|response| !response.at("Error").is_set()) {
             let time = response.number("Time")?;
-            let start = times.map_or(time, |[start, _]| start.min(time));
-            times = Some([start, time]);
+            let called = times.map_or(time, |earlier| earlier.called.min(time));
+            times = Some(CallTimes {
+                called,
+                returned: time,
+            });
             self.append_watch_events(response, &mut received)?;
         }
         let Some(times) = times else {
-            self.note_unjudged("watches that received nothing");
+            self.report_as_unchecked("watches that received nothing");
             return Ok(());
         };
 
@@ -310,11 +328,11 @@ impl Robustness {
         // The tests also ask for revisions below 0. etcd cancels those watches at once.
         let start_revision = Some(request.number("Revision")?).filter(|revision| *revision > 0);
 
-        let watch = self.begin(Function::Watch, times);
+        let watch = self.add_operation(Function::Watch, times);
         watch.call.key = Some(watched_keys(request));
         watch.call.value = start_revision.map(Value::from);
-        watch.ending = Kind::Ok;
-        watch.answer = Some(Value::list(received));
+        watch.outcome = Kind::Ok;
+        watch.result = Some(Value::list(received));
         Ok(())
     }
 
@@ -322,7 +340,7 @@ impl Robustness {
     /// to mark how far the watch has come.
     fn append_watch_events(
         &mut self,
-        response: GoJson<'_>,
+        response: JsonNode<'_>,
         received: &mut Vec<Value>,
     ) -> Result<(), String> {
         let mut reached_revision = None;
@@ -333,7 +351,7 @@ impl Robustness {
             received.push(Value::list([revision.into(), Value::Str(key), value]));
             reached_revision = Some(revision);
             if event.at("IsCreate").is_set() || event.at("PrevValue").is_set() {
-                self.note_unjudged("`IsCreate` and `PrevValue` of events");
+                self.report_as_unchecked("`IsCreate` and `PrevValue` of events");
             }
         }
 
@@ -385,7 +403,7 @@ impl Robustness {
             if let Some(lease) = &operation.revokes {
                 let keys = self.leased.get(lease).into_iter().flatten();
                 let removals = keys.map(|key| (Arc::clone(key), Value::Null)).collect();
-                update(&mut operation, removals);
+                set_changes(&mut operation, removals);
             }
 
             // An operation without a client gets a process of its own.
@@ -400,12 +418,12 @@ impl Robustness {
 }
 
 /// The number in a field, if it is above 0. In etcd, 0 means that an option is not set.
-fn positive_number(object: GoJson<'_>, name: &str) -> Option<u64> {
+fn positive_number(object: JsonNode<'_>, name: &str) -> Option<u64> {
     object.number(name).ok().filter(|number| *number > 0)
 }
 
 /// The exclusive end of the keys that a range response covered, or null if they have no end.
-fn end_of_covered_keys(request: GoJson<'_>, output: GoJson<'_>) -> Value {
+fn end_of_covered_keys(request: JsonNode<'_>, output: JsonNode<'_>) -> Value {
     // In etcd, an empty end asks for a single key.
     let end = request.at("End").text();
     if end.is_empty() {
@@ -430,7 +448,7 @@ fn end_of_covered_keys(request: GoJson<'_>, output: GoJson<'_>) -> Value {
 }
 
 /// Lists `[revision, key, value]` for each key in a range response.
-fn range_answer(output: GoJson<'_>, past_revision: Option<u64>) -> Result<Value, String> {
+fn range_answer(output: JsonNode<'_>, past_revision: Option<u64>) -> Result<Value, String> {
     let mut answer = Vec::new();
     for entry in output.at("Range").at("KVs").items() {
         let revision = entry.number("ModRevision")?;
@@ -447,7 +465,7 @@ fn range_answer(output: GoJson<'_>, past_revision: Option<u64>) -> Result<Value,
 }
 
 /// The branch of a transaction that ran, according to its response.
-fn executed_branch<'a>(txn: GoJson<'a>, response: GoJson<'_>) -> Result<GoJson<'a>, String> {
+fn executed_branch<'a>(txn: JsonNode<'a>, response: JsonNode<'_>) -> Result<JsonNode<'a>, String> {
     let branch = if response.at("Failure").is_set() {
         txn.at("OperationsOnFailure")
     } else {
@@ -460,7 +478,7 @@ fn executed_branch<'a>(txn: GoJson<'a>, response: GoJson<'_>) -> Result<GoJson<'
 }
 
 /// Whether a transaction has a condition, or reads a range in `branch`.
-fn has_conditions_or_reads(txn: GoJson<'_>, branch: GoJson<'_>) -> bool {
+fn has_conditions_or_reads(txn: JsonNode<'_>, branch: JsonNode<'_>) -> bool {
     let has_conditions = txn.at("Conditions").items().next().is_some();
     has_conditions
         || branch
@@ -469,7 +487,7 @@ fn has_conditions_or_reads(txn: GoJson<'_>, branch: GoJson<'_>) -> bool {
 }
 
 /// The keys that a watch asks for: a prefix, or the half-open range of a single key.
-fn watched_keys(request: GoJson<'_>) -> Value {
+fn watched_keys(request: JsonNode<'_>) -> Value {
     let key = request.at("Key").text();
     if request.at("WithPrefix").is_set() {
         Value::Str(key)
@@ -479,7 +497,7 @@ fn watched_keys(request: GoJson<'_>) -> Value {
 }
 
 /// The value that a watch event gives its key, which is null for a deletion.
-fn value_after(event: GoJson<'_>) -> Result<Value, String> {
+fn value_after(event: JsonNode<'_>) -> Result<Value, String> {
     match &*event.at("Type").text() {
         "put-operation" => Ok(event.at("Value").stored()),
         "delete-operation" => Ok(Value::Null),
@@ -489,19 +507,19 @@ fn value_after(event: GoJson<'_>) -> Result<Value, String> {
 
 /// Converts an operation to its two events, as performed by `process`.
 fn call_and_completion(operation: Translated, process: u64) -> [Event; 2] {
-    let [called, returned] = operation.times;
+    let CallTimes { called, returned } = operation.times;
     let mut call = operation.call;
     call.process = Process::Client(process);
     call.time = Some(called);
 
     let mut end = call.clone();
-    end.kind = operation.ending;
+    end.kind = operation.outcome;
     end.time = Some(returned);
     end.extra = None;
     if call.f == Function::Read && call.value.is_none() {
-        end.value = operation.answer;
+        end.value = operation.result;
     } else {
-        end.result = operation.answer;
+        end.result = operation.result;
     }
     [call, end]
 }
@@ -512,7 +530,7 @@ fn key_after(key: &str) -> Value {
 }
 
 /// Makes an operation a `remove` or a `write` if it has one change, and otherwise a `batch`.
-fn update(operation: &mut Translated, changes: Changes) {
+fn set_changes(operation: &mut Translated, changes: Changes) {
     let call = &mut operation.call;
     (call.f, call.key, call.value) = match &Vec::from_iter(changes)[..] {
         [(key, Value::Null)] => (Function::Remove, Some(Value::str(key)), None),

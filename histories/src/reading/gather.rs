@@ -7,7 +7,7 @@ use testimony_core::{
 };
 
 /// Builds a recording from parsed events.
-pub(crate) struct Gather {
+pub(crate) struct RecordingBuilder {
     recording: Recording,
     sort_by_time: bool,
     latest: Latest,
@@ -64,14 +64,14 @@ impl Backwards {
     }
 }
 
-impl Gather {
+impl RecordingBuilder {
     pub(crate) fn new(header: Header, order: Order, sort_by_time: bool) -> Self {
         let recording = Recording {
             header,
             order,
             ..Recording::default()
         };
-        Gather {
+        RecordingBuilder {
             recording,
             sort_by_time,
             latest: Latest::default(),

@@ -21,7 +21,7 @@ use crate::waiting::streams::{wait_for, without_blocking};
 
 /// The two sides of a connection that is being opened.
 #[derive(Clone, Copy)]
-pub(super) struct Attempt {
+pub(super) struct TcpEndpoints {
     pub(super) client: SocketAddr,
     pub(super) server: SocketAddr,
     pub(super) server_host: Host,
@@ -57,30 +57,35 @@ impl Network {
         machine: &mut Machine,
         call: &mut Call,
         descriptor: Rc<Descriptor>,
-        index: usize,
+        socket_index: usize,
     ) -> Answer {
-        let attempt = self.prepare_attempt(call, index)?;
-        self.sockets[index].bind_unix_name(&descriptor, index)?;
+        let endpoints = self.resolve_endpoints(call, socket_index)?;
+        self.sockets[socket_index].bind_unix_name(&descriptor, socket_index)?;
 
+        // Several listeners may share the port. Pick one at random, but seed the choice with the
+        // thread and the simulated time, so that a replay picks the same.
         let thread_id = machine.thread(call.thread)?.stable_id;
-        let rng = machine.scheduler.choices(thread_id, machine.moment);
-        let connected = self.connect_unix_socket(&descriptor, index, attempt, rng);
+        let now = machine.moment;
+        let rng = machine.scheduler.choices(thread_id, now);
+        let connected = self.connect_unix_socket(&descriptor, socket_index, endpoints, rng);
         if connected == Err(Errno::AGAIN) {
             // The listener's queue is full.
             return retry_soon(machine);
         }
-        // Runs that were stored before TCP states were emulated get the result at once.
-        if !self.behaviours.has_tcp_states {
+
+        // Older versions returned the result at once. Do the same when replaying one of their runs.
+        let replays_older_version = !self.behaviours.has_tcp_states;
+        if replays_older_version {
             return connected.and(Reply::DONE);
         }
 
         // A Unix socket connects within the call, but TCP does not. So the result is kept until the
         // program asks for it, or waits for it.
-        self.store_handshake_result(index, attempt, connected)?;
+        self.store_handshake_result(socket_index, endpoints, connected)?;
         if descriptor.blocks()? {
-            self.report_handshake(machine, call, descriptor, index)
+            self.report_handshake(machine, call, descriptor, socket_index)
         } else {
-            self.report_in_progress(&descriptor, index)
+            self.report_in_progress(&descriptor, socket_index)
         }
     }
 
@@ -90,15 +95,15 @@ impl Network {
         &mut self,
         descriptor: &Rc<Descriptor>,
         index: usize,
-        attempt: Attempt,
+        endpoints: TcpEndpoints,
         rng: impl FnMut() -> u64,
     ) -> Result<()> {
-        let is_same_host = self.sockets[index].host == attempt.server_host;
+        let is_same_host = self.sockets[index].host == endpoints.server_host;
         without_blocking(descriptor, || {
             if is_same_host {
-                self.connect_directly(descriptor, index, attempt, rng)
+                self.connect_directly(descriptor, index, endpoints, rng)
             } else {
-                self.connect_by_relay(descriptor, index, attempt, rng)
+                self.connect_by_relay(descriptor, index, endpoints, rng)
             }
         })
     }
@@ -116,7 +121,7 @@ impl Network {
     fn store_handshake_result(
         &mut self,
         index: usize,
-        attempt: Attempt,
+        endpoints: TcpEndpoints,
         connected: Result<()>,
     ) -> Result<()> {
         let socket = &mut self.sockets[index];
@@ -125,7 +130,7 @@ impl Network {
             Ok(()) => socket.handshake = Handshake::Completed,
             Err(Errno::CONNREFUSED) => {
                 socket.error = Some(Errno::CONNREFUSED);
-                socket.refused_from = Some(attempt.client);
+                socket.refused_from = Some(endpoints.client);
                 socket.handshake = Handshake::Refused;
             }
             Err(error) => return Err(error),
@@ -155,7 +160,7 @@ impl Network {
     }
 
     /// Checks the address of a `connect`, and chooses the client's own.
-    fn prepare_attempt(&mut self, call: &Call, index: usize) -> Result<Attempt> {
+    fn resolve_endpoints(&mut self, call: &Call, index: usize) -> Result<TcpEndpoints> {
         let asked = address::read(call, call.args[1], call.int(2))?;
         let socket = &self.sockets[index];
         if socket.peer.is_some() || socket.is_listening {
@@ -169,7 +174,7 @@ impl Network {
         let client = address::source(socket.host, socket.local, server, || {
             self.hosts.port_for_client()
         });
-        Ok(Attempt {
+        Ok(TcpEndpoints {
             client,
             server,
             server_host,
@@ -222,11 +227,11 @@ impl Network {
         &mut self,
         descriptor: &Descriptor,
         index: usize,
-        attempt: Attempt,
+        endpoints: TcpEndpoints,
         chance: impl FnMut() -> u64,
     ) -> Result<()> {
-        let server = attempt.server;
-        let port = self.hosts.port(attempt.server_host, server.port(), false);
+        let server = endpoints.server;
+        let port = self.hosts.port(endpoints.server_host, server.port(), false);
         let listener = &self.sockets[self.dial(descriptor, port, server, chance)?];
         self.sockets.push(Socket {
             is_v6: listener.is_v6,
@@ -238,7 +243,7 @@ impl Network {
         self.served.insert(port);
         let accepted = self.sockets.len() - 1;
         let socket = &mut self.sockets[index];
-        socket.local = Some(attempt.client);
+        socket.local = Some(endpoints.client);
         socket.peer = Some(accepted);
         Ok(())
     }

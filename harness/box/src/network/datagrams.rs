@@ -188,7 +188,9 @@ impl Network {
         socket_index: usize,
     ) -> Answer {
         // Choose a source port first, because Linux does so even if the destination is invalid.
-        if self.behaviours.has_udp_states {
+        // Older versions chose it later, and a replay of one of their runs has to match them.
+        let binds_port_first = self.behaviours.has_udp_states;
+        if binds_port_first {
             self.choose_port(descriptor, socket_index)?;
         }
         if is_empty_sendmmsg(call) {
@@ -198,7 +200,8 @@ impl Network {
         // Read and validate the arguments.
         let destination = self.explicit_or_connected_destination(call, socket_index)?;
         let payload: Outgoing = streams::outgoing(machine, call)?;
-        if payload.total > PAYLOAD_BYTES_MAX {
+        let length = payload.total;
+        if length > PAYLOAD_BYTES_MAX {
             return Err(Errno::MSGSIZE);
         }
         let addresses = self.resolve_addresses(machine, descriptor, socket_index, destination)?;
@@ -214,8 +217,9 @@ impl Network {
             to: addresses.to,
             bytes: payload.bytes,
         };
-        self.transmit(&packet, addresses.host, machine.moment)?;
-        reply_with_length(call, (payload.total as u64).cast_signed())
+        let now = machine.moment;
+        self.transmit(&packet, addresses.host, now)?;
+        reply_with_length(call, (length as u64).cast_signed())
     }
 
     /// Returns the address that a sending call names, or else that of the socket's connected peer.
@@ -326,7 +330,7 @@ impl Network {
         if !is_link(route) {
             return self.deliver_packet(packet, to);
         }
-        self.links.note_use(route);
+        self.links.count_traffic(route);
         let departure = self.links.depart(route, &packet.bytes, now);
         let flaws = self.links.conditions(route).flaws;
         // `depart` has used the random numbers of `now`, so take those of the next nanosecond.

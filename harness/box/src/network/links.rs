@@ -86,7 +86,7 @@ impl Links {
     }
 
     /// Counts an attempt to connect over the link, or a datagram sent on it.
-    pub(super) fn note_use(&mut self, route: Route) {
+    pub(super) fn count_traffic(&mut self, route: Route) {
         self.link(route).uses += 1;
     }
 
@@ -112,7 +112,7 @@ impl Links {
     }
 
     /// When bytes of a connection may cross under the present conditions.
-    pub(super) fn due(&self, departure: &Departure) -> u64 {
+    pub(super) fn arrival_time(&self, departure: &Departure) -> u64 {
         let flaws = self.conditions(departure.route).flaws;
         let lost = f64::from(flaws.lost.saturating_add(flaws.late)) / 100.0;
         // A packet is lost n times in a row with the probability `lost` to the power of n.
@@ -178,7 +178,7 @@ mod tests {
         let departures = Vec::from_iter((0..2_000).map(|at| links.depart(ROUTE, b"x", at)));
         departures
             .iter()
-            .map(|departure| links.due(departure) - departure.at)
+            .map(|departure| links.arrival_time(departure) - departure.at)
             .collect()
     }
 
@@ -193,10 +193,13 @@ mod tests {
             ..Conditions::default()
         };
         links.set(ROUTE, cut);
-        assert_eq!((links.due(&there), links.due(&back)), (NEVER, 7));
+        assert_eq!(
+            (links.arrival_time(&there), links.arrival_time(&back)),
+            (NEVER, 7)
+        );
         assert!(links.is_severed(back.route));
         links.set(ROUTE, Conditions::default());
-        assert_eq!(links.due(&there), 7);
+        assert_eq!(links.arrival_time(&there), 7);
     }
 
     #[test]
@@ -235,11 +238,11 @@ mod tests {
         };
         links.set(ROUTE, throttled);
         let departure = links.depart(ROUTE, &[0; 50_000], 0);
-        while links.due(&departure) < SECOND {
+        while links.arrival_time(&departure) < SECOND {
             links.record_crossing(
                 &departure,
                 links.max_bytes_at_once(ROUTE),
-                links.due(&departure),
+                links.arrival_time(&departure),
             );
         }
         assert_eq!(links.count(Count::Crossed, &[ROUTE]), 10_000);

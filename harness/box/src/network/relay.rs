@@ -40,7 +40,7 @@ pub(super) struct Relay {
     /// Tells which of the relay's sockets have something new to read.
     epoll: OwnedFd,
     /// The supervisor's ends of the relayed connections, by socket index.
-    ends: BTreeMap<usize, End>,
+    sockets: BTreeMap<usize, End>,
     /// The indexes of the relay's sockets that have queued data, or unread bytes that did not fit
     /// into the queue.
     busy: BTreeSet<usize>,
@@ -79,7 +79,7 @@ impl Relay {
         Ok(Relay {
             entrance,
             epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
-            ends: BTreeMap::new(),
+            sockets: BTreeMap::new(),
             busy: BTreeSet::new(),
             buffer: vec![0; READ_BYTES],
         })
@@ -91,7 +91,7 @@ impl Relay {
             let data = epoll::EventData::new_u64(index as u64);
             epoll::add(&self.epoll, &end.file, data, events)?;
         }
-        self.ends.insert(index, end);
+        self.sockets.insert(index, end);
         Ok(())
     }
 
@@ -99,7 +99,7 @@ impl Relay {
     fn readable_ends(&self) -> Result<BTreeMap<usize, bool>> {
         let mut readable_ends = BTreeMap::new();
         let mut room = [MaybeUninit::uninit(); EVENTS_MAX];
-        while !self.ends.is_empty() {
+        while !self.sockets.is_empty() {
             let (events, rest) = epoll::wait(&self.epoll, &mut room, Some(&Timespec::default()))?;
             for epoll::Event { flags, data } in events.iter().copied() {
                 readable_ends.insert(size(data.u64()), flags != epoll::EventFlags::IN);
@@ -128,7 +128,7 @@ impl End {
 
     /// Moves bytes from the first queued segment into `socket`, as many as the link's throttle and
     /// the socket's buffer allow. Returns their number.
-    fn pop_bytes_into(&mut self, socket: &Descriptor, links: &mut Links, now: u64) -> usize {
+    fn send_throttled(&mut self, socket: &Descriptor, links: &mut Links, now: u64) -> usize {
         let Some((departure, Segment::Bytes(bytes))) = self.queue.front_mut() else {
             return 0;
         };
@@ -152,7 +152,7 @@ impl End {
 impl Network {
     /// Resets the connections that were opened over these links, and returns how many there were.
     pub(crate) fn reset(&mut self, routes: &[Route]) -> usize {
-        let ends = self.relay.ends.iter();
+        let ends = self.relay.sockets.iter();
         let opened = ends.filter(|(index, end)| {
             end.is_client && routes.contains(&end.route) && self.awaiting_client(**index).is_none()
         });
@@ -169,7 +169,7 @@ impl Network {
     pub(super) fn try_queue_in_relay(&mut self, index: usize, bytes: &[u8], now: u64) -> bool {
         let has_room = |end: &End| end.queued_bytes + bytes.len() <= QUEUE_BYTES;
         let takes = |end: &End| end.other.is_some() && !end.has_unread && has_room(end);
-        let is_queued = !bytes.is_empty() && self.relay.ends.get(&index).is_some_and(takes);
+        let is_queued = !bytes.is_empty() && self.relay.sockets.get(&index).is_some_and(takes);
         if is_queued {
             self.queue(index, bytes.to_vec(), now);
         }
@@ -177,14 +177,14 @@ impl Network {
     }
 
     /// If `index` is an end of the relay, notes that bytes are about to arrive in its socket.
-    pub(super) fn expect_unread(&mut self, index: usize) {
-        if let Some(end) = self.relay.ends.get_mut(&index) {
+    pub(super) fn suspend_relay_shortcut(&mut self, index: usize) {
+        if let Some(end) = self.relay.sockets.get_mut(&index) {
             end.has_unread = true;
         }
     }
 
     fn queue(&mut self, index: usize, bytes: Vec<u8>, now: u64) {
-        if let Some(end) = self.relay.ends.get_mut(&index) {
+        if let Some(end) = self.relay.sockets.get_mut(&index) {
             let departure = self.links.depart(end.route, &bytes, now);
             end.queued_bytes += bytes.len();
             end.queue.push_back((departure, Segment::Bytes(bytes)));
@@ -200,14 +200,14 @@ impl Network {
         // Serve the connection with the oldest queued bytes first, so that connections share a
         // throttled link.
         let first = |index: &usize| {
-            let (departure, _) = self.relay.ends.get(index)?.queue.front()?;
+            let (departure, _) = self.relay.sockets.get(index)?.queue.front()?;
             Some((departure.at, *index))
         };
         let busy = BTreeSet::from_iter(self.relay.busy.iter().filter_map(first));
         let mut next = NEVER;
         for (_, index) in busy {
             next = next.min(self.deliver(index, now));
-            let Some(end) = self.relay.ends.get(&index) else {
+            let Some(end) = self.relay.sockets.get(&index) else {
                 continue;
             };
             if end.has_unread && end.queued_bytes < QUEUE_BYTES {
@@ -222,7 +222,7 @@ impl Network {
 
     /// Reads into an end's queue. A short read has emptied the socket, unless its stream `may_end`.
     fn read_into_queue(&mut self, index: usize, may_end: bool, now: u64) -> Result<()> {
-        while let Some(end) = self.relay.ends.get_mut(&index) {
+        while let Some(end) = self.relay.sockets.get_mut(&index) {
             end.has_unread = end.queued_bytes >= QUEUE_BYTES;
             if end.has_unread {
                 break;
@@ -244,9 +244,9 @@ impl Network {
 
     /// Queues the reset, close or shutdown that has ended a program's stream.
     fn queue_end_of_stream(&mut self, index: usize, has_failed: bool, now: u64) -> Result<()> {
-        let file = Rc::clone(&self.relay.ends.get(&index).ok_or(Errno::BADF)?.file);
+        let file = Rc::clone(&self.relay.sockets.get(&index).ok_or(Errno::BADF)?.file);
         let events = self.poll_socket(index, &file)?;
-        let end = self.relay.ends.get_mut(&index).ok_or(Errno::BADF)?;
+        let end = self.relay.sockets.get_mut(&index).ok_or(Errno::BADF)?;
         let was_shut = std::mem::replace(&mut end.is_shut, true);
         let segment = if has_failed || self.sockets[index].is_reset {
             Segment::Reset
@@ -270,18 +270,19 @@ impl Network {
             return NEVER;
         };
 
-        while let Some(sender) = self.relay.ends.get_mut(&inbound)
+        while let Some(sender) = self.relay.sockets.get_mut(&inbound)
             && let Some((departure, segment)) = sender.queue.front()
         {
             // TCP delivers in order, so stop at the first segment that is still on its way.
-            let arrival_time = self.links.due(departure);
+            let arrival_time = self.links.arrival_time(departure);
             if arrival_time > now {
                 return arrival_time;
             }
 
             match segment {
                 Segment::Bytes(_) => {
-                    let written = sender.pop_bytes_into(&outbound_socket, &mut self.links, now);
+                    // The link limits its bandwidth, so it has to record how much crosses and when.
+                    let written = sender.send_throttled(&outbound_socket, &mut self.links, now);
                     if written == 0 {
                         // The receiver's buffer is full, so give it time to read.
                         return now + RETRY_DELAY;
@@ -304,20 +305,20 @@ impl Network {
 
     /// The index and the descriptor of the relay's other socket in the connection of `index`.
     fn opposite_relay_socket(&self, index: usize) -> Option<(usize, Rc<Descriptor>)> {
-        let opposite = self.relay.ends.get(&index)?.other?;
-        let socket = &self.relay.ends.get(&opposite)?.file;
+        let opposite = self.relay.sockets.get(&index)?.other?;
+        let socket = &self.relay.sockets.get(&opposite)?.file;
         Some((opposite, Rc::clone(socket)))
     }
 
     /// Closes both ends of a connection.
     fn hang_up(&mut self, index: usize, is_reset: bool) {
-        let other = self.relay.ends.get(&index).and_then(|end| end.other);
+        let other = self.relay.sockets.get(&index).and_then(|end| end.other);
         for index in [index].into_iter().chain(other) {
             if is_reset {
                 self.sockets[index].options.abort();
             }
             self.relay.busy.remove(&index);
-            self.relay.ends.remove(&index);
+            self.relay.sockets.remove(&index);
         }
     }
 }

@@ -107,26 +107,33 @@ impl Network {
         socket: usize,
         peer: usize,
     ) -> Answer {
+        // A large send goes out in chunks, so `bytes` may be only a part of its `total` length.
         let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
+        let is_whole_send = bytes.len() == total;
 
         // Nothing can be sent while a network partition holds up the handshake.
         if self.sockets[socket].handshake == Handshake::AwaitsHeal {
             return wait_until_writable_or_fail(machine, call, descriptor);
         }
+
+        // Keep a weak handle, by which the peer can tell that this socket is still open.
         self.sockets[socket].file = Rc::downgrade(&descriptor);
 
         // First choice: skip the socket, and hand the bytes straight to the proxy between hosts.
-        let can_send_all = bytes.len() == total && !self.sockets[socket].shut_write;
+        let can_send_all = is_whole_send && !self.sockets[socket].shut_write;
         if can_send_all && self.try_queue_in_relay(peer, &bytes, machine.moment) {
             return Reply::count(total);
         }
 
+        // These bytes take the socket, so later ones must not overtake them by that shortcut.
+        self.suspend_relay_shortcut(peer);
+
         // Second choice: let the kernel execute the call. It must not see an address or control
         // messages, because TCP ignores those, but the Unix socket in its place would not.
-        self.expect_unread(peer);
-        if !call.has_waited {
-            let surely_succeeds = self.count_send(machine, &descriptor, socket, peer, total)?;
-            if surely_succeeds && !may_have_address_or_control(call) {
+        let is_first_try = !call.has_waited;
+        if is_first_try {
+            let surely_fits = self.try_reserve_buffer(machine, &descriptor, socket, peer, total)?;
+            if surely_fits && !may_have_address_or_control(call) {
                 return Ok(Reply::Kernel);
             }
         }
@@ -158,7 +165,7 @@ impl Network {
         machine: &mut Machine,
         call: &mut Call,
         descriptor: Rc<Descriptor>,
-        index: usize,
+        socket_index: usize,
         bytes: &[u8],
         total: usize,
     ) -> Answer {
@@ -167,7 +174,7 @@ impl Network {
             // Like Linux, report an error only if nothing has been sent yet.
             Err(_) if call.progress > 0 => return Reply::count(call.progress),
             Err(Errno::PIPE) => {
-                return self.send_to_closed_peer(machine, call, &descriptor, index, total);
+                return self.send_to_closed_peer(machine, call, &descriptor, socket_index, total);
             }
             Err(error) => return Err(error),
         };
@@ -175,20 +182,22 @@ impl Network {
 
         // The estimate of free buffer space assumes that each send goes out at once. After a
         // partial or retried send, stop trusting it.
-        if call.progress < total || call.has_waited {
-            self.sockets[index].burst.may_be_full = true;
+        let takes_several_writes = call.progress < total || call.has_waited;
+        if takes_several_writes {
+            self.sockets[socket_index].buffer_estimate.may_be_full = true;
         }
         // Record a full buffer, because a real TCP socket might have behaved differently.
-        if sent < bytes.len() {
+        let is_buffer_full = sent < bytes.len();
+        if is_buffer_full {
             machine.journal.note_difference(Difference::FullSocket);
         }
 
         finish_send_or_wait(machine, call, descriptor, total)
     }
 
-    /// Counts a send. Returns whether it will surely succeed in full, so that the kernel can carry
-    /// it out, which is faster.
-    fn count_send(
+    /// Counts a send against the socket's buffer, whether or not it fits. Returns whether it will
+    /// surely succeed in full, so that the kernel can carry it out, which is faster.
+    fn try_reserve_buffer(
         &mut self,
         machine: &mut Machine,
         descriptor: &Descriptor,
@@ -202,7 +211,7 @@ impl Network {
         } else {
             self.sockets[peer].file.upgrade()
         };
-        let burst = &mut self.sockets[index].burst;
+        let burst = &mut self.sockets[index].buffer_estimate;
         if burst.is_over() && burst.renew(descriptor, receiver.as_deref())? {
             machine.journal.note_difference(Difference::FullSocket);
         }
@@ -262,9 +271,9 @@ impl Network {
         let Some(index) = self.tcp_index(descriptor) else {
             return Ok(());
         };
-        self.sockets[index].burst.may_be_full = true;
+        self.sockets[index].buffer_estimate.may_be_full = true;
         if let Some(peer) = self.sockets[index].peer {
-            self.expect_unread(peer);
+            self.suspend_relay_shortcut(peer);
         }
         if self
             .check_sendable(call, descriptor, index)?

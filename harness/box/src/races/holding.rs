@@ -37,7 +37,7 @@ pub(crate) struct Holding {
     only_hit_to_hold: Option<u64>,
     /// The hits on each host since the run began.
     all_hits: BTreeMap<Host, u64>,
-    chance: Moments,
+    random_streams: Moments,
     period: u64,
     usage: BTreeMap<Host, Usage>,
     holds: Vec<Hold>,
@@ -65,7 +65,7 @@ impl Holding {
             instructions: order.breakpoints.clone(),
             only_hit_to_hold: order.hit,
             all_hits: BTreeMap::new(),
-            chance: Moments::new(order.seed, &name),
+            random_streams: Moments::new(order.seed, &name),
             period: 0,
             usage: BTreeMap::new(),
             holds: Vec::new(),
@@ -106,8 +106,8 @@ impl Holding {
         Ok(addresses)
     }
 
-    /// Decides whether to pause a thread that has hit the breakpoint at `address`, so that other
-    /// threads can race with it. Returns the nanoseconds of the pause, or `None` for no pause.
+    /// Decides whether to hold (suspend) a thread that has hit the breakpoint at `address`, so that
+    /// other threads can race with it. Returns the nanoseconds of the hold, or `None` for no hold.
     pub(crate) fn draw_hold_duration(
         &mut self,
         machine: &mut Machine,
@@ -123,22 +123,23 @@ impl Holding {
         let hits = self.count_hit(host, breakpoint);
 
         // Seed a generator for this hit alone, so that a replay without the other breakpoints
-        // makes the same choice.
-        let seed = thread_state.stable_id.key ^ instruction.offset;
-        let mut rng = self
-            .chance
-            .at(seed, Nanos(machine.moment + hits.of_breakpoint));
+        // makes the same choice. The hit count tells apart hits at the same simulated time.
+        let thread_id = thread_state.stable_id.key;
+        let location_seed = thread_id ^ instruction.offset;
+        let time_seed = Nanos(machine.moment + hits.of_breakpoint);
+        let mut rng = self.random_streams.at(location_seed, time_seed);
 
-        let should_pause = match self.only_hit_to_hold {
+        let should_hold = match self.only_hit_to_hold {
+            // The run was configured to hold only at the nth hit on each host.
             Some(chosen_hit) => hits.on_host == chosen_hit,
-            // Lower the probability with each hit, so that hot code does not get all the pauses.
+            // Lower the probability with each hit, so that hot code does not get all the holds.
             None => rng.below(EARLY_HITS + hits.of_breakpoint) < EARLY_HITS,
         };
-        if !should_pause {
+        if !should_hold {
             return Ok(None);
         }
 
-        // Charge the pause to the host's budget, which keeps a correct system from stalling.
+        // Charge the hold to the host's budget, which keeps a correct system from stalling.
         let duration = rng.between(MILLISECOND, HOLD_MAX);
         self.usage.entry(host).or_default().held_nanos += duration;
         Ok(Some(duration))

@@ -61,7 +61,7 @@ impl Scanned {
     pub(super) fn unpack(&mut self, events: &Unpacker<'_>, positions: Range<usize>) -> Option<()> {
         self.clear();
         let count = positions.len();
-        let unpacked = events.each(positions, |_, placed| {
+        let unpacked = events.for_each_event(positions, |_, placed| {
             let line = self.store_event(&placed.event, Some(placed.event.index));
             self.lines.extend(line);
             self.line_numbers.push(placed.line);

@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 use testimony_core::{Event, Function, Kind, Process, Value};
 
 use crate::account::unread::{may_name_object, names_no_object};
-use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair};
 
 /// The limit on distinct lock names that are remembered.
 const NAMES_MAX: usize = 1_000;
@@ -71,7 +71,7 @@ impl LockNames {
     }
 
     /// Adds a possible lock name to the statistics.
-    fn count_name(&mut self, name: &Value, call: &Placed) {
+    fn count_name(&mut self, name: &Value, call: &LocatedEvent) {
         self.has_non_holder_names |= !names_holder(name, &call.event.process);
         self.line.get_or_insert(call.line);
         if self.names.len() < NAMES_MAX {

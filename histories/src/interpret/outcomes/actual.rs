@@ -29,26 +29,31 @@ impl NullActuals {
     ///
     /// `actual` is the value that a failed compare-and-set found. The null is kept if it means "the
     /// key was absent", and dropped if it is just the logger's default for an unused field.
-    pub(crate) fn read(
+    ///
+    /// Which it is depends on whether the comparison failed. The evidence is the outcome that the
+    /// record suggests, what the user says a failure means, and the user's other instructions.
+    pub(crate) fn resolve_null(
         &mut self,
-        pair: &mut Pair,
-        suggested: &SuggestedOutcome,
-        failed_cas: FailedCas,
-        ledger: &Ledger,
+        operation: &mut Pair,
+        likely_outcome: &SuggestedOutcome,
+        meaning_of_failure: FailedCas,
+        instructions: &Ledger,
     ) {
         // A call has not found anything yet, so its null must be a default.
-        if let Some(call) = &mut pair.call {
+        if let Some(call) = &mut operation.call {
             self.has_null_as_default |= remove_null_actual(&mut call.event);
         }
 
-        let Some(end) = &mut pair.end else { return };
+        let Some(end) = &mut operation.end else {
+            return;
+        };
         let had_null = remove_null_actual(&mut end.event);
         if !had_null {
             return;
         }
 
         // Remember the line of the first guess of each kind, to point the user to it later.
-        match self.meaning_of_null(&end.event, suggested, failed_cas, ledger) {
+        match self.meaning_of_null(&end.event, likely_outcome, meaning_of_failure, instructions) {
             NullActual::CertainDefault => self.has_null_as_default = true,
             NullActual::LikelyDefault => {
                 self.first_dropped.get_or_insert(end.line);

@@ -8,7 +8,7 @@ use testimony_core::{Event, Kind, Value};
 use super::{SuggestedOutcome, has_succeeded};
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
-use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::outcomes::{
     Meaning, is_zero, looks_like_refusal, says_swapped, truth, word_of,
@@ -62,7 +62,7 @@ impl SwapAnswers {
         &mut self,
         answer: &Value,
         call: &Event,
-        end: &mut Placed,
+        end: &mut LocatedEvent,
         ledger: &mut Ledger,
     ) -> SuggestedOutcome {
         // A success that answers with the value that it expected suggests that the file's answers
@@ -107,7 +107,7 @@ impl SwapAnswers {
         &mut self,
         answer: Value,
         call: &Event,
-        end: &mut Placed,
+        end: &mut LocatedEvent,
         answer_field: &str,
         ledger: &Ledger,
     ) {
@@ -145,7 +145,7 @@ impl SwapAnswers {
 
     /// Stores an answer as the value that was found, if earlier successes support that. Otherwise
     /// it may be a revision, and only its line is noted.
-    fn keep_if_answers_are_found_values(&mut self, answer: Value, end: &mut Placed) {
+    fn keep_if_answers_are_found_values(&mut self, answer: Value, end: &mut LocatedEvent) {
         if self.answers_are_found_values() {
             end.event.actual = Some(answer);
         } else {
@@ -173,7 +173,12 @@ impl SwapAnswers {
     }
 
     /// Reads the answer of a success as a word for its outcome.
-    fn read_word(&self, answer: &Value, end: &mut Placed, ledger: &mut Ledger) -> (Meaning, Why) {
+    fn read_word(
+        &self,
+        answer: &Value,
+        end: &mut LocatedEvent,
+        ledger: &mut Ledger,
+    ) -> (Meaning, Why) {
         let word = word_of(answer);
         let familiar =
             Meaning::of_familiar(&word).or(says_swapped(&word).then_some(Meaning::Completed));

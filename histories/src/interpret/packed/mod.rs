@@ -18,7 +18,7 @@ use tape::Tape;
 
 /// An event, and where it stands.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Placed {
+pub(crate) struct LocatedEvent {
     pub(crate) event: Event,
     pub(crate) line: u32,
     pub(crate) columns: Columns,
@@ -26,7 +26,7 @@ pub(crate) struct Placed {
     pub(crate) is_indexed: bool,
 }
 
-impl Placed {
+impl LocatedEvent {
     /// The place of a part, or of the event where that part is absent.
     pub(crate) fn place(&self, part: impl Fn(&Columns) -> u32) -> Place {
         let column = match part(&self.columns) {
@@ -41,12 +41,12 @@ impl Placed {
 /// A call and its completion. A nemesis's note has no call, and a call may never complete.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pair {
-    pub(crate) call: Option<Placed>,
-    pub(crate) end: Option<Placed>,
+    pub(crate) call: Option<LocatedEvent>,
+    pub(crate) end: Option<LocatedEvent>,
 }
 
 impl Pair {
-    pub(crate) fn events(&self) -> impl Iterator<Item = &Placed> {
+    pub(crate) fn events(&self) -> impl Iterator<Item = &LocatedEvent> {
         self.call.iter().chain(&self.end)
     }
 
@@ -76,7 +76,7 @@ impl PairEnd {
         PairEnd(pair << 1 | 1)
     }
 
-    pub(crate) fn pair(self) -> u32 {
+    pub(crate) fn operation_id(self) -> u32 {
         self.0 >> 1
     }
 
@@ -194,7 +194,7 @@ impl Packed {
         let mut cursor = self.tape.cursor(slot.at as usize, names);
         let code = slot.process as usize;
         let process = names.processes.get(code).unwrap_or(&self.processes[code]);
-        let mut half = |is_end: bool, call: Option<&Placed>| {
+        let mut half = |is_end: bool, call: Option<&LocatedEvent>| {
             let kind = slot.kinds[usize::from(is_end)]?;
             Some(cursor.read(process.clone(), kind, slot.time(is_end), call, slot.line))
         };
@@ -206,13 +206,13 @@ impl Packed {
         pair
     }
 
-    pub(crate) fn event(&self, step: PairEnd) -> Option<Placed> {
-        let Pair { call, end } = self.pair(step.pair());
+    pub(crate) fn event(&self, step: PairEnd) -> Option<LocatedEvent> {
+        let Pair { call, end } = self.pair(step.operation_id());
         if step.is_end() { end } else { call }
     }
 
     fn slot(&self, step: PairEnd) -> &Slot {
-        &self.slots[step.pair() as usize]
+        &self.slots[step.operation_id() as usize]
     }
 
     /// The line on which a pair begins.

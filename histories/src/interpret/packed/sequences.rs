@@ -121,7 +121,7 @@ impl Packed {
         // Positions stand in for times meanwhile, and a note without a call begins where it ends.
         let recorded: Vec<[u64; 2]> = self.slots.iter().map(|slot| slot.times).collect();
         for (position, step) in (0..).zip(&self.steps) {
-            let slot = &mut self.slots[step.pair() as usize];
+            let slot = &mut self.slots[step.operation_id() as usize];
             if !is_by_times {
                 slot.times[usize::from(step.is_end())] = position;
             }
@@ -136,7 +136,7 @@ impl Packed {
             slot.times = times;
         }
         self.steps.retain(|step| {
-            self.slots[step.pair() as usize].kinds[usize::from(step.is_end())].is_some()
+            self.slots[step.operation_id() as usize].kinds[usize::from(step.is_end())].is_some()
         });
         Ok(warning)
     }

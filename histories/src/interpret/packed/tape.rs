@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use testimony_core::{Columns, Event, Function, Kind, Process, Value};
 
-use super::Placed;
+use super::LocatedEvent;
 
 /// The limit on short strings that are interned and written as their number.
 const SHARED_MAX: usize = 1 << 16;
@@ -31,9 +31,9 @@ const EXTRA: u64 = 1 << 6;
 const INDEX: u64 = 1 << 7;
 const HAS_SWAPPED: u64 = 1 << 8;
 const SWAPPED: u64 = 1 << 9;
-/// The flag for a completion that shares its call's record, function, key and columns. Only the
+/// The flag for a completion that shares its call's line, function, key and columns. Only the
 /// column of its value is its own. It is set only together with [`SAME_KEY`].
-const SAME_RECORD: u64 = 1 << 10;
+const SAME_HEADER: u64 = 1 << 10;
 /// The flag for a completion that has the key of its call.
 const SAME_KEY: u64 = 1 << 11;
 
@@ -86,8 +86,13 @@ impl Tape {
     /// Serializes an event, except for its process, kind and time.
     ///
     /// To save space, a completion omits what it shares with its `call`, and the line is stored
-    /// relative to `first_line`.
-    pub(super) fn write(&mut self, placed: &Placed, call: Option<&Placed>, first_line: u32) {
+    /// relative to `base_line`.
+    pub(super) fn write(
+        &mut self,
+        placed: &LocatedEvent,
+        call: Option<&LocatedEvent>,
+        base_line: u32,
+    ) {
         let event = &placed.event;
 
         // Start with flags, so that the reader knows which fields follow.
@@ -95,9 +100,9 @@ impl Tape {
         self.write_number(flags);
 
         self.write_number(placed.columns.value.into());
-        if flags & SAME_RECORD == 0 {
+        if flags & SAME_HEADER == 0 {
             self.write_function(&event.f);
-            self.write_position(placed, first_line);
+            self.write_position(placed, base_line);
         }
         if flags & SAME_KEY == 0
             && let Some(key) = &event.key
@@ -110,11 +115,11 @@ impl Tape {
         }
     }
 
-    /// Appends an event's line, relative to `first_line`, and all columns but that of its value.
+    /// Appends an event's line, relative to `base_line`, and all columns but that of its value.
     #[inline]
-    fn write_position(&mut self, placed: &Placed, first_line: u32) {
+    fn write_position(&mut self, placed: &LocatedEvent, base_line: u32) {
         let columns = &placed.columns;
-        let line = placed.line.wrapping_sub(first_line);
+        let line = placed.line.wrapping_sub(base_line);
         self.write_numbers([
             line,
             columns.event,
@@ -246,10 +251,10 @@ impl Tape {
 
 /// The flags that say which fields an event has, and which it shares with its `call`.
 #[inline(always)]
-fn flags_of(placed: &Placed, call: Option<&Placed>) -> u64 {
+fn flags_of(placed: &LocatedEvent, call: Option<&LocatedEvent>) -> u64 {
     let event = &placed.event;
     let shares_key = call.is_some_and(|call| is_same_key(&call.event, event));
-    let shares_record = shares_key && call.is_some_and(|call| is_same_record(call, placed));
+    let shares_header = shares_key && call.is_some_and(|call| is_same_header(call, placed));
 
     bit(event.key.is_some() && !shares_key, KEY)
         | bit(event.value.is_some(), VALUE)
@@ -262,7 +267,13 @@ fn flags_of(placed: &Placed, call: Option<&Placed>) -> u64 {
         | bit(event.swapped.is_some(), HAS_SWAPPED)
         | bit(event.swapped == Some(true), SWAPPED)
         | bit(shares_key, SAME_KEY)
-        | bit(shares_record, SAME_RECORD)
+        | bit(shares_header, SAME_HEADER)
+}
+
+/// Whether a compare-and-set has swapped, or `None` if its event does not say.
+#[inline(always)]
+fn swapped_from_flags(flags: u64) -> Option<bool> {
+    (flags & HAS_SWAPPED != 0).then_some(flags & SWAPPED != 0)
 }
 
 /// The function of an event, and its position in the file.
@@ -298,22 +309,24 @@ impl TapeCursor<'_> {
     /// Deserializes an event and its position in the source file. The inverse of [`Tape::write`].
     ///
     /// To save space, a completion omits what it shares with its `call`, so that is copied over.
+    /// The line number is stored as a difference from `base_line`.
     #[inline(always)]
     pub(super) fn read(
         &mut self,
         process: Process,
         kind: Kind,
         time: Option<u64>,
-        call: Option<&Placed>,
-        first_line: u32,
-    ) -> Placed {
+        call: Option<&LocatedEvent>,
+        base_line: u32,
+    ) -> LocatedEvent {
         // The leading bit flags say which fields were stored.
         let flags = self.read_number();
         let has = |flag: u64| flags & flag != 0;
 
+        // The header is the event's function, line and columns.
         let header = match call {
-            Some(call) if has(SAME_RECORD) => self.read_header_shared_with(call),
-            _ => self.read_header(first_line),
+            Some(call) if has(SAME_HEADER) => self.read_header_shared_with(call),
+            _ => self.read_header(base_line),
         };
         let key = match call {
             Some(call) if has(SAME_KEY) => call.event.key.clone(),
@@ -330,13 +343,13 @@ impl TapeCursor<'_> {
             node: has(NODE).then(|| self.read_text()),
             extra: has(EXTRA).then(|| self.read_entries()),
             index: if has(INDEX) { self.read_number() } else { 0 },
-            swapped: has(HAS_SWAPPED).then_some(has(SWAPPED)),
+            swapped: swapped_from_flags(flags),
             time,
             process,
             kind,
             f: header.function,
         };
-        Placed {
+        LocatedEvent {
             event,
             line: header.line,
             columns: header.columns,
@@ -344,13 +357,13 @@ impl TapeCursor<'_> {
         }
     }
 
-    /// Reads an event's function and position. Its line is stored relative to `first_line`.
+    /// Reads an event's function and position. Its line is stored relative to `base_line`.
     #[inline(always)]
-    fn read_header(&mut self, first_line: u32) -> EventHeader {
+    fn read_header(&mut self, base_line: u32) -> EventHeader {
         let value_column = self.read_u32();
         EventHeader {
             function: self.names.functions[self.read_usize()].clone(),
-            line: self.read_u32().wrapping_add(first_line),
+            line: self.read_u32().wrapping_add(base_line),
             columns: Columns {
                 event: self.read_u32(),
                 process: self.read_u32(),
@@ -364,7 +377,7 @@ impl TapeCursor<'_> {
 
     /// Reads the column of a completion's value, and copies the rest of the header from its call.
     #[inline(always)]
-    fn read_header_shared_with(&mut self, call: &Placed) -> EventHeader {
+    fn read_header_shared_with(&mut self, call: &LocatedEvent) -> EventHeader {
         EventHeader {
             function: call.event.f.clone(),
             line: call.line,
@@ -451,7 +464,7 @@ impl TapeCursor<'_> {
 /// Whether a call and its completion have the same function and position, apart from the column of
 /// the value.
 #[inline(always)]
-fn is_same_record(call: &Placed, end: &Placed) -> bool {
+fn is_same_header(call: &LocatedEvent, end: &LocatedEvent) -> bool {
     let columns = Columns {
         value: end.columns.value,
         ..call.columns

@@ -3,25 +3,25 @@
 
 use testimony_core::{Event, Kind, ReadError};
 
-use super::Raw;
+use super::Interpreter;
 use crate::account::ledger::Why;
 use crate::interpret::outcomes::SuggestedOutcome;
-use crate::interpret::packed::{Pair, PairEnd, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair, PairEnd};
 use crate::reading::outcomes::Meaning;
 
 /// A call with an id that waits for its completion.
 pub(super) struct LinkedCall {
     /// The number of the call's pair.
     number: u32,
-    pub(super) placed: Placed,
+    pub(super) placed: LocatedEvent,
 }
 
-impl Raw<'_> {
+impl Interpreter<'_> {
     /// Takes the next event. Only a call and its completion have the same `link`.
     pub(crate) fn linked_event(
         &mut self,
         link: u64,
-        mut placed: Placed,
+        mut placed: LocatedEvent,
         suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         if !self.admit(&mut placed)? {
@@ -33,12 +33,13 @@ impl Raw<'_> {
             let code = self.packed.code(&placed.event.process);
             let number = self.packed.reserve(code);
             self.packed.steps.push(PairEnd::call(number));
-            self.linked.insert(link, LinkedCall { number, placed });
+            self.open_calls_by_id
+                .insert(link, LinkedCall { number, placed });
             return Ok(());
         }
 
         // Building the history reports a completion without a call.
-        let Some(call) = self.linked.remove(&link) else {
+        let Some(call) = self.open_calls_by_id.remove(&link) else {
             return self.pair_event(&mut Some(placed), suggested);
         };
         self.packed.steps.push(PairEnd::completion(call.number));
@@ -47,9 +48,9 @@ impl Raw<'_> {
 
     /// Gives an unknown outcome to each call that never returned, so that its client can go on.
     pub(super) fn end_linked_calls(&mut self) -> Result<(), ReadError> {
-        for call in std::mem::take(&mut self.linked).into_values() {
+        for call in std::mem::take(&mut self.open_calls_by_id).into_values() {
             let Event { process, f, .. } = &call.placed.event;
-            let end = Placed {
+            let end = LocatedEvent {
                 event: Event::new(process.clone(), Kind::Info, f.clone()),
                 ..call.placed
             };
@@ -61,7 +62,7 @@ impl Raw<'_> {
     fn store_linked(
         &mut self,
         call: LinkedCall,
-        mut end: Placed,
+        mut end: LocatedEvent,
         suggested: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         end.event.process.clone_from(&call.placed.event.process);

@@ -7,7 +7,7 @@ use testimony_core::{
     Contents, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Value,
 };
 
-use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair};
 
 /// The acquires that were answered with 0 or 1.
 #[derive(Clone, Copy)]
@@ -78,7 +78,7 @@ impl AnswerFacts {
     }
 
     /// Notes the answer of a successful acquire. 0 or 1 may be a truth value or a fencing token.
-    fn observe_acquire_answer(&mut self, end: &Placed) {
+    fn observe_acquire_answer(&mut self, end: &LocatedEvent) {
         let answer = &end.event.value;
         self.grants_have_answers |=
             !matches!(answer, None | Some(Value::Null | Value::Bool(false)));

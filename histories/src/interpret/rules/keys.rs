@@ -10,7 +10,7 @@ use testimony_core::place::excerpt;
 use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
 
 use super::synonyms::{looks_up, returns_value_or_null};
-use crate::interpret::packed::{Packed, Placed};
+use crate::interpret::packed::{LocatedEvent, Packed};
 use crate::reading::options::Keyed;
 
 /// Evidence on key-value pairs that a file's syntax gives and its parsed values lose.
@@ -126,7 +126,7 @@ impl Split {
     /// Takes the key out of the values of a client's call and its completion.
     pub(super) fn apply(
         &self,
-        placed: &mut Placed,
+        placed: &mut LocatedEvent,
         end: Option<&mut Event>,
     ) -> Result<(), ReadError> {
         let call = &mut placed.event;
@@ -268,7 +268,7 @@ fn is_pair(value: &Value) -> bool {
 }
 
 /// The error for a call without a key. `keyed` is the line of a call that has one.
-fn without_key(call: &Placed, keyed: Option<u32>) -> ReadError {
+fn without_key(call: &LocatedEvent, keyed: Option<u32>) -> ReadError {
     let found = call.event.value.as_ref().unwrap_or(&Value::Null);
     let found = excerpt(&found.to_string());
     let problem = match keyed {

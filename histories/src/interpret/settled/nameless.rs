@@ -6,11 +6,11 @@ use testimony_core::Order;
 
 use crate::account::{Concern, Doubt};
 use crate::interpret::packed::Packed;
-use crate::interpret::raw::{Raw, RecordShape};
+use crate::interpret::raw::{Interpreter, RecordShape};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 
-impl Raw<'_> {
+impl Interpreter<'_> {
     /// Asks the user which field names the client, if none is known to. Without that field, the
     /// order of each client's calls is lost.
     pub(super) fn doubt_clients(&mut self, packed: &Packed) {

@@ -11,7 +11,7 @@ use super::evidence::{Sampled, ends_in};
 use super::inference::ClauseInference;
 use crate::account::words::{NOVELTY, OFFSETS};
 use crate::account::{Concern, Doubt};
-use crate::interpret::packed::Placed;
+use crate::interpret::packed::LocatedEvent;
 use crate::interpret::rules::roles::{Role, Usage};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::outcomes::truth;
@@ -204,7 +204,7 @@ fn is_constant(updates: &[&Sampled]) -> bool {
         .all(|update| update.value == updates[0].value)
 }
 
-fn may_precede(call: &Placed, end: &Placed, clock_error: u64) -> bool {
+fn may_precede(call: &LocatedEvent, end: &LocatedEvent, clock_error: u64) -> bool {
     match (call.event.time, end.event.time) {
         (Some(called), Some(returned)) => {
             called.saturating_sub(clock_error.saturating_mul(2)) <= returned

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use testimony_core::{Event, Value};
 
-use crate::interpret::packed::Placed;
+use crate::interpret::packed::LocatedEvent;
 use crate::interpret::rules::clauses::field;
 use crate::interpret::rules::synonyms::{PUT_IF_ABSENT, writes};
 use crate::reading::definition::{Clause, Entry, Reading};
@@ -46,7 +46,7 @@ impl AnswerSlots {
     }
 
     /// Notes the event that completes an update with success.
-    pub(super) fn observe(&mut self, call: &Event, placed: &Placed) {
+    pub(super) fn observe(&mut self, call: &Event, placed: &LocatedEvent) {
         let end = &placed.event;
         self.has_results |= writes(&call.f) && end.result.is_some();
         if !may_answer_in_value(call, end) || end.swapped.is_some() {

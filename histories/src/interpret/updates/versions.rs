@@ -13,7 +13,7 @@ use super::conditions::names_version;
 use super::evidence::replaces_value;
 use super::inference::ClauseInference;
 use crate::interpret::extras::Extras;
-use crate::interpret::packed::Placed;
+use crate::interpret::packed::LocatedEvent;
 use crate::interpret::rules::clauses::field;
 use crate::interpret::rules::roles::is_blank;
 
@@ -88,7 +88,7 @@ impl ClauseInference<'_> {
 }
 
 /// An event's time, or its line number, which gives the order in a file without times.
-fn time_or_line(placed: &Placed) -> u64 {
+fn time_or_line(placed: &LocatedEvent) -> u64 {
     placed.event.time.unwrap_or(placed.line.into())
 }
 

@@ -16,16 +16,16 @@ use crate::reading::outcomes::{Meaning, NO_MATCH};
 
 /// An event as it was parsed, before keys are split from values.
 #[derive(Debug)]
-pub(crate) struct Draft {
+pub(crate) struct ParsedEvent {
     pub(crate) event: Event,
     /// Whether the event has an index of its own.
     pub(crate) indexed: bool,
     /// What the syntax shows about whether the event's value is a `[key value]` pair.
-    pub(crate) pairs: KeyedValueHint,
+    pub(crate) key_value_hint: KeyedValueHint,
     /// Whether the event has the key `:swapped`, even with the value nil.
     pub(crate) has_swapped_key: bool,
     /// Whether the event's error is the one that we write for a comparison that did not match.
-    pub(crate) has_no_match_error: bool,
+    pub(crate) is_cas_mismatch: bool,
     pub(crate) offsets: Offsets,
 }
 
@@ -52,7 +52,9 @@ struct EdnParts<'a> {
     f: Option<Function>,
     key: Option<Value>,
     value: Option<Form<'a>>,
-    swapped: Option<Option<bool>>,
+    swapped: Option<bool>,
+    /// Whether the map has the key `:swapped`, even with the value nil.
+    has_swapped_key: bool,
     actual: Option<Value>,
     result: Option<Value>,
     node: Option<Arc<str>>,
@@ -89,14 +91,14 @@ struct RenamedKey {
 
 /// The meanings of a file's keys and types.
 #[derive(Default)]
-pub(crate) struct Keys {
+pub(crate) struct EdnVocabulary {
     renamed_keys: Vec<RenamedKey>,
     /// The words for outcomes that the user explained.
     outcomes: Reading,
     pub(super) strings: Strings,
 }
 
-impl Keys {
+impl EdnVocabulary {
     /// Collects the user's own names for standard keys, such as `:client` for `:process`. Fails
     /// with the part that the user named if EDN events have no key for it.
     pub(crate) fn new(ledger: &Ledger) -> Result<Self, Part> {
@@ -113,7 +115,7 @@ impl Keys {
                 }));
             }
         }
-        Ok(Keys {
+        Ok(EdnVocabulary {
             renamed_keys,
             outcomes: user_mapping.clone(),
             strings: Strings::default(),
@@ -132,7 +134,7 @@ impl Keys {
 
     /// The same keys with strings of their own, for another thread.
     pub(super) fn fresh(&self) -> Self {
-        Keys {
+        EdnVocabulary {
             renamed_keys: self.renamed_keys.clone(),
             outcomes: self.outcomes.clone(),
             strings: Strings::default(),
@@ -168,12 +170,15 @@ fn standard_key_for(part: Part) -> Result<Option<&'static str>, Part> {
 }
 
 /// Reads an event from a map, tagged or not.
-pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft> {
+pub(crate) fn event(
+    syntax: &mut EdnSyntax<'_>,
+    vocabulary: &mut EdnVocabulary,
+) -> Parsed<ParsedEvent> {
     let is_map = syntax.next()? == Some(b'{');
     let mut parts = EdnParts::default();
     parts.offsets.event = syntax.at;
     if is_map {
-        syntax.entries(1, |key, value| parts.entry(key, value, keys))?;
+        syntax.entries(1, |key, value| parts.entry(key, value, vocabulary))?;
         return parts.finish();
     }
     let form = syntax.form()?.untagged();
@@ -188,14 +193,19 @@ pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft
         });
     };
     for (key, value) in entries {
-        parts.entry(key, value, keys)?;
+        parts.entry(key, value, vocabulary)?;
     }
     parts.finish()
 }
 
 impl<'a> EdnParts<'a> {
     /// Stores one entry of an event's map, such as `:process 3`. Unknown keys become extra fields.
-    fn entry(&mut self, key: Form<'a>, value: Form<'a>, keys: &mut Keys) -> Parsed<()> {
+    fn entry(
+        &mut self,
+        key: Form<'a>,
+        value: Form<'a>,
+        vocabulary: &mut EdnVocabulary,
+    ) -> Parsed<()> {
         let Some(written_name) = key.word() else {
             let expected = "a keyword";
             let found = excerpt(&key.value()?.to_string());
@@ -205,12 +215,15 @@ impl<'a> EdnParts<'a> {
             });
         };
 
-        let name = keys.resolve_renamed(written_name).unwrap_or(written_name);
+        let name = vocabulary
+            .resolve_renamed(written_name)
+            .unwrap_or(written_name);
         let is_new = if let Some(index) = KEYS.iter().position(|(known, _)| *known == name) {
-            self.set_part(name, value, keys)?;
+            self.set_part(name, value, vocabulary)?;
             self.mark_seen(index)
         } else {
-            self.extra.push(keys.strings.shared(name), value.value()?)
+            self.extra
+                .push(vocabulary.strings.shared(name), value.value()?)
         };
         if !is_new {
             return Err(SyntaxError {
@@ -229,20 +242,23 @@ impl<'a> EdnParts<'a> {
         is_new
     }
 
-    /// Parses the EDN value `form`, and stores it in the event's field for `key`, one of [`KEYS`].
+    /// Parses the EDN value `form`, and stores it in the event's field named `key`.
     /// Also records the offsets of the values that a later error message may point at.
-    fn set_part(&mut self, key: &str, form: Form<'a>, keys: &Keys) -> Parsed<()> {
+    ///
+    /// `vocabulary` has the user's own words for event types. The value and the error stay as EDN,
+    /// because [`Self::finish`] needs syntax that conversion loses, such as tags.
+    fn set_part(&mut self, key: &str, form: Form<'a>, vocabulary: &EdnVocabulary) -> Parsed<()> {
         let at = form.at;
         match key {
-            "index" => self.index = natural("index", form)?,
-            "time" => self.time = time(form)?,
+            "index" => self.index = parse_unsigned("index", form)?,
+            "time" => self.time = parse_time(form)?,
             "process" => {
-                self.process = Some(process(form)?);
+                self.process = Some(parse_process(form)?);
                 self.offsets.process = at;
             }
-            "type" => self.kind = Some(kind(form, keys)?),
+            "type" => self.kind = Some(parse_event_type(form, vocabulary)?),
             "f" => {
-                self.f = Some(function(form)?);
+                self.f = Some(parse_function(form)?);
                 self.offsets.f = at;
             }
             "key" => {
@@ -253,13 +269,16 @@ impl<'a> EdnParts<'a> {
                 self.value = Some(form);
                 self.offsets.value = at;
             }
-            "swapped" => self.swapped = Some(truth("swapped", form)?),
+            "swapped" => {
+                self.swapped = parse_bool("swapped", form)?;
+                self.has_swapped_key = true;
+            }
             "actual" => self.actual = Some(form.value()?),
             "result" => {
                 self.result = Some(form.value()?);
                 self.offsets.result = at;
             }
-            "node" => self.node = name(form)?,
+            "node" => self.node = parse_node_name(form)?,
             // The only key left is "error".
             _ => self.error = Some(form),
         }
@@ -268,11 +287,14 @@ impl<'a> EdnParts<'a> {
 
     /// Builds an event from the entries collected from its EDN map. Fails if a required one is
     /// missing.
-    fn finish(self) -> Parsed<Draft> {
-        // Inspect the EDN syntax first, because converting it to plain values loses tags and sets.
+    fn finish(self) -> Parsed<ParsedEvent> {
+        // Checking a transaction needs the order of the elements that it read, which a set lacks.
         reject_set_in_transaction(self.value.as_ref())?;
-        let pair_hint = key_value_pair_hint(self.value.as_ref());
-        let has_no_match_error = self.error.as_ref().is_some_and(says_no_match);
+
+        // Inspect the EDN syntax first, because converting it to plain values loses tags and sets.
+        // For example, a tag may show that the value is really a `[key value]` pair.
+        let key_value_hint = key_value_pair_hint(self.value.as_ref());
+        let is_cas_mismatch = self.error.as_ref().is_some_and(is_cas_mismatch_error);
         let value = self.value.map(Form::value).transpose()?;
 
         let map_start = self.offsets.event;
@@ -288,7 +310,7 @@ impl<'a> EdnParts<'a> {
             time: self.time,
             key: self.key,
             value,
-            swapped: self.swapped.flatten(),
+            swapped: self.swapped,
             actual: self.actual,
             result: self.result,
             node: self.node,
@@ -297,12 +319,12 @@ impl<'a> EdnParts<'a> {
         };
 
         // Later stages also need to know how the event was written, so pass that along.
-        Ok(Draft {
+        Ok(ParsedEvent {
             event,
             indexed: self.index.is_some(),
-            pairs: pair_hint,
-            has_swapped_key: self.swapped.is_some(),
-            has_no_match_error,
+            key_value_hint,
+            has_swapped_key: self.has_swapped_key,
+            is_cas_mismatch,
             offsets: self.offsets,
         })
     }
@@ -397,7 +419,7 @@ fn is_tuple(tag: &str) -> bool {
 }
 
 /// Whether an error is `:no-match` or `[:no-match error]`.
-fn says_no_match(error: &Form<'_>) -> bool {
+fn is_cas_mismatch_error(error: &Form<'_>) -> bool {
     match &error.what {
         FormKind::List(items) => items.first().is_some_and(is_no_match),
         _ => is_no_match(error),
@@ -416,8 +438,8 @@ pub(crate) fn error_value(form: Form<'_>) -> Parsed<Value> {
     }
 }
 
-fn kind(form: Form<'_>, keys: &Keys) -> Parsed<Kind> {
-    let explained = |word| match keys.outcomes.meaning(word)? {
+fn parse_event_type(form: Form<'_>, vocabulary: &EdnVocabulary) -> Parsed<Kind> {
+    let explained = |word| match vocabulary.outcomes.meaning(word)? {
         Meaning::Completed => Some(Kind::Ok),
         Meaning::Failed => Some(Kind::Fail),
         _ => Some(Kind::Info),
@@ -428,12 +450,12 @@ fn kind(form: Form<'_>, keys: &Keys) -> Parsed<Kind> {
     kind.ok_or_else(|| wrong_type(form, "type", ":invoke, :ok, :fail or :info"))
 }
 
-pub(crate) fn function(form: Form<'_>) -> Parsed<Function> {
+pub(crate) fn parse_function(form: Form<'_>) -> Parsed<Function> {
     let word = form.word().map(Function::from_name);
     word.ok_or_else(|| wrong_type(form, "f", "a keyword"))
 }
 
-pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
+pub(crate) fn parse_process(form: Form<'_>) -> Parsed<Process> {
     let process = match &form.what {
         // As in JSON, a number below zero is the name of a client.
         FormKind::Number(Value::Int(number @ ..0)) => {
@@ -447,15 +469,15 @@ pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
 }
 
 /// A time. One below zero wraps around, until the file has ended and its earliest time is known.
-fn time(form: Form<'_>) -> Parsed<Option<u64>> {
+fn parse_time(form: Form<'_>) -> Parsed<Option<u64>> {
     match form.what {
         FormKind::Number(Value::Int(time @ ..-1)) => Ok(Some(time.cast_unsigned())),
-        _ => natural("time", form),
+        _ => parse_unsigned("time", form),
     }
 }
 
 /// A number from 0 on; nil is none, and so is a negative one, which Jepsen writes for "absent".
-fn natural(key: &'static str, form: Form<'_>) -> Parsed<Option<u64>> {
+fn parse_unsigned(key: &'static str, form: Form<'_>) -> Parsed<Option<u64>> {
     match &form.what {
         FormKind::Nil => Ok(None),
         FormKind::Number(Value::Int(..0)) => Ok(None),
@@ -464,7 +486,7 @@ fn natural(key: &'static str, form: Form<'_>) -> Parsed<Option<u64>> {
     }
 }
 
-fn truth(key: &'static str, form: Form<'_>) -> Parsed<Option<bool>> {
+fn parse_bool(key: &'static str, form: Form<'_>) -> Parsed<Option<bool>> {
     match form.what {
         FormKind::Nil => Ok(None),
         FormKind::Bool(truth) => Ok(Some(truth)),
@@ -473,7 +495,7 @@ fn truth(key: &'static str, form: Form<'_>) -> Parsed<Option<bool>> {
 }
 
 /// A node's name, whatever it is written as.
-fn name(form: Form<'_>) -> Parsed<Option<Arc<str>>> {
+fn parse_node_name(form: Form<'_>) -> Parsed<Option<Arc<str>>> {
     match form.word() {
         Some(word) => Ok(Some(word.into())),
         None => Ok(match form.value()? {

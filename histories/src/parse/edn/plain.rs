@@ -6,7 +6,7 @@ use testimony_core::place::index32;
 use testimony_core::{Function, Kind, Process, Value};
 
 use crate::decode::tokens;
-use crate::interpret::packed::Placed;
+use crate::interpret::packed::LocatedEvent;
 
 /// A longer map is no plain event. This also keeps its columns within 32 bits.
 const LENGTH_MAX: usize = 1 << 16;
@@ -16,7 +16,7 @@ const LENGTH_MAX: usize = 1 << 16;
 ///
 /// This is the fast path. It returns `None`, with the event half filled, for any key or value that
 /// needs the general parser.
-pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> Option<usize> {
+pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut LocatedEvent) -> Option<usize> {
     const REQUIRED_KEYS: u8 = PROCESS | TYPE | F;
 
     let text = &text[..text.floor_char_boundary(LENGTH_MAX)];
@@ -49,9 +49,9 @@ fn parse_entry<'a>(
     cursor: &mut EdnCursor<'a>,
     text: &'a str,
     strings: &mut Strings,
-    output: &mut Placed,
+    output: &mut LocatedEvent,
 ) -> Option<u8> {
-    let Placed { event, columns, .. } = output;
+    let LocatedEvent { event, columns, .. } = output;
     let first_column = columns.event;
 
     if cursor.skip_key(b":type ") {

@@ -6,13 +6,13 @@ use testimony_core::{
     Columns, Event, Function, Header, Kind, Order, Place, Process, ReadError, ReadProblem, Value,
 };
 
-use super::events::{self, Draft, Keys, Offsets};
+use super::events::{self, EdnVocabulary, Offsets, ParsedEvent};
 use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError};
 use super::{EQUAL_TIMES, HEADER, plain};
 use crate::decode::relay;
 use crate::decode::window::{PartScanner, RecordStart, Window};
-use crate::interpret::packed::Placed;
-use crate::interpret::{KeyedValueHint, Raw, RecordShape, is_transaction};
+use crate::interpret::packed::LocatedEvent;
+use crate::interpret::{Interpreter, KeyedValueHint, RecordShape, is_transaction};
 use crate::parse::jsonl;
 use crate::reading::options::{Keyed, ReadOptions};
 use crate::reading::outcomes::{refuse, word_of};
@@ -22,7 +22,7 @@ use crate::reading::outcomes::{refuse, word_of};
 pub(crate) fn read(
     text: &mut Window<'_>,
     options: &ReadOptions,
-    raw: &mut Raw<'_>,
+    raw: &mut Interpreter<'_>,
 ) -> Result<(), ReadError> {
     if text.text().trim_start().is_empty() {
         return Err(ReadError::of_file(ReadProblem::Empty));
@@ -89,14 +89,14 @@ fn skip_container_tag(syntax: &mut EdnSyntax<'_>) -> Parsed<bool> {
 struct Maps<'a, 'w> {
     text: &'a mut Window<'w>,
     at: usize,
-    keys: Keys,
+    keys: EdnVocabulary,
     scanners: Vec<EdnScanner>,
 }
 
 impl<'a, 'w> Maps<'a, 'w> {
     /// Starts at the beginning of `text`. Fails if the user has named a part that EDN events lack.
-    fn new(text: &'a mut Window<'w>, raw: &Raw<'_>) -> Result<Self, ReadError> {
-        let keys = Keys::new(&raw.ledger).map_err(|part| {
+    fn new(text: &'a mut Window<'w>, raw: &Interpreter<'_>) -> Result<Self, ReadError> {
+        let keys = EdnVocabulary::new(&raw.ledger).map_err(|part| {
             let why = format!("events of EDN have no field for the part {:?}", part.name());
             ReadError::of_file(ReadProblem::CannotObey(why.into()))
         })?;
@@ -116,7 +116,7 @@ impl<'a, 'w> Maps<'a, 'w> {
     }
 
     /// Reads all the maps, which may stand bare, or in a vector or a list that may have a tag.
-    fn read_all(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+    fn read_all(&mut self, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
         while let Some(byte) = self.next()? {
             match byte {
                 b'#' => {
@@ -135,7 +135,7 @@ impl<'a, 'w> Maps<'a, 'w> {
 
     fn parse<T>(
         &mut self,
-        parse: impl FnOnce(&mut EdnSyntax<'_>, &mut Keys) -> Parsed<T>,
+        parse: impl FnOnce(&mut EdnSyntax<'_>, &mut EdnVocabulary) -> Parsed<T>,
     ) -> Result<T, ReadError> {
         let mut syntax = EdnSyntax::new(self.text.text());
         syntax.at = self.at;
@@ -158,7 +158,7 @@ impl<'a, 'w> Maps<'a, 'w> {
         &mut self,
         close: u8,
         what: &'static str,
-        raw: &mut Raw<'_>,
+        raw: &mut Interpreter<'_>,
     ) -> Result<(), ReadError> {
         let place = self.text.place(self.at);
         self.at += 1;
@@ -178,14 +178,14 @@ impl<'a, 'w> Maps<'a, 'w> {
     }
 
     /// Reads the event at `at`. In a long file, also reads the following ones, in parallel chunks.
-    fn event(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+    fn event(&mut self, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
         let start = self.at;
         let size = raw.block_bytes();
         // Scanners do not report which of the keys that the user named they have met.
         if self.text.has_parts(start, size) && self.keys.missing().is_none() {
             self.scanners.iter_mut().for_each(EdnScanner::clear);
 
-            self.at = self.text.read_in_parts(
+            self.at = self.text.read_in_parallel(
                 start,
                 size,
                 RecordStart::FirstKey,
@@ -209,7 +209,11 @@ impl<'a, 'w> Maps<'a, 'w> {
     }
 
     /// Reads the one event at `start` on the calling thread.
-    fn read_single_event(&mut self, start: usize, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+    fn read_single_event(
+        &mut self,
+        start: usize,
+        raw: &mut Interpreter<'_>,
+    ) -> Result<(), ReadError> {
         let mut placed = None;
         let is_native_format = raw.shape == RecordShape::Unambiguous;
         let read = parse_event_map(
@@ -231,9 +235,9 @@ impl<'a, 'w> Maps<'a, 'w> {
 
 /// Parses the events in one part of a file, on one thread.
 struct EdnScanner {
-    keys: Keys,
+    keys: EdnVocabulary,
     is_native_format: bool,
-    events: Vec<Option<Placed>>,
+    events: Vec<Option<LocatedEvent>>,
     pairs: KeyedValueHint,
 }
 
@@ -275,9 +279,9 @@ fn next_map(text: &str, at: usize) -> Option<usize> {
 fn parse_event_map(
     text: &mut Window<'_>,
     start: usize,
-    keys: &mut Keys,
+    keys: &mut EdnVocabulary,
     is_native_format: bool,
-    slot: &mut Option<Placed>,
+    slot: &mut Option<LocatedEvent>,
 ) -> Parsed<(usize, KeyedValueHint)> {
     let place = text.place(start);
     let output = slot.insert(placeholder_event(place));
@@ -289,8 +293,8 @@ fn parse_event_map(
         if is_native_format {
             // The fast parser accepts neither `:swapped` nor `:error`.
             let has_swapped_key = false;
-            let has_no_match_error = false;
-            set_cas_outcome(&mut output.event, has_swapped_key, has_no_match_error);
+            let is_cas_mismatch = false;
+            set_cas_outcome(&mut output.event, has_swapped_key, is_cas_mismatch);
         }
         return Ok((start + length, KeyedValueHint::Possible));
     }
@@ -300,8 +304,8 @@ fn parse_event_map(
 
 /// An event at `place`, for a parser to overwrite.
 #[inline]
-fn placeholder_event(place: Place) -> Placed {
-    Placed {
+fn placeholder_event(place: Place) -> LocatedEvent {
+    LocatedEvent {
         event: Event::new(Process::Client(0), Kind::Info, Function::Read),
         line: place.line,
         columns: Columns {
@@ -317,9 +321,9 @@ fn parse_general_event_map(
     text: &Window<'_>,
     start: usize,
     place: Place,
-    keys: &mut Keys,
+    keys: &mut EdnVocabulary,
     is_native_format: bool,
-    output: &mut Placed,
+    output: &mut LocatedEvent,
 ) -> Parsed<(usize, KeyedValueHint)> {
     let mut syntax = EdnSyntax::new(text.text());
     syntax.at = start;
@@ -334,7 +338,7 @@ fn parse_general_event_map(
         set_cas_outcome(
             &mut output.event,
             draft.has_swapped_key,
-            draft.has_no_match_error,
+            draft.is_cas_mismatch,
         );
     }
     Ok((end, pair_hint))
@@ -342,9 +346,9 @@ fn parse_general_event_map(
 
 /// What an event shows about whether the file's values are `[key value]` pairs. The value of a
 /// completion counts only if it is tagged as one.
-fn pair_hint_for_file(draft: &Draft) -> KeyedValueHint {
-    if draft.pairs == KeyedValueHint::Tagged || draft.event.is_call() {
-        draft.pairs
+fn pair_hint_for_file(draft: &ParsedEvent) -> KeyedValueHint {
+    if draft.key_value_hint == KeyedValueHint::Tagged || draft.event.is_call() {
+        draft.key_value_hint
     } else {
         KeyedValueHint::Possible
     }
@@ -368,13 +372,13 @@ fn offsets_to_columns(
 }
 
 /// Sets `swapped` on the completion of a compare-and-set in our own EDN.
-fn set_cas_outcome(event: &mut Event, has_swapped_key: bool, has_no_match_error: bool) {
+fn set_cas_outcome(event: &mut Event, has_swapped_key: bool, is_cas_mismatch: bool) {
     if event.f != Function::Cas || !event.is_of_client() {
         return;
     }
     match event.kind {
         Kind::Ok if !has_swapped_key => event.swapped = Some(true),
-        Kind::Fail if has_no_match_error => {
+        Kind::Fail if is_cas_mismatch => {
             refuse(event);
             event.error = match event.error.take() {
                 // Keep the real error of `[:no-match error]`.
@@ -399,7 +403,7 @@ pub(crate) fn forms(text: &str) -> Parsed<Vec<Form<'_>>> {
 /// The event of a line that has nothing else, and whether it has an index of its own.
 pub(crate) fn event_of_line(line: &[u8]) -> Option<(Event, bool)> {
     let mut syntax = EdnSyntax::new(str::from_utf8(line).ok()?);
-    let draft = events::event(&mut syntax, &mut Keys::default()).ok()?;
+    let draft = events::event(&mut syntax, &mut EdnVocabulary::default()).ok()?;
     let is_alone = syntax.next().ok()?.is_none();
     // A time below zero means something only beside the other times of its file.
     let is_whole = is_alone && draft.event.time.is_none_or(|time| time.cast_signed() >= 0);

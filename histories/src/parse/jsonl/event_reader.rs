@@ -4,7 +4,7 @@ use testimony_core::json::strings::Strings;
 use testimony_core::{Header, Place, PlacedEvent, ReadError, ReadProblem, Warning};
 
 use super::line::{self, EventLine};
-use super::reader::{is_blank, is_torn, placed};
+use super::reader::{error_on_line, is_blank, is_torn};
 use crate::decode::encoding::BYTE_ORDER_MARK;
 use crate::reading::gather::Latest;
 
@@ -117,7 +117,7 @@ impl ReaderState {
             return self.event(line).map(Some);
         }
         let header = line::header(line, &mut self.strings);
-        self.header = Some(header.map_err(|error| placed(self.number, error))?);
+        self.header = Some(header.map_err(|error| error_on_line(self.number, error))?);
         Ok(None)
     }
 
@@ -128,7 +128,7 @@ impl ReaderState {
             indexed,
             time: column,
         } = line::next_event(line, &mut self.strings, &mut self.shift)
-            .map_err(|error| placed(self.number, error))?;
+            .map_err(|error| error_on_line(self.number, error))?;
         let line = self.number;
         if let Some(time) = event.time {
             let watched = self.times.watch(time, line);

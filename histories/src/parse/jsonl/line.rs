@@ -57,7 +57,7 @@ struct JsonParts {
     columns: Columns,
     time_column: u32,
     /// The offset added to the time.
-    shift: u64,
+    time_offset: u64,
 }
 
 /// The text of a line.
@@ -104,7 +104,7 @@ fn shifted_event(line: &[u8], strings: &mut Strings, shift: u64) -> Parsed<Event
     let mut syntax = JsonSyntax::new(utf8(line)?, strings);
     let start = object_start(&mut syntax)?;
     let mut parts = JsonParts {
-        shift,
+        time_offset: shift,
         ..JsonParts::default()
     };
     parts.columns.event = ordinal(start);
@@ -198,7 +198,7 @@ fn object_start(syntax: &mut JsonSyntax<'_, '_>) -> Parsed<usize> {
 fn set_header_key(header: &mut Header, key: Arc<str>, value: Value) -> Result<(), ReadProblem> {
     match &*key {
         "model" => {
-            let name = text("model", value)?;
+            let name = parse_string("model", value)?;
             let known = name
                 .as_deref()
                 .map(|name| Model::from_name(name).ok_or(name));
@@ -209,9 +209,9 @@ fn set_header_key(header: &mut Header, key: Arc<str>, value: Value) -> Result<()
             })?;
         }
         "initial" => header.initial = Some(value),
-        "started" => header.started = text("started", value)?,
-        "run" => header.run = text("run", value)?,
-        "seed" => header.seed = natural("seed", &value)?,
+        "started" => header.started = parse_string("started", value)?,
+        "run" => header.run = parse_string("run", value)?,
+        "seed" => header.seed = parse_unsigned("seed", &value)?,
         "nodes" => header.nodes = nodes(&value)?,
         _ => header.extra.push((key, value)),
     }
@@ -255,14 +255,13 @@ impl JsonParts {
     /// Parses the next JSON value, and stores it in the event's field for `key`. Also records the
     /// columns of the values that a later error message may point at.
     fn parse_known_field(&mut self, parser: &mut JsonSyntax<'_, '_>, key: KnownKey) -> Parsed<()> {
-        let start = parser.at;
-        let column = ordinal(start);
-        let error_here = |problem| LineError { at: start, problem };
+        // Offsets count from 0, but columns from 1.
+        let column = ordinal(parser.at);
 
         match key {
-            // These fields accept any JSON value. Those that tend to recur share their strings.
+            // These fields accept any JSON value.
             KnownKey::Key => {
-                self.key = Some(parser.recurring()?);
+                self.key = Some(interned_value(parser)?);
                 self.columns.key = column;
             }
             KnownKey::Value => {
@@ -274,59 +273,27 @@ impl JsonParts {
                 self.columns.result = column;
             }
             KnownKey::Actual => self.actual = Some(parser.value()?),
-            KnownKey::Error => self.error = Some(parser.recurring()?),
+            KnownKey::Error => self.error = Some(interned_value(parser)?),
 
-            // Convert these names straight to enums, to save building a JSON value.
-            KnownKey::Type if parser.upcoming() == Some(b'"') => {
-                let name = parser.string("a type")?;
-                self.kind = Some(parse_kind(&name).map_err(error_here)?);
-            }
-            KnownKey::F if parser.upcoming() == Some(b'"') => {
-                let name = parser.string("a function")?;
-                self.f = Some(Function::from_name(&name));
+            // These fields each require one type.
+            KnownKey::Type => self.kind = Some(read_event_type(parser)?),
+            KnownKey::F => {
+                self.f = Some(read_function(parser)?);
                 self.columns.f = column;
             }
-
-            _ => {
-                let value = parser.recurring()?;
-                self.check_type_and_store(key, value, column)
-                    .map_err(error_here)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn check_type_and_store(
-        &mut self,
-        field: KnownKey,
-        value: Value,
-        column: u32,
-    ) -> Result<(), ReadProblem> {
-        match field {
-            KnownKey::Index => self.index = natural("index", &value)?,
-            KnownKey::Time => {
-                self.time = time(&value, self.shift)?;
-                self.time_column = column;
-            }
             KnownKey::Process => {
-                self.process = Some(process(value)?);
+                self.process = Some(read_as(parser, parse_process)?);
                 self.columns.process = column;
             }
-            KnownKey::Node => self.node = text("node", value)?,
-            KnownKey::Swapped => {
-                self.swapped = match value {
-                    Value::Null => None,
-                    Value::Bool(swapped) => Some(swapped),
-                    other => return Err(wrong_type("swapped", "true or false", &other)),
-                }
+            KnownKey::Time => {
+                self.time = read_as(parser, |value| parse_time(&value, self.time_offset))?;
+                self.time_column = column;
             }
-            KnownKey::Type => return Err(wrong_type("type", KINDS, &value)),
-            KnownKey::F => return Err(wrong_type("f", "a string", &value)),
-            KnownKey::Key
-            | KnownKey::Value
-            | KnownKey::Result
-            | KnownKey::Actual
-            | KnownKey::Error => {}
+            KnownKey::Index => {
+                self.index = read_as(parser, |value| parse_unsigned("index", &value))?;
+            }
+            KnownKey::Node => self.node = read_as(parser, |value| parse_string("node", value))?,
+            KnownKey::Swapped => self.swapped = read_as(parser, parse_swapped)?,
         }
         Ok(())
     }
@@ -360,12 +327,64 @@ impl JsonParts {
     }
 }
 
+/// Reads the next value, and shares its string with earlier equal ones.
+#[inline]
+fn interned_value(parser: &mut JsonSyntax<'_, '_>) -> Parsed<Value> {
+    parser.recurring()
+}
+
+/// Reads the next value and converts it. A failure to convert points at the value's start.
+#[inline]
+fn read_as<T>(
+    parser: &mut JsonSyntax<'_, '_>,
+    convert: impl FnOnce(Value) -> Result<T, ReadProblem>,
+) -> Parsed<T> {
+    let at = parser.at;
+    convert(interned_value(parser)?).map_err(|problem| LineError { at, problem })
+}
+
+/// Reads an event's type straight from its string, to save building a JSON value.
+#[inline]
+fn read_event_type(parser: &mut JsonSyntax<'_, '_>) -> Parsed<Kind> {
+    let at = parser.at;
+    let kind = if parser.upcoming() == Some(b'"') {
+        parse_kind(&parser.string("a type")?)
+    } else {
+        Err(wrong_type(
+            "type",
+            EVENT_TYPE_NAMES,
+            &interned_value(parser)?,
+        ))
+    };
+    kind.map_err(|problem| LineError { at, problem })
+}
+
+/// Reads an event's function straight from its string, to save building a JSON value.
+#[inline]
+fn read_function(parser: &mut JsonSyntax<'_, '_>) -> Parsed<Function> {
+    let at = parser.at;
+    if parser.upcoming() != Some(b'"') {
+        let problem = wrong_type("f", "a string", &interned_value(parser)?);
+        return Err(LineError { at, problem });
+    }
+    Ok(Function::from_name(&parser.string("a function")?))
+}
+
+/// Parses whether a compare-and-set has swapped; null is none.
+fn parse_swapped(value: Value) -> Result<Option<bool>, ReadProblem> {
+    match value {
+        Value::Null => Ok(None),
+        Value::Bool(swapped) => Ok(Some(swapped)),
+        other => Err(wrong_type("swapped", "true or false", &other)),
+    }
+}
+
 /// Parses an event's type, such as `invoke`.
 #[inline]
 fn parse_kind(name: &str) -> Result<Kind, ReadProblem> {
     Kind::from_name(name).ok_or_else(|| ReadProblem::WrongType {
         key: "type",
-        expected: KINDS,
+        expected: EVENT_TYPE_NAMES,
         found: excerpt(name),
     })
 }
@@ -395,9 +414,9 @@ pub(crate) fn is_field(key: &str) -> bool {
     KnownKey::from_name(key).is_some()
 }
 
-const KINDS: &str = "invoke, ok, fail or info";
+const EVENT_TYPE_NAMES: &str = "invoke, ok, fail or info";
 
-fn process(value: Value) -> Result<Process, ReadProblem> {
+fn parse_process(value: Value) -> Result<Process, ReadProblem> {
     if let Value::Str(name) = value {
         return Ok(Process::Named(name));
     }
@@ -406,7 +425,7 @@ fn process(value: Value) -> Result<Process, ReadProblem> {
 }
 
 /// A time after its shift; null is none.
-fn time(value: &Value, shift: u64) -> Result<Option<u64>, ReadProblem> {
+fn parse_time(value: &Value, shift: u64) -> Result<Option<u64>, ReadProblem> {
     let time = match value {
         Value::Null => return Ok(None),
         Value::Int(time) => shift.checked_add_signed(*time),
@@ -419,7 +438,7 @@ fn time(value: &Value, shift: u64) -> Result<Option<u64>, ReadProblem> {
 }
 
 /// A number from 0 on; null is none.
-fn natural(key: &'static str, value: &Value) -> Result<Option<u64>, ReadProblem> {
+fn parse_unsigned(key: &'static str, value: &Value) -> Result<Option<u64>, ReadProblem> {
     match value {
         Value::Null => Ok(None),
         other => {
@@ -431,7 +450,7 @@ fn natural(key: &'static str, value: &Value) -> Result<Option<u64>, ReadProblem>
 }
 
 /// A string; null is none.
-fn text(key: &'static str, value: Value) -> Result<Option<Arc<str>>, ReadProblem> {
+fn parse_string(key: &'static str, value: Value) -> Result<Option<Arc<str>>, ReadProblem> {
     match value {
         Value::Null => Ok(None),
         Value::Str(text) => Ok(Some(text)),

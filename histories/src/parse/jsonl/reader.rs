@@ -7,7 +7,7 @@ use testimony_core::{Header, Order, Place, ReadError, ReadProblem, Recording, Wa
 
 use super::line::{self, EventLine};
 use crate::decode::encoding::BYTE_ORDER_MARK;
-use crate::reading::gather::Gather;
+use crate::reading::gather::RecordingBuilder;
 use crate::reading::options::ReadOptions;
 
 /// Parses a history in JSON lines: a header, and then one event on each line. O(n) in its length.
@@ -16,15 +16,16 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
     let mut interner = Strings::default();
     let header = header(&mut lines, &mut interner)?;
 
-    let mut builder = Gather::new(header, Order::Time, options.sort_by_time);
+    let mut builder = RecordingBuilder::new(header, Order::Time, options.sort_by_time);
     let line_count = memchr::memchr_iter(b'\n', bytes).count();
     builder.reserve(line_count);
 
     // Times are stored unsigned, so a clock that starts below zero needs an offset. An unsorted
     // file must be scanned for it. In a sorted file, `next_event` sets it from the first time.
     let mut time_offset = None;
-    if options.sort_by_time {
-        time_offset = Some(shift_to_zero(bytes, &mut interner));
+    let may_be_unsorted = options.sort_by_time;
+    if may_be_unsorted {
+        time_offset = Some(find_time_offset(bytes, &mut interner));
     }
 
     for (line_number, text) in lines.by_ref() {
@@ -35,11 +36,11 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
                 builder.warn(Warning::TornLastLine { line: line_number });
                 return builder.finish();
             }
-            Err(error) => return Err(placed(line_number, error)),
+            Err(error) => return Err(error_on_line(line_number, error)),
         }
     }
 
-    if let Some(line) = lines.unfinished {
+    if let Some(line) = lines.line_without_newline {
         builder.warn(Warning::NoFinalNewline { line });
     }
     builder.finish()
@@ -47,7 +48,11 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
 
 /// Adds the event that was parsed from `line` to the recording.
 #[inline]
-fn add_event(builder: &mut Gather, parsed: EventLine, line: u32) -> Result<(), ReadError> {
+fn add_event(
+    builder: &mut RecordingBuilder,
+    parsed: EventLine,
+    line: u32,
+) -> Result<(), ReadError> {
     let time_place = Place {
         line,
         column: parsed.time,
@@ -62,7 +67,7 @@ fn add_event(builder: &mut Gather, parsed: EventLine, line: u32) -> Result<(), R
 }
 
 /// How far the earliest time of an unsorted file is below zero; 0 if no time is negative.
-fn shift_to_zero(bytes: &[u8], strings: &mut Strings) -> u64 {
+fn find_time_offset(bytes: &[u8], strings: &mut Strings) -> u64 {
     let signed = Lines::new(bytes)
         .skip(1)
         .filter(|(_, text)| text.contains(&b'-'));
@@ -78,10 +83,10 @@ fn header(lines: &mut Lines<'_>, strings: &mut Strings) -> Result<Header, ReadEr
         problem: ReadProblem::Empty,
     })?;
     let header: Parsed<Header> = line::header(line, strings);
-    header.map_err(|error| placed(number, error))
+    header.map_err(|error| error_on_line(number, error))
 }
 
-pub(crate) fn placed(line: u32, error: LineError) -> ReadError {
+pub(crate) fn error_on_line(line: u32, error: LineError) -> ReadError {
     ReadError {
         place: Place {
             line,
@@ -121,7 +126,7 @@ struct Lines<'a> {
     rest: &'a [u8],
     number: u32,
     /// The number of the last line, if it has no newline and is not blank.
-    unfinished: Option<u32>,
+    line_without_newline: Option<u32>,
 }
 
 impl<'a> Lines<'a> {
@@ -130,7 +135,7 @@ impl<'a> Lines<'a> {
         Lines {
             rest,
             number: 0,
-            unfinished: None,
+            line_without_newline: None,
         }
     }
 }
@@ -145,7 +150,7 @@ impl<'a> Iterator for Lines<'a> {
             let (line, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
             self.rest = rest.get(1..).unwrap_or_default();
             if !is_blank(line) {
-                self.unfinished = end.is_none().then_some(self.number);
+                self.line_without_newline = end.is_none().then_some(self.number);
                 return Some((self.number, line));
             }
         }

@@ -8,7 +8,7 @@ use testimony_core::{Event, Function, Kind, Model, Process, ReadError, ReadProbl
 
 use super::RecordCollector;
 use super::record::Record;
-use crate::interpret::packed::Placed;
+use crate::interpret::packed::LocatedEvent;
 use crate::interpret::{
     RecordShape, SuggestedOutcome, has_result, is_known, is_read, names_fault, removes,
     unnamed_process, writes,
@@ -85,7 +85,7 @@ pub(super) fn is_event(record: &Record) -> bool {
     let word = record.value(Part::Type).and_then(EventWord::of);
     let is_whole = record.value(Part::Start).is_some() && record.value(Part::End).is_some();
     let is_typed = word.is_some_and(|word| word == EventWord::Call || !is_whole);
-    is_typed && (record.cell(Part::F).is_some() || record.has_micro_operations())
+    is_typed && (record.cell(Part::F).is_some() || record.holds_transaction())
 }
 
 /// Whether a record is a call, and if so, whether it is called `invoke`, as Jepsen and we do. Then
@@ -150,35 +150,40 @@ impl RecordCollector<'_, '_> {
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
         // Match by id first, because a completion may inherit its call's function and client.
         let call_number = match &mut self.call_links {
-            Some(links) => links.link(record)?,
+            Some(links) => links.assign_call_number(record)?,
             None => None,
         };
 
         // Note these now, because building the event moves values out of the record.
-        let is_transaction = record.has_micro_operations();
+        let is_transaction = record.holds_transaction();
         let columns = record.columns();
 
         let time = self.event_time(record)?;
         let function = self.event_function(record, is_transaction)?;
         self.has_cas |= function == Function::Cas;
-        let (kind, outcome) = self.read_type(record, &function)?;
+
+        // A type such as `return` leaves open whether the call succeeded, so that is guessed.
+        let (kind, guessed_outcome) = self.read_type(record, &function)?;
+
+        // Some files put the key and the value into one list, as in `"args": ["x", 1]`.
         record.split_argument_list(&function, &self.layout);
         let process = self.event_process(record, call_number, is_transaction)?;
 
         let mut event = Event::new(process, kind, function);
         event.time = time;
-        self.fill_event(record, &mut event, &outcome);
+        self.fill_event(record, &mut event, &guessed_outcome);
 
         // Keep the position in the file with the event, for later error messages.
-        let located_event = Placed {
+        let located_event = LocatedEvent {
             event,
             line: record.line,
             columns,
             is_indexed: false,
         };
+        let interpreter = &mut self.raw;
         match call_number {
-            Some(number) => self.raw.linked_event(number, located_event, outcome),
-            None => self.raw.event(located_event, outcome),
+            Some(number) => interpreter.linked_event(number, located_event, guessed_outcome),
+            None => interpreter.event(located_event, guessed_outcome),
         }
     }
 

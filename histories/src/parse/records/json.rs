@@ -1,6 +1,8 @@
 //! Records in JSON: a list of objects, alone or somewhere in an object, or one object after the
 //! other.
 
+use std::ops::Range;
+
 use testimony_core::json::strings::Strings;
 use testimony_core::json::syntax::{JsonSyntax, LineError, duplicate};
 use testimony_core::place::excerpt;
@@ -34,7 +36,7 @@ pub(super) fn read(
 ) -> Result<(), ReadError> {
     let mut objects = Objects {
         text,
-        scanners: collector.scanners(Fields::default),
+        scanners: collector.create_workers(Fields::default),
         collector,
         fields: Fields::default(),
         at: 0,
@@ -121,7 +123,7 @@ impl Objects<'_, '_, '_, '_> {
 
             // Read as many objects as possible in parallel, and then one on this thread.
             let is_in_list = false;
-            self.read_in_parts(is_in_list)?;
+            self.read_in_parallel(is_in_list)?;
             let is_last_line = self.is_at_unterminated_last_line();
             match self.object() {
                 Ok(()) => {}
@@ -181,7 +183,7 @@ impl Objects<'_, '_, '_, '_> {
         }
         loop {
             self.next()?;
-            self.read_in_parts(true)?;
+            self.read_in_parallel(true)?;
             self.object()?;
             if !self.goes_on(b']', "a list", "a comma or ]")? {
                 return Ok(());
@@ -191,7 +193,7 @@ impl Objects<'_, '_, '_, '_> {
 
     /// Reads as many objects as possible in parallel chunks. At least one object is left for the
     /// caller.
-    fn read_in_parts(&mut self, is_in_list: bool) -> Result<(), ReadError> {
+    fn read_in_parallel(&mut self, is_in_list: bool) -> Result<(), ReadError> {
         if !self.fields.has_records {
             return Ok(());
         }
@@ -202,7 +204,7 @@ impl Objects<'_, '_, '_, '_> {
             parser.keys.clear();
         }
 
-        let at = self.collector.read_in_parts(
+        let at = self.collector.read_in_parallel(
             self.text,
             self.at,
             RecordStart::FirstKey,
@@ -266,18 +268,20 @@ impl Fields {
     ///
     /// Some files wrap all their records in one object, as in `{"model":"kv","ops":[...]}`. Then
     /// parsing stops at the `[`, so that the caller can read the records one by one.
+    ///
+    /// `input` is the buffered part of the file. New field names are added to `schema`.
     fn read(
         &mut self,
-        text: &mut Window<'_>,
+        input: &mut Window<'_>,
         start: usize,
-        layout: &mut Layout,
+        schema: &mut Layout,
         record: &mut Record,
     ) -> Result<ObjectEnd, LineError> {
-        let place = text.place(start);
-        record.begin(place);
+        let line_and_column = input.place(start);
+        record.begin(line_and_column);
 
-        let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
-        syntax.at = start;
+        let mut tokenizer = JsonSyntax::new(input.text(), &mut self.strings);
+        tokenizer.at = start;
         let mut parser = MemberParser {
             object_start: start,
             // A wrapper can only come before the first record.
@@ -285,17 +289,13 @@ impl Fields {
             is_at_record_list: false,
             has_records: &mut self.has_records,
             previous_fields: &mut self.previous_fields,
-            layout,
+            layout: schema,
         };
-        let stopped_at = parser.parse_members(&mut syntax, record)?;
+        let stopped_at = parser.parse_members(&mut tokenizer, record)?;
 
         // The parser has noted each value's byte offset, but error messages need its column.
         if let ObjectEnd::Closed(end) = stopped_at {
-            let column_at = text.columns(place, start, end);
-            for cell in &mut record.cells {
-                let offset_in_object = cell.column as usize;
-                cell.column = column_at(start + offset_in_object);
-            }
+            convert_offsets_to_columns(record, input, line_and_column, start..end);
         }
         Ok(stopped_at)
     }
@@ -307,6 +307,21 @@ impl Fields {
         let count = layout.fields.len().min(u64::BITS as usize);
         let new_fields = layout.fields[..count].iter().skip(self.keys.len());
         self.keys.extend(new_fields.map(QuotedKey::new));
+    }
+}
+
+/// Gives each cell its column, in place of its offset in the object that spans the bytes `object`.
+#[inline]
+fn convert_offsets_to_columns(
+    record: &mut Record,
+    input: &Window<'_>,
+    object_place: Place,
+    object: Range<usize>,
+) {
+    let column_at = input.columns(object_place, object.start, object.end);
+    for cell in &mut record.cells {
+        let offset_in_object = cell.column as usize;
+        cell.column = column_at(object.start + offset_in_object);
     }
 }
 
@@ -434,20 +449,23 @@ impl Parser for Fields {
 
     /// Parses a flat JSON object whose keys are all known, such as `{"f":"get","key":1}`.
     ///
+    /// This only splits the text in `input` into values. `converter` stores each in `record`,
+    /// according to the meaning that `schema` gives its field.
+    ///
     /// Returns the offset of the next object, or `None` to fall back to the slower, general parser.
     fn parse_fast(
         &mut self,
-        window: &mut Window<'_>,
+        input: &mut Window<'_>,
         start: usize,
-        layout: &mut Layout,
-        reader: &mut FastReader,
+        schema: &mut Layout,
+        converter: &mut FastReader,
         record: &mut FastRecord,
     ) -> Option<usize> {
-        let place = window.place(start);
-        reader.begin(record, place);
-        self.update_known_keys(layout);
+        let line_and_column = input.place(start);
+        converter.begin(record, line_and_column);
+        self.update_known_keys(schema);
 
-        let text = window.text();
+        let text = input.text();
         let bytes = text.as_bytes();
         let mut keys = KeyMatcher::new(&self.keys);
         if *bytes.get(start)? != b'{' {
@@ -464,8 +482,8 @@ impl Parser for Fields {
             let (value, value_end) = token(text, value_start)?;
 
             // Store the value with its column, so that error messages can point at it.
-            let column = column_after(place, value_start - start)?;
-            reader.cell(key.field, column, value, layout, record)?;
+            let column = column_after(line_and_column, value_start - start)?;
+            converter.store_cell(key.field, column, value, schema, record)?;
 
             delimiter_at = skip_spaces(bytes, value_end);
             match *bytes.get(delimiter_at)? {

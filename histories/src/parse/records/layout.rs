@@ -8,7 +8,7 @@ use testimony_core::{Function, Model, Place, Value};
 
 use super::record::{self, Cell, Record};
 use crate::account::DraftReading;
-use crate::interpret::{Raw, store_command_function};
+use crate::interpret::{Interpreter, store_command_function};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::{Named, Part, Unit, names_options};
 use crate::reading::outcomes::familiar_mark;
@@ -131,7 +131,7 @@ impl Layout {
         }
     }
 
-    pub(super) fn for_file(self, raw: &Raw<'_>) -> Self {
+    pub(super) fn for_file(self, raw: &Interpreter<'_>) -> Self {
         Layout {
             keeps_names: raw.model() == Some(Model::Own),
             ..self
@@ -260,7 +260,7 @@ impl Layout {
             Some(Value::Int(number)) if self.renames_numbers => {
                 Some(self.function(&number.to_string().into()))
             }
-            None if record.has_micro_operations() => Some(Function::Txn),
+            None if record.holds_transaction() => Some(Function::Txn),
             _ => record.numbered().map(Function::from_name),
         };
     }

@@ -10,7 +10,7 @@ use super::clock::Moment;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
-use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair};
 use crate::interpret::{RecordShape, removes, writes};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
@@ -142,13 +142,13 @@ impl RecordCollector<'_, '_> {
 #[inline(always)]
 fn empty_call_and_completion(process: Process, f: Function, line: u32, columns: Columns) -> Pair {
     Pair {
-        call: Some(Placed {
+        call: Some(LocatedEvent {
             event: Event::new(process.clone(), Kind::Invoke, f.clone()),
             line,
             columns,
             is_indexed: false,
         }),
-        end: Some(Placed {
+        end: Some(LocatedEvent {
             event: Event::new(process, Kind::Info, f),
             line,
             columns: Columns {

@@ -345,7 +345,7 @@ fn meaning(word: &Arc<str>, f: &Function, record: &Record, ledger: &mut Ledger) 
     let meaning = ledger
         .meaning(word)
         .or((&**word == EMPTY_ERROR).then_some(Meaning::Unknown));
-    let is_txn = || *f == Function::Txn || record.has_micro_operations();
+    let is_txn = || *f == Function::Txn || record.holds_transaction();
     meaning.or_else(|| (is_txn() && says_aborted(word)).then_some(Meaning::Failed))
 }
 

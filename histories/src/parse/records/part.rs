@@ -165,7 +165,7 @@ fn parse_times(
 
 impl RecordCollector<'_, '_> {
     /// A scanner for each thread.
-    pub(super) fn scanners<P>(&self, mut parser: impl FnMut() -> P) -> Vec<RecordScanner<P>> {
+    pub(super) fn create_workers<P>(&self, mut parser: impl FnMut() -> P) -> Vec<RecordScanner<P>> {
         relay::scanners(self.raw.threads(), || RecordScanner {
             parser: parser(),
             layout: self.layout.copy(),
@@ -182,7 +182,7 @@ impl RecordCollector<'_, '_> {
 
     /// Reads as many records from `at` on as possible in parallel chunks, and returns where the
     /// next starts.
-    pub(super) fn read_in_parts<P: Parser>(
+    pub(super) fn read_in_parallel<P: Parser>(
         &mut self,
         text: &mut Window<'_>,
         at: usize,
@@ -203,7 +203,7 @@ impl RecordCollector<'_, '_> {
         for scanner in &mut *scanners {
             scanner.reset(self);
         }
-        text.read_in_parts(at, chunk_bytes, starts, scanners, |scanner| {
+        text.read_in_parallel(at, chunk_bytes, starts, scanners, |scanner| {
             scanner.drain_into(self)
         })
     }

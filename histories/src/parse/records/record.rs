@@ -279,7 +279,7 @@ impl Record {
 
     /// Whether the record's value is a transaction. elle-cli's examples then leave out function and
     /// process.
-    pub(super) fn has_micro_operations(&self) -> bool {
+    pub(super) fn holds_transaction(&self) -> bool {
         self.value(Part::Value).is_some_and(is_transaction)
     }
 

@@ -66,12 +66,14 @@ fn read_rows(
     input: &mut Window<'_>,
     collector: &mut RecordCollector<'_, '_>,
 ) -> Result<(), ReadError> {
-    let mut workers = collector.scanners(|| parser.for_other_thread());
+    let mut workers = collector.create_workers(|| parser.for_other_thread());
     let mut record = Record::default();
     let mut offset = parser.heading.end;
     loop {
         // Parse ordinary rows in parallel. The rest of the loop handles the line where that stops.
-        offset = collector.read_in_parts(input, offset, RecordStart::Line, &mut workers)?;
+        offset = collector.read_in_parallel(input, offset, RecordStart::Line, &mut workers)?;
+
+        // Refill the buffer. That drops the text already parsed, and so shifts the offset.
         offset = input.advance(offset)?;
         if offset == input.text().len() {
             // Make sure that this is the end of the file, and not just that of the buffer.
@@ -79,13 +81,15 @@ fn read_rows(
         }
 
         if let Some(comment_end) = parser.heading.comment_end(input.text(), offset) {
-            collector.raw.ledger.count_comment(input.place(offset).line);
+            let import_log = &mut collector.raw.ledger;
+            import_log.count_comment(input.place(offset).line);
             offset = comment_end;
             continue;
         }
 
         let row = parser.read(input, offset, &mut record)?;
         offset = row.end;
+        // A row that reaches the end of the buffer may go on in the file, so do not trust it.
         input.check_not_cut_off(offset)?;
         if row.is_blank {
             continue;
@@ -246,22 +250,26 @@ impl Parser for Rows<'_> {
 
     /// Parses a simple CSV row, such as `3,put,x,1`, into `record`.
     ///
+    /// This only splits the text in `input` into values. `converter` stores each in `record`,
+    /// according to the meaning that `schema` gives its field.
+    ///
     /// Returns the offset of the next row, or `None` to fall back to the slower, general parser.
     fn parse_fast(
         &mut self,
-        window: &mut Window<'_>,
+        input: &mut Window<'_>,
         row_start: usize,
-        layout: &mut Layout,
-        reader: &mut FastReader,
+        schema: &mut Layout,
+        converter: &mut FastReader,
         record: &mut FastRecord,
     ) -> Option<usize> {
-        let is_comment = self.heading.comment_end(window.text(), row_start).is_some();
+        let is_comment = self.heading.comment_end(input.text(), row_start).is_some();
         if is_comment {
             return None;
         }
-        reader.begin(record, window.place(row_start));
+        let line_and_column = input.place(row_start);
+        converter.begin(record, line_and_column);
 
-        let text = window.text();
+        let text = input.text();
         let mut cell_start = row_start;
         for (index, field) in self.fields.iter().enumerate() {
             let (value, cell_end) = self.token(text, cell_start)?;
@@ -274,7 +282,7 @@ impl Parser for Rows<'_> {
             // Store the value unless its column is ignored. Error messages need its position.
             let position_in_line = u32::try_from(cell_start - row_start + 1).ok()?;
             if let Some(field) = field {
-                reader.cell(*field, position_in_line, value, layout, record)?;
+                converter.store_cell(*field, position_in_line, value, schema, record)?;
             }
             cell_start = cell_end + 1;
         }

@@ -17,7 +17,7 @@ use super::layout::Layout;
 use super::operation::argument_and_answer;
 use super::record::{node_named, process_named};
 use crate::account::ledger::Why;
-use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::packed::{LocatedEvent, Pair};
 use crate::interpret::{RecordShape, is_read, writes};
 use crate::parse::jsonl::is_field;
 use crate::reading::fields::{Part, Unit};
@@ -53,7 +53,7 @@ pub(super) struct FastRecord {
     f: Option<Function>,
     key: Option<Value>,
     value: Option<Value>,
-    answer: Option<Value>,
+    result: Option<Value>,
     error: Option<Value>,
     node: Option<Arc<str>>,
     /// The record's start, or the time of an event, and its end; each with its column.
@@ -164,7 +164,7 @@ impl FastReader {
 
     /// Stores a cell's value in the record. Returns `None` if the record needs the general reader.
     #[inline(always)]
-    pub(super) fn cell(
+    pub(super) fn store_cell(
         &mut self,
         field: u32,
         column: u32,
@@ -183,7 +183,7 @@ impl FastReader {
                 self.store_part(part, token, source, layout, record)
             }
             FieldUse::Unread => {
-                push_extra(record, layout, field, self.value(token));
+                push_extra(record, layout, field, self.intern(token));
                 Some(())
             }
             // Only the general reader can choose between two fields for one part.
@@ -210,34 +210,37 @@ impl FastReader {
                 record.columns.f = source.column;
                 record.f = Some(self.parse_function_name(&token, layout)?);
             }
+            // Clients, keys, nodes and errors repeat often, so their strings are interned.
             Part::Process => {
                 record.columns.process = source.column;
-                record.process = Some(process_named(unless_null(self.value(token))?));
+                record.process = Some(process_named(unless_null(self.intern(token))?));
             }
             Part::Key => {
                 record.columns.key = source.column;
-                record.key = Some(self.value(token));
+                record.key = Some(self.intern(token));
             }
             Part::Value => {
                 record.columns.value = source.column;
-                record.value = Some(token.owned());
+                record.value = Some(token.into_value());
             }
+            // The output of a call is its result.
             Part::Output => {
                 record.columns.result = source.column;
-                record.answer = Some(token.owned());
+                record.result = Some(token.into_value());
             }
-            Part::Node => record.node = unless_null(self.value(token)).map(node_named),
-            Part::Error => record.error = unless_null(self.value(token)),
-            Part::Status => self.note_status(&token),
+            Part::Node => record.node = unless_null(self.intern(token)).map(node_named),
+            Part::Error => record.error = unless_null(self.intern(token)),
             Part::Start | Part::Time => {
                 record.start_time = Some((source.parse_time(token, layout)?, source.column));
             }
             Part::End => record.end_time = Some((source.parse_time(token, layout)?, source.column)),
+            // These two stay out of the record. They only serve to derive its outcome and end time.
+            Part::Status => self.note_status(&token),
             Part::Duration => self.duration = Some(source.parse_time(token, layout)?),
             // The record's own sequence number is not needed.
             Part::Index => {}
             // The other parts are rarely used, so only an empty default is handled here.
-            _ => self.accept_default(part, token, source.field, layout, record)?,
+            _ => self.accept_if_null_or_zero(part, token, source.field, layout, record)?,
         }
         Some(())
     }
@@ -282,7 +285,7 @@ impl FastReader {
 
     /// Accepts a field of a compare-and-set that holds only a default, or else returns `None`.
     #[inline(always)]
-    fn accept_default(
+    fn accept_if_null_or_zero(
         &mut self,
         part: Part,
         token: CellToken<'_>,
@@ -296,7 +299,7 @@ impl FastReader {
         if !matches!(part, Part::Old | Part::New) {
             return None;
         }
-        let value = self.value(token);
+        let value = self.intern(token);
         if !is_zero(&value) {
             return None;
         }
@@ -321,7 +324,7 @@ impl FastReader {
     }
 
     #[inline(always)]
-    fn value(&mut self, token: CellToken<'_>) -> Value {
+    fn intern(&mut self, token: CellToken<'_>) -> Value {
         match token {
             CellToken::Text(text) => Value::Str(self.strings.shared(text)),
             CellToken::Other(value) => value,
@@ -415,7 +418,7 @@ impl FastReader {
         let reads = record.f.as_ref().is_some_and(is_read);
         let is_success = match (
             self.has_succeeded,
-            record.answer.as_ref().filter(is_non_null),
+            record.result.as_ref().filter(is_non_null),
         ) {
             (Some(has_succeeded), _) => has_succeeded,
             _ if self.is_native_format => false,
@@ -447,7 +450,7 @@ impl CellSource {
     /// Parses a time in the field's unit, or else in the one that the user gave.
     #[inline(always)]
     fn parse_time(self, token: CellToken<'_>, layout: &Layout) -> Option<Moment> {
-        Moment::parse(&token.owned(), self.unit.or(layout.unit)).ok()?
+        Moment::parse(&token.into_value(), self.unit.or(layout.unit)).ok()?
     }
 }
 
@@ -485,7 +488,7 @@ impl CellToken<'_> {
     }
 
     #[inline(always)]
-    fn owned(self) -> Value {
+    fn into_value(self) -> Value {
         match self {
             CellToken::Text(text) => Value::str(text),
             CellToken::Other(value) => value,
@@ -505,8 +508,8 @@ impl CellToken<'_> {
 impl FastRecord {
     /// An event with only the record's client, function and position in the file.
     #[inline(always)]
-    fn placed(&self, kind: Kind) -> Option<Placed> {
-        Some(Placed {
+    fn placed(&self, kind: Kind) -> Option<LocatedEvent> {
+        Some(LocatedEvent {
             event: Event::new(self.process.clone()?, kind, self.f.clone()?),
             line: self.line,
             columns: self.columns,
@@ -560,12 +563,12 @@ impl RecordCollector<'_, '_> {
         time: Option<(Moment, Place)>,
     ) -> Result<(), ReadError> {
         let mut slot = record.placed(usual.kind);
-        if let Some(Placed { event, .. }) = &mut slot {
+        if let Some(LocatedEvent { event, .. }) = &mut slot {
             event.time = time.and_then(|(time, place)| self.clock.of_event(time, place));
             event.key = record.key.take();
             event.value = record.value.take();
             event.node = record.node.take();
-            self.answer(event, record.answer.take());
+            self.answer(event, record.result.take());
             record.complete(event);
         }
         let suggested = usual.is_return.then_some((Meaning::Completed, Why::Stated));
@@ -583,7 +586,8 @@ impl RecordCollector<'_, '_> {
             call: record.placed(Kind::Invoke),
             end: record.placed(Kind::Info),
         };
-        if let (Some(Placed { event: call, .. }), Some(end)) = (&mut pair.call, &mut pair.end) {
+        if let (Some(LocatedEvent { event: call, .. }), Some(end)) = (&mut pair.call, &mut pair.end)
+        {
             end.columns.value = end.columns.result;
             call.time = Some(start);
             end.event.time = returned;
@@ -593,7 +597,7 @@ impl RecordCollector<'_, '_> {
             (call.value, end.event.value) = argument_and_answer(
                 &call.f,
                 record.value.take(),
-                record.answer.take(),
+                record.result.take(),
                 self.reads_into_values,
             );
             record.complete(&mut end.event);

@@ -10,7 +10,7 @@ use super::{End, entrance_name, stream_socket};
 use crate::machine::descriptor::Descriptor;
 use crate::network::Network;
 use crate::network::buffer::{self, BUFFER_BYTES};
-use crate::network::connecting::Attempt;
+use crate::network::connecting::TcpEndpoints;
 use crate::network::socket::{Handshake, Socket};
 use crate::terms::requests::Route;
 
@@ -30,28 +30,31 @@ impl Network {
         &mut self,
         descriptor: &Rc<Descriptor>,
         client: usize,
-        attempt: Attempt,
+        endpoints: TcpEndpoints,
         rng: impl FnMut() -> u64,
     ) -> Result<()> {
-        let route = (self.sockets[client].host, attempt.server_host);
-        self.links.note_use(route);
+        let route = (self.sockets[client].host, endpoints.server_host);
+        self.links.count_traffic(route);
 
+        // The socket that faces the client poses as the server, so it gets the server's host.
         let client_side = self.sockets.len();
-        self.sockets.push(Socket::on(attempt.server_host));
+        self.sockets.push(Socket::on(endpoints.server_host));
 
         // During a network partition the server is out of reach, so connect only the client's half.
         if self.links.is_severed(route) {
-            self.connect_client_to_relay(descriptor, client, client_side, attempt, route)?;
-            if self.behaviours.has_tcp_states {
+            self.connect_client_to_relay(descriptor, client, client_side, endpoints, route)?;
+            // Older versions let this `connect` succeed, and replays of their runs still do.
+            let emulates_handshake = self.behaviours.has_tcp_states;
+            if emulates_handshake {
                 self.stall_handshake_until_heal(descriptor, client)?;
             }
             return Ok(());
         }
 
         // Try the server first, so that a refusal leaves the client unconnected.
-        match self.connect_relay_to_server(client, attempt, rng) {
+        match self.connect_relay_to_server(client, endpoints, rng) {
             Ok(server_side) => {
-                self.connect_client_to_relay(descriptor, client, client_side, attempt, route)?;
+                self.connect_client_to_relay(descriptor, client, client_side, endpoints, route)?;
                 self.start_forwarding(client_side, server_side)
             }
             Err(error) => {
@@ -69,14 +72,14 @@ impl Network {
         descriptor: &Rc<Descriptor>,
         index: usize,
         client_side: usize,
-        attempt: Attempt,
+        endpoints: TcpEndpoints,
         route: Route,
     ) -> Result<()> {
         net::connect(descriptor, &entrance_name()?)?;
         let file = Rc::new(Descriptor::new(net::accept(&self.relay.entrance)?)?);
-        self.sockets[client_side].local = Some(attempt.server);
+        self.sockets[client_side].local = Some(endpoints.server);
         self.sockets[client_side].peer = Some(index);
-        self.sockets[index].local = Some(attempt.client);
+        self.sockets[index].local = Some(endpoints.client);
         self.sockets[index].peer = Some(client_side);
         self.attach_file(&file, client_side)?;
         self.relay
@@ -101,20 +104,20 @@ impl Network {
     fn connect_relay_to_server(
         &mut self,
         client: usize,
-        attempt: Attempt,
+        endpoints: TcpEndpoints,
         chance: impl FnMut() -> u64,
     ) -> Result<ServerSide> {
         let file = Rc::new(Descriptor::new(stream_socket()?)?);
         let index = self.sockets.len();
         self.sockets.push(Socket::on(self.sockets[client].host));
         self.sockets[index].bind_unix_name(&file, index)?;
-        self.connect_directly(&file, index, attempt, chance)?;
+        self.connect_directly(&file, index, endpoints, chance)?;
         Ok(ServerSide { index, file })
     }
 
     /// Begins to carry bytes between the end `client_side`, which faces the client, and the server.
     fn start_forwarding(&mut self, client_side: usize, server_side: ServerSide) -> Result<()> {
-        let mut end = self.relay.ends.remove(&client_side).ok_or(Errno::BADF)?;
+        let mut end = self.relay.sockets.remove(&client_side).ok_or(Errno::BADF)?;
         let (from, to) = end.route;
         end.other = Some(server_side.index);
         self.relay.add(client_side, end)?;
@@ -133,7 +136,7 @@ impl Network {
     /// states their calls have succeeded, so a reset makes their owners try again.
     pub(in crate::network) fn end_attempts_during_cuts(&mut self) -> Result<()> {
         let is_free = |end: &End| end.other.is_none() && !self.links.is_severed(end.route);
-        let free = self.relay.ends.iter().filter(|(_, end)| is_free(end));
+        let free = self.relay.sockets.iter().filter(|(_, end)| is_free(end));
         for client_side in Vec::from_iter(free.map(|(index, _)| *index)) {
             match self.awaiting_client(client_side) {
                 Some(client) => self.complete_handshake(client_side, client)?,
@@ -144,7 +147,8 @@ impl Network {
     }
 
     fn complete_handshake(&mut self, client_side: usize, client: usize) -> Result<()> {
-        let file = Rc::clone(&self.relay.ends.get(&client_side).ok_or(Errno::BADF)?.file);
+        let end = self.relay.sockets.get(&client_side).ok_or(Errno::BADF)?;
+        let file = Rc::clone(&end.file);
         self.sockets[client].handshake = Handshake::Completed;
         if file.events(PollFlags::empty())?.contains(PollFlags::HUP) {
             // The client has given up, so the server never hears of it.
@@ -155,12 +159,12 @@ impl Network {
         if let Some(client_file) = self.sockets[client].file.upgrade() {
             sockopt::set_socket_send_buffer_size(&client_file, BUFFER_BYTES)?;
         }
-        let attempt = Attempt {
+        let endpoints = TcpEndpoints {
             client: self.sockets[client].local.ok_or(Errno::NOTCONN)?,
             server: self.sockets[client_side].local.ok_or(Errno::NOTCONN)?,
             server_host: self.sockets[client_side].host,
         };
-        match self.connect_relay_to_server(client, attempt, || 0) {
+        match self.connect_relay_to_server(client, endpoints, || 0) {
             Ok(server_side) => return self.start_forwarding(client_side, server_side),
             Err(Errno::CONNREFUSED | Errno::AGAIN) => {}
             Err(error) => return Err(error),

@@ -140,7 +140,7 @@ impl CallLinks {
     /// Links a completion to its call by the id field. A call is remembered, and a completion gets
     /// the function and the client of its call. Returns the number of the call, or `None` if no id
     /// pairs the two.
-    pub(in crate::parse::records) fn link(
+    pub(in crate::parse::records) fn assign_call_number(
         &mut self,
         record: &mut Record,
     ) -> Result<Option<u64>, ReadError> {
@@ -177,7 +177,7 @@ impl CallLinks {
     fn open_call(&mut self, call_id: CallName, call: &Record) -> u64 {
         let number = self.calls;
         let process = call.value(Part::Process).cloned();
-        let f = if call.value(Part::F).is_none() && call.has_micro_operations() {
+        let f = if call.value(Part::F).is_none() && call.holds_transaction() {
             Some(Function::Txn)
         } else {
             call.f.clone()
@@ -198,7 +198,7 @@ impl CallLinks {
         let has_function = completion.value(Part::F).is_some();
         let Some(call) = self.open.remove(call_id) else {
             // A completion that names its own function can do without a remembered call.
-            if has_function || completion.has_micro_operations() {
+            if has_function || completion.holds_transaction() {
                 return Ok(None);
             }
             let expected = "the id or the client of a call that is open";
@@ -230,7 +230,7 @@ fn possible_id_fields(record: &Record) -> impl Iterator<Item = u32> {
 
 /// Whether a completion cannot be paired by its client and function alone.
 fn needs_link_to_call(completion: &Record, needs_ids: bool) -> bool {
-    let has_function = completion.value(Part::F).is_some() || completion.has_micro_operations();
+    let has_function = completion.value(Part::F).is_some() || completion.holds_transaction();
     let has_client = completion.value(Part::Process).is_some();
     !has_function || !has_client || (needs_ids && !completion.is_of_nemesis())
 }
