@@ -30,7 +30,7 @@ impl WallClock {
     }
 
     /// When `clock` will show `reading`, as far as is known at `now`.
-    pub(crate) fn to_virtual_time(&self, clock: i32, reading: u64, now: u64) -> u64 {
+    pub(crate) fn to_virtual_time(self, clock: i32, reading: u64, now: u64) -> u64 {
         match reading {
             NEVER => NEVER,
             _ => reading.saturating_sub(self.offset_of(clock, now)),

@@ -45,7 +45,11 @@ fn export_counterexample(report: &Report<'_>, arguments: &ShrinkArguments) -> An
     fields.operations = Some(remaining as u64);
 
     let is_written = console::warn_on_error(written);
-    let saved_file = arguments.output.as_deref().filter(|_| is_written);
+    let saved_file = if is_written {
+        arguments.output.as_deref()
+    } else {
+        None
+    };
     fields.path = saved_file.map(|path| path.display().to_string());
     Answer::new(report.outcome(), fields, next_step(arguments, saved_file))
 }
