@@ -61,6 +61,8 @@ impl Reason {
 
 impl fmt::Display for Reason {
     /// Tells the user why a test run could not pass, and what to change if that is known.
+    ///
+    /// An excuse is a setting that tolerates some findings around certain kinds of faults.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Reason::Remark(remark) => f.write_str(remark),

@@ -307,37 +307,45 @@ struct EventOrder {
     tie_break: usize,
 }
 
-/// The rank of each event, by its index. The counterexample's events keep their order, and those
-/// that shrinking dropped are put in where the file has them.
+/// Puts the events of a shrunk counterexample and the recorded `events` into one order, so that the
+/// report can also place those that shrinking dropped. Maps each event's index to its rank.
+///
+/// For example, if the counterexample has A, C and `events` has A, B, C, then B gets rank 1.
 fn positions_in_counterexample(
-    found: &Counterexample,
+    counterexample: &Counterexample,
     events: &[&Event],
 ) -> HashMap<u64, Position> {
+    // The calls and returns that shrinking kept sort by their position in the counterexample.
     let kept_at = |position| EventOrder {
         position: Some(position),
         tie_break: 0,
     };
-    let mut places: HashMap<u64, EventOrder> = HashMap::new();
-    for operation in found.operations.operations() {
-        places.insert(operation.call.index, kept_at(operation.called));
+    let mut sort_keys: HashMap<u64, EventOrder> = HashMap::new();
+    for operation in counterexample.operations.operations() {
+        sort_keys.insert(operation.call.index, kept_at(operation.called));
         if let (Some(returned), Some(end)) = (operation.returned, operation.end) {
-            places.insert(end.index, kept_at(returned));
+            sort_keys.insert(end.index, kept_at(returned));
         }
     }
-    let mut last = None;
+
+    // A dropped event sorts right after all kept events that precede it in `events`. It borrows
+    // their highest position, and loses the tie because its number is at least 1.
+    let mut highest_position = None;
     for (number, event) in (1..).zip(events) {
-        let place = places.entry(event.index).or_insert(EventOrder {
-            position: last,
+        let sort_key = sort_keys.entry(event.index).or_insert(EventOrder {
+            position: highest_position,
             tie_break: number,
         });
-        last = last.max(place.position);
+        highest_position = highest_position.max(sort_key.position);
     }
-    let order: BTreeSet<EventOrder> = places.values().copied().collect();
-    let ranks: HashMap<_, Position> = order.into_iter().zip(0..).collect();
-    let ranked = places
+
+    // Replace the sort keys with consecutive ranks.
+    let ascending: BTreeSet<EventOrder> = sort_keys.values().copied().collect();
+    let rank_by_key: HashMap<_, Position> = ascending.into_iter().zip(0..).collect();
+    let rank_by_index = sort_keys
         .into_iter()
-        .map(|(index, place)| (index, ranks[&place]));
-    ranked.collect()
+        .map(|(index, sort_key)| (index, rank_by_key[&sort_key]));
+    rank_by_index.collect()
 }
 
 /// The outcome without the irrelevant elements of a long list, and the number of those elements.

@@ -19,20 +19,29 @@ use crate::run::own_test::faults::record_exits;
 use crate::run::own_test::programs::TestPrograms;
 
 impl RunLoop {
-    /// Confirms the members, probes the cluster through the workload program, compares the nodes,
-    /// and runs the check. An interrupt ends a step, and leaves out those after it.
+    /// Runs the final checks on the live cluster, if the test has run to its end. What they find is
+    /// recorded for the verdict, not returned.
+    ///
+    /// Each wait returns `false` if the run is interrupted, which skips the remaining checks.
     pub(super) async fn examine(&mut self) -> Result<(), LabError> {
         if !self.conductor.summary().finished {
             return Ok(());
         }
-        let mut goes_on = self.observe_while(RunLoop::awaits_members).await?;
-        goes_on = goes_on && self.observe_while(RunLoop::awaits_workload).await?;
+
+        // Wait for removed nodes to rejoin, and then for the user's workload program to complete an
+        // operation, which shows that the cluster has recovered.
+        let mut is_uninterrupted = self.observe_while(RunLoop::awaits_members).await?;
+        is_uninterrupted = is_uninterrupted && self.observe_while(RunLoop::awaits_workload).await?;
+
+        // Stop the workload program even after an interrupt, and wait for it to exit.
         if let Some(programs) = &mut self.programs {
             programs.stop_workload(self.clock.now())?;
         }
-        if !(self.await_program().await? && goes_on) {
+        if !(self.await_program().await? && is_uninterrupted) {
             return Ok(());
         }
+
+        // Now that the clients have stopped, wait for the replicas' data to become equal.
         self.node_watch.begin_to_settle(&self.conductor);
         if !self
             .observe_while(|run| run.node_watch.is_settling())
@@ -40,6 +49,8 @@ impl RunLoop {
         {
             return Ok(());
         }
+
+        // Wait likewise for the nodes' status fields that the setting `findings.agree` lists.
         self.node_watch.begin_to_agree(&mut self.conductor);
         if !self
             .observe_while(|run| run.node_watch.is_settling())
@@ -47,6 +58,8 @@ impl RunLoop {
         {
             return Ok(());
         }
+
+        // Run the user's own check program, if there is one.
         if let Some(programs) = &mut self.programs {
             programs.start_check(self.clock.now(), &mut self.conductor);
         }

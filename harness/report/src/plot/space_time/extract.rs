@@ -267,7 +267,7 @@ impl Extract {
     }
 
     /// Adds a node's event to the diagram. A lasting state (leading, down or paused) is drawn as a
-    /// bar, and an instant, such as a crash, as a marker.
+    /// bar, and an instant, such as a crash, as a marker with a style class and a label.
     fn add_node_event(&mut self, event: &Moment) {
         let time = event.time.0;
         match &event.what {
