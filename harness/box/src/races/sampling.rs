@@ -208,8 +208,8 @@ impl Sampler {
     }
 
     /// Single-steps a thread and records each instruction, if its turn (time slice) was chosen for
-    /// sampling. `heartbeat` tells the watchdog that the thread is not stuck, and returns the
-    /// watchdog's real time.
+    /// sampling. Later runs set breakpoints on the recorded instructions to provoke data races.
+    /// `heartbeat` tells the watchdog that the thread is not stuck, and returns the real time.
     ///
     /// Returns the ptrace stop that ended the stepping, such as a system call, or `None` if the
     /// thread is to run on at full speed.

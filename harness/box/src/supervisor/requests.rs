@@ -37,7 +37,7 @@ impl Supervisor {
             // Allow or forbid holding threads at breakpoints, which provokes data races.
             Request::AllowHolds(are_allowed) => self.races.allow(are_allowed, machine.moment),
 
-            // Move the calling thread to another simulated host.
+            // Move the calling thread to another simulated host, and treat its output as a log.
             Request::MoveTo(host) => {
                 machine.thread(call.thread)?.host = host;
                 self.survey.register_output_as_log(call.process);

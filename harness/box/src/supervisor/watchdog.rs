@@ -151,7 +151,7 @@ impl Watchdog {
 
             let thread = Tracee(self.running_thread.load(Relaxed));
             if self.is_run_over.load(Relaxed) {
-                // Keep looping, because the wait above also exits if the caller has gone.
+                // Keep looping, because `wait_for_ctrl_c` also ends this process once stdin closes.
                 continue;
             }
 

@@ -213,6 +213,9 @@ pub(crate) fn timerfd(machine: &mut Machine, call: &Call) -> Answer {
 
 /// Emulates `timer_settime` and similar system calls: reads a timer's new setting from the calling
 /// process's memory, and writes the old setting back. A null address skips that part.
+///
+/// A setting is a repeat interval followed by an expiry time. The new expiry is a time on the
+/// timer's clock if `is_absolute` is set, and otherwise a delay from now.
 fn set(
     machine: &mut Machine,
     call: &Call,
@@ -229,7 +232,8 @@ fn set(
     let stored_timer = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = stored_timer.get();
 
-    // Remember the old setting before it is overwritten.
+    // Remember the old setting before it is overwritten. Linux restarts a `setitimer` timer only
+    // when its signal is delivered, so it reads zero while that signal is pending.
     let remaining = if has_itimer_quirks {
         time_left_or_zero_if_signal_pending(timer, call, now)
     } else {

@@ -80,7 +80,7 @@ impl CheckedKeys {
         summary.record_violating_key(best, first_certainty);
         let mut best_rank = CounterexampleRank::of(best, headline_needs_context, first_certainty);
 
-        // Rate the others in the same way, and keep the best.
+        // Rate the others. Certain beats uncertain, and of two certain ones the simpler wins.
         for candidate in candidates {
             let certainty = test_certainty(file, &candidate.counterexample, &budget);
             summary.record_violating_key(&candidate.counterexample, certainty);

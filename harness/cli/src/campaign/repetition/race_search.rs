@@ -57,30 +57,30 @@ impl RaceSearch {
         &self,
         plan: RunSpec,
         run_number: u64,
-        run_plan: PlanRunner<'_>,
+        execute: PlanRunner<'_>,
     ) -> Result<RunResult, Failure> {
         let sandbox_settings = plan.virtual_lab();
         let old_breakpoints = sandbox_settings.breakpoints().to_vec();
         if old_breakpoints.is_empty() {
-            return run_plan(plan);
+            return execute(plan);
         }
 
         // A short, scripted plan would reach few breakpoints, so make it longer and random.
         let search_plan = races::searching(plan)?;
 
         // Now and then, sample which instructions the program executes, to find candidates for
-        // breakpoints. Hold the lock meanwhile, because the other jobs need those candidates too.
+        // breakpoints. Hold the lock meanwhile, because parallel runs need those candidates too.
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.runs >= state.next_sample_at {
             let is_first_sample = state.next_sample_at == 0;
-            if let Some(failed_run) = state.sample_instructions(&search_plan, run_plan)? {
+            if let Some(failed_run) = state.sample_instructions(&search_plan, execute)? {
                 return Ok(failed_run);
             }
 
             // The race may have moved only a little, so begin near its old address.
             if is_first_sample
                 && let Some(failed_run) =
-                    self.try_near(&old_breakpoints, &search_plan, &state, run_plan)?
+                    self.try_near(&old_breakpoints, &search_plan, &state, execute)?
             {
                 return Ok(failed_run);
             }
@@ -90,7 +90,7 @@ impl RaceSearch {
         state.runs += 1;
         let plan_with_new_breakpoints = state.candidates.deal(&search_plan, run_number);
         drop(state);
-        run_plan(plan_with_new_breakpoints)
+        execute(plan_with_new_breakpoints)
     }
 
     /// Looks for the race near the old breakpoint, if there is only one and a single finding would

@@ -303,6 +303,7 @@ impl Review<'_> {
 
             // How much was run.
             shards,
+            // Which seeds each shard (a parallel part of the batch) was given.
             parts: shards.iter().map(|shard| shard.part).collect(),
             first_seed: results.first_seed(),
             operations: results.operations(),
@@ -404,6 +405,7 @@ impl<'a> HuntJson<'a> {
             commit: metadata.commit(),
             processor_seconds: metadata.processor_seconds,
             real_time_runs: totals.real_time_runs,
+            // The seeds whose runs the time limit cut short.
             unfinished: results.unfinished(),
             // The outcomes of the preliminary runs, which precede the random ones.
             first_runs: results.first_runs(),

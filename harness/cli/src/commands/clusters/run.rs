@@ -96,7 +96,7 @@ pub(crate) fn sweep(
     let runner = new_runner(arguments);
 
     // If the scenario comes from a recorded run, that run's folder must be kept from cleanup.
-    let original_run = scenario_path.and_then(run_folder_containing);
+    let folder_to_keep = scenario_path.and_then(run_folder_containing);
 
     // Run the saved regression tests first, because they have found bugs before.
     if let Some(failed_run) = first_failed_regression(arguments, first_plan, scenario_path)? {
@@ -110,11 +110,12 @@ pub(crate) fn sweep(
 
     // Run all seeds, and print each result as it arrives.
     let pool_size = batch.jobs.count;
-    let pool = Workers::new(runner, original_run, pool_size);
+    let pool = Workers::new(runner, folder_to_keep, pool_size);
     let run_one = |id| pool.perform(id, planner.plan_for(id)?);
     let error = run_and_show_each(&mut batch, &run_one, output);
 
-    // A pass is no proof, so say what is still untested. A shard sees too few runs to tell.
+    // A pass is no proof, so say what is still untested. A shard, which runs only its share of the
+    // seeds, sees too few runs to tell.
     let all_passed = error.is_none() && batch.results().outcome() == RunOutcome::Pass;
     let mut next_command = None;
     if all_passed && arguments.shard.is_none() {

@@ -167,11 +167,11 @@ fn reproduced(
 
     let advice = advice_on_fixing(passes_needed, &path_and_options);
     let rate = reruns.rate;
-    let signature = &failed_run.signature;
-    let counts = rate.describe_with_interval();
+    let bug_signature = &failed_run.signature;
+    let statistics = rate.describe_with_interval();
     ConfirmVerdict {
         result: Confirmation::Confirmed,
-        text: format!("CONFIRMED  {rate}: {signature}\n  {counts}\n{advice}{remarks}"),
+        text: format!("CONFIRMED  {rate}: {bug_signature}\n  {statistics}\n{advice}{remarks}"),
         next: Some(next),
     }
 }
@@ -313,12 +313,12 @@ fn judge_fix(
 ) -> ConfirmVerdict {
     let old_failures = old_failure_rate.hits;
     let new_failures = reruns.rate.hits;
-    let before = format!(
+    let old_tally = format!(
         "{old_failures} of {}",
         counted(old_failure_rate.runs, "run")
     );
-    let now = format!("{new_failures} of {}", reruns.rate.runs);
-    let counts = format!("{before} failed before; {now} failed now");
+    let new_tally = format!("{new_failures} of {}", reruns.rate.runs);
+    let comparison = format!("{old_tally} failed before; {new_tally} failed now");
 
     // If a rerun failed, its error signature tells whether that is the same bug or a new one.
     let failed_rerun = reruns.red.as_ref();
@@ -326,22 +326,22 @@ fn judge_fix(
         let old_signature = &original_failure.signature;
         let is_same_bug = new_failure.report().signature().as_ref() == Some(old_signature);
         return if is_same_bug {
-            ConfirmVerdict::not_fixed(new_failure, &counts, retry_command)
+            ConfirmVerdict::not_fixed(new_failure, &comparison, retry_command)
         } else {
-            ConfirmVerdict::different_bug(new_failure, old_signature, &before, &now)
+            ConfirmVerdict::different_bug(new_failure, old_signature, &old_tally, &new_tally)
         };
     }
 
     // No rerun failed. That may be luck, so demand a statistically significant drop in the rate.
     if reruns.has_fallen_from(old_failure_rate) {
-        return ConfirmVerdict::fixed(old_failure_rate, &counts, command_if_fixed);
+        return ConfirmVerdict::fixed(old_failure_rate, &comparison, command_if_fixed);
     }
 
     // The evidence is too weak, so tell the user whether more passing runs would settle it.
     match reruns.passes_needed(old_failure_rate) {
-        Some(passes) => ConfirmVerdict::too_few_passes(passes, &counts, retry_command),
+        Some(passes) => ConfirmVerdict::too_few_passes(passes, &comparison, retry_command),
         // No number of passes is enough, because the reruns that broke off could hide the bug.
-        None => ConfirmVerdict::too_many_broken_runs(&counts, retry_command),
+        None => ConfirmVerdict::too_many_broken_runs(&comparison, retry_command),
     }
 }
 

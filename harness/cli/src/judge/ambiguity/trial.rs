@@ -117,7 +117,8 @@ impl Trial {
         None
     }
 
-    /// Tests whether another interpretation of an ambiguous log file changes its verdict.
+    /// Tests whether another interpretation of an ambiguous log file changes its verdict (its
+    /// `standing`). `queue` holds the interpretations that are still to be tried.
     ///
     /// Returns the new verdict with advice for the user, or `None` if it equals the `baseline`. An
     /// interpretation that cannot be tested cannot be ruled out, so it makes the verdict undecided.
@@ -134,14 +135,14 @@ impl Trial {
             Change::To(rewrite) => rewrite,
             Change::Unknown => return Some(undecided(advice)),
         };
-        let mut file = match rewrite(baseline.file) {
-            Ok(file) => file,
+        let mut rewritten_file = match rewrite(baseline.file) {
+            Ok(rewritten_file) => rewritten_file,
             Err(NoRewrite::Irrelevant) => return None,
             Err(NoRewrite::Failed) => return Some(undecided_with_tentative_advice(advice)),
         };
 
         // Check the rewritten file, and compare the verdicts.
-        let Ok(result) = RecheckResult::judge(&mut file, baseline) else {
+        let Ok(result) = RecheckResult::judge(&mut rewritten_file, baseline) else {
             return Some(undecided_with_tentative_advice(advice));
         };
         let new_verdict = result.standing;
@@ -153,17 +154,17 @@ impl Trial {
         // as on their initial values. Test that recursively.
         let name = alternative.name_in_report;
         let mut nested = self.nested_search(name.as_deref());
-        let nested_baseline = result.baseline(&file, baseline.limits);
+        let nested_baseline = result.baseline(&rewritten_file, baseline.limits);
         if let Some(changed) = nested.run_on_rewritten_file(&nested_baseline, &advice) {
             return Some(undecided(join_advice(advice, changed.advice)));
         }
 
         // It may also depend on how the file's other fields are parsed. Queue those choices for
         // later, each combined with this one.
-        self.enqueue_combinations(baseline, &advice, &file, queue);
+        self.enqueue_combinations(baseline, &advice, &rewritten_file, queue);
 
         // If no interpretation changes the verdict, the report shows the most plausible one.
-        self.keep_if_fewest_contradictions(file, name, nested);
+        self.keep_if_fewest_contradictions(rewritten_file, name, nested);
         None
     }
 

@@ -37,6 +37,8 @@ enum EarlierUpdates {
 impl JudgedHistory {
     /// Rechecks a failed or undecided history, ignoring the anomalies that the user allows during
     /// some faults. For example, a test may allow stale reads during a network partition.
+    ///
+    /// Returns the new judgement, or `self` unchanged if nothing can be excused.
     pub(in crate::judge) fn without_excused(
         self,
         plan: &RunSpec,
@@ -100,16 +102,17 @@ impl JudgedHistory {
                 continue;
             }
 
-            // A pass reports two numbers: all checked operations, and those of their results that a
-            // fault could have affected.
+            // A pass reports how many operations were checked. It also counts the answers after the
+            // first fault, because only those say anything about fault tolerance.
             checked_operations += completed;
             counts.judged += results_after_first_fault(history.operations(), faults);
 
-            let result = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
-            let verdict = &result.detailed.judgement.verdict;
+            let judged_period =
+                JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
+            let verdict = &judged_period.detailed.judgement.verdict;
             match verdict.standing() {
-                Standing::VIOLATED => return Ok(result),
-                Standing::Undecided => first_undecided = first_undecided.or(Some(result)),
+                Standing::VIOLATED => return Ok(judged_period),
+                Standing::Undecided => first_undecided = first_undecided.or(Some(judged_period)),
                 Standing::Holds => {}
             }
 

@@ -55,22 +55,23 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         return refuse("--on and --shards are needed");
     };
 
-    // Validate the command here, so that a mistake does not fail on every machine.
+    // Validate the command here, so that a mistake does not fail on every machine. This also adds
+    // the options that all shards need, such as `--keep-going`, to `command_words`.
     let mut command_words = without_program_name(&arguments.command);
-    let command = prepare_for_sharding(&mut command_words)?;
-    check_shard_count(&command, shards)?;
-    check_scheduler_options(arguments, &command.plan)?;
+    let parsed_command = prepare_for_sharding(&mut command_words)?;
+    check_shard_count(&parsed_command, shards)?;
+    check_scheduler_options(arguments, &parsed_command.plan)?;
 
     let unique_id = timestamp_with_random_suffix();
     let results_folder = arguments.out.join(format!("campaign-{unique_id}"));
 
     // Embed the input files in the job, because the other machines may not have them.
-    let scenario = match &command.scenario {
+    let scenario = match &parsed_command.scenario {
         Some(file) => Some(embed_scenario(file, &mut command_words)?),
         None => None,
     };
     // Slurm runs in this directory and finds the regression tests there, but a pod does not.
-    let regressions = if engine == EngineKind::Kubernetes && command.tries_regressions {
+    let regressions = if engine == EngineKind::Kubernetes && parsed_command.tries_regressions {
         embed_regression_tests()?
     } else {
         None
@@ -89,7 +90,11 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         kubernetes: kubernetes_options(arguments),
         slurm: slurm_options(arguments, &results_folder)?,
     };
-    add_environment_variables(&mut job, command.plan, &command.config_overrides)?;
+    add_environment_variables(
+        &mut job,
+        parsed_command.plan,
+        &parsed_command.config_overrides,
+    )?;
 
     // Record kubectl's current context and namespace, since they may change while the job runs.
     let is_dry_run = arguments.print;
