@@ -44,14 +44,14 @@ pub(crate) fn find_counterexample<I: Clone + Eq, O: Clone + Eq>(
     let on_key = select_key(checker, history, key);
 
     // Processes were renumbered for the check, so restore the ids that the user knows.
-    let to_shrink = with_client_ids(on_key, unsimplified.as_ref().unwrap_or(history));
-    let to_quote = history_to_quote(unsimplified, &to_shrink);
+    let ops_to_shrink = with_client_ids(on_key, unsimplified.as_ref().unwrap_or(history));
+    let to_quote = history_to_quote(unsimplified, &ops_to_shrink);
 
     // Remove operations for as long as the remaining ones still show the violation.
     let failure_time = stuck_at.and_then(|op| history.operations()[op as usize].returned);
     let shrunk = shrink(
         checker,
-        to_shrink,
+        ops_to_shrink,
         &to_quote,
         failure_time,
         budget,

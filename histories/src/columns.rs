@@ -225,6 +225,7 @@ enum Attempt {
 /// file needs another model, which the caller passes as `suggested` to the next attempt.
 ///
 /// `options` say how to read (format, threads), and `conventions` what the file's fields mean.
+/// Each call of `open` starts again at the beginning of the file.
 ///
 /// This function is not generic, so that it is compiled in this crate, for speed.
 fn read_once<'a>(
@@ -234,19 +235,19 @@ fn read_once<'a>(
     suggested: Option<Model>,
 ) -> Result<Attempt, CompactError> {
     let mut source = open()?;
-    let mut start = beginning(&mut source)?;
+    let mut first_bytes = beginning(&mut source)?;
 
     // Our own format has a fast path, which scans it block by block.
-    if is_plain_json_lines(&start, options, conventions)?
+    if is_plain_json_lines(&first_bytes, options, conventions)?
         && allows_scanning(options, conventions, suggested)
     {
-        let reader = open_json_lines(&start, source, options, conventions)?;
+        let reader = open_json_lines(&first_bytes, source, options, conventions)?;
         match reader.read(options, suggested) {
             // Negative times are shifted by the file's first time, which a block does not know. So
             // start again and read the file as a whole.
             Err(CompactError::Read(error)) if is_negative_time(&error) => {
                 source = open()?;
-                start = beginning(&mut source)?;
+                first_bytes = beginning(&mut source)?;
             }
             result => return result,
         }
@@ -255,7 +256,7 @@ fn read_once<'a>(
     // The general parser reads any format, but must reach the end before it can pair calls with
     // their completions.
     let conventions = conventions_for_columns(conventions, options);
-    let events = parse_any_format(start, source, open, &options.read, &conventions)?;
+    let events = parse_any_format(first_bytes, source, open, &options.read, &conventions)?;
     let history = pair_events(events, options, conventions.takes_transactions)?;
     Ok(Attempt::Read(Box::new(history)))
 }

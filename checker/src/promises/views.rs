@@ -392,7 +392,8 @@ impl ViewComparison {
 /// Checks whether the updates that `op` sees (its `view`) produce its recorded answer. For each
 /// mismatch it lists the possible repairs: ways to make `op` see other updates, or another order.
 ///
-/// It also finds the write that the answer came from, which the caller may have to check next.
+/// It also finds the write that the answer came from. If that is a compare-and-set of unknown
+/// outcome, the caller must check next that it can have matched.
 fn compare_with_answer(
     rules: &PromiseRules<'_>,
     replay_gives_answer: &ViewReplay<'_>,

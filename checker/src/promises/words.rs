@@ -117,6 +117,8 @@ fn only_key(operations: &[Recorded]) -> Option<Value> {
 
 /// Explains a consistency violation to the user: a headline, what each process did, and the rule
 /// that this breaks.
+///
+/// `shrunk` holds the small part of the `original` history that still violates the `promise`.
 fn explain_violation(
     check: &Attempt<'_>,
     promise: Promise,
@@ -135,13 +137,14 @@ fn explain_violation(
         None => cycle::shortest(promise, operations, &dependencies),
     };
     let cycle_edges = cycle.as_deref().unwrap_or_default();
-    let mentioned = operations_to_name(operations, violating_ops, missed_update, cycle_edges);
+    let ops_to_mention = operations_to_name(operations, violating_ops, missed_update, cycle_edges);
 
     // Quote the operations from the original history, because shrinking strips answers.
     let describer = words_for_model(check, &shrunk.history, original);
 
     // An impossible compare-and-set is a bug under any promise, so it has a rule of its own.
-    let impossible_swap = impossible_swap_headline(check, &describer, &dependencies, &mentioned);
+    let impossible_swap =
+        impossible_swap_headline(check, &describer, &dependencies, &ops_to_mention);
     let broken_rule = match impossible_swap {
         Some(_) => "No promise allows an answer that no update can have caused.".to_owned(),
         None => meaning(promise),
@@ -151,13 +154,13 @@ fn explain_violation(
     let headline = known_cause
         .clone()
         .or(impossible_swap)
-        .or_else(|| lease_headline(promise, &describer, &mentioned))
+        .or_else(|| lease_headline(promise, &describer, &ops_to_mention))
         .or_else(|| cycle_headline(cycle.as_deref()?, operations, &describer))
-        .unwrap_or_else(|| fallback_headline(promise, &describer, &mentioned, missed_update));
+        .unwrap_or_else(|| fallback_headline(promise, &describer, &ops_to_mention, missed_update));
 
-    let mut sentences = sentences_by_process(operations, &describer, &mentioned);
+    let mut sentences = sentences_by_process(operations, &describer, &ops_to_mention);
     sentences.push(broken_rule);
-    let highlighted = mentioned.iter().map(|&op| operations[op].call.index);
+    let highlighted = ops_to_mention.iter().map(|&op| operations[op].call.index);
     Explanation {
         headline,
         sentences,
@@ -408,8 +411,11 @@ fn find_takeover(
     analyze_takeover(lease, old, new, &renewals, release)
 }
 
-/// Compares the `renewals` and the `release` of a lock's old holder with the moment at which
-/// another process was granted the lock. Returns `None` if a needed time was not recorded.
+/// Gathers the facts that show whether a leased lock changed hands wrongly: it was taken before it
+/// was released or expired, or its old holder renewed it after losing it.
+///
+/// The grants are the acquires of the two holders. `renewals` and `release` are the old holder's.
+/// Returns `None` if a needed time was not recorded.
 fn analyze_takeover(
     lease: Duration,
     old_grant: &Recorded,

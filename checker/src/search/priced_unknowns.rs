@@ -60,6 +60,7 @@ fn refute_by_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>
 ///
 /// A legal order uses each such operation at most once, so it costs at most the sum of their
 /// prices. If even the cheapest path through the history costs more, no legal order exists.
+/// A path is an order that may reuse these operations, but pays for each use.
 ///
 /// Takes the `history` as indexed for searching, and returns the answer with the work that it took.
 fn raise_prices(

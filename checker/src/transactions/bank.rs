@@ -15,6 +15,8 @@ type Audit = Operation<Call, Answer>;
 
 /// Checks a test that transfers money between bank accounts, and reports which isolation levels
 /// the database violated. Each of the `audits` is a read of all balances.
+///
+/// `question` holds the levels that the user asked about. `operation_count` is only for the report.
 pub(super) fn assess(
     audits: &[Audit],
     operation_count: usize,

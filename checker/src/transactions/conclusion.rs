@@ -17,9 +17,10 @@ const SHARED_MAX: usize = 4;
 pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
 
 /// Combines the `results` of checking each isolation level into one verdict, with a proof if a
-/// level was violated. With `covers_all_levels`, it also proves violations of other levels than
-/// the one that the user asked about. Extra proofs that cannot change the verdict run
-/// through the callback `after_verdict`, which gives them their budget.
+/// level was violated. Also returns the assessment, which tells the user how each level fared.
+///
+/// With `covers_all_levels`, it also proves violations of levels that the user did not ask about.
+/// Proofs that cannot change the verdict get their budget from the callback `after_verdict`.
 pub(super) fn conclude(
     results: &LevelResults<'_>,
     covers_all_levels: bool,

@@ -215,8 +215,10 @@ impl Scanner {
         whole.then_some(row)
     }
 
-    /// Reads the value of a JSON key into the row, and returns the key's bit for the set of keys
-    /// seen. `None` if the key or its value needs the general parser.
+    /// Parses the value of one JSON field of an event, such as `"process": 3`, into `row`.
+    ///
+    /// Returns the key's bit flag, with which the caller detects repeated and missing keys, or
+    /// `None` if the key or its value needs the general parser.
     fn field(
         &mut self,
         key: &[u8],
@@ -257,6 +259,7 @@ impl Scanner {
                 row.result = self.value_or_list(cursor)?;
                 RESULT
             }
+            // A compare-and-set may report the value that it found, and whether it matched.
             b"actual" => {
                 row.actual = self.value(cursor)?;
                 ACTUAL

@@ -191,6 +191,8 @@ impl<'a> Window<'a> {
 
     /// Parses the records from the offset `start` on in parallel, and calls `consume` on each
     /// part's results in file order. Returns the offset at which the caller must go on parsing.
+    ///
+    /// Each thread uses one of the `scanners`, which holds its results until they are consumed.
     pub(crate) fn read_in_parallel<S: PartScanner>(
         &mut self,
         start: usize,
@@ -203,7 +205,7 @@ impl<'a> Window<'a> {
         let text = &*self.text;
         let parts = split_into_parts(text, start, part_size, record_starts, self.line_counter);
 
-        // Track what is left unparsed of the latest part. At first that is one whole part.
+        // Everything before `at` is consumed. The caller must parse `at..end` sequentially.
         let mut progress = PartRange {
             at: start,
             end: start + part_size,
@@ -222,6 +224,7 @@ impl<'a> Window<'a> {
 
         match outcome {
             Err(PartStop::Failed(error)) => Err(error),
+            // Stopping early is no error, because the caller parses the rest.
             Ok(()) | Err(PartStop::Misaligned) => Ok(progress.at),
         }
     }

@@ -54,6 +54,8 @@ struct TransactionReplay<'a> {
 ///
 /// It executes the transactions in the order of their calls, and postpones each until its keys hold
 /// the values that it saw. Returns `None` if it gets stuck; a slower algorithm must then decide.
+///
+/// `precedence` says what else the order must respect, such as each client's order or real time.
 pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<Vec<u32>> {
     // No serial order can explain two reads such as `[1, 2]` and `[2, 1]`.
     let reads_disagree = history.has_odd_answers();
@@ -69,9 +71,12 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         }
         committed_count += 1;
 
+        // Give up if a transaction that returned before this call is still postponed.
         if replay.missed_a_deadline_before(span.called) {
             return None;
         }
+
+        // Try this transaction, and any postponed ones that it unblocks.
         replay.enqueue(transaction, precedence);
         replay.execute_ready_transactions()?;
 

@@ -134,7 +134,7 @@ impl Function {
         }
     }
 
-    /// The function that a word of a history file names. Synonyms are the reader's business.
+    /// Parses a function name from a history file. It does not resolve synonyms, such as "get".
     pub fn from_name(word: &str) -> Self {
         match word {
             "read" => Function::Read,

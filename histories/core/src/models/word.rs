@@ -80,7 +80,7 @@ impl Word {
         Word::Other,
     ];
 
-    /// The word as it is written.
+    /// The function name as a history file spells it. It is empty for [`Word::Other`].
     fn text(self) -> &'static str {
         match self {
             Word::Read => "read",
@@ -119,7 +119,7 @@ impl Word {
         }
     }
 
-    /// The word of that text.
+    /// Parses a function name from a history file. An unknown name becomes [`Word::Other`].
     pub fn from_text(text: &[u8]) -> Self {
         match text {
             b"read" => Word::Read,

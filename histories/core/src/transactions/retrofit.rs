@@ -24,8 +24,8 @@ use crate::value::Value;
 /// Returns `None` for an unusual or invalid history, which the general reader then has to read.
 #[doc(hidden)]
 pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
-    let mut keys = corrections_for_all_keys(&builder.history);
-    let has_deletes = keys.iter().any(|key| key.is_deleted);
+    let mut corrections = corrections_for_all_keys(&builder.history);
+    let has_deletes = corrections.iter().any(|key| key.is_deleted);
     let is_excerpt_or_has_first_values = header.starts_by_key();
     let needs_correction = has_deletes || is_excerpt_or_has_first_values;
     if !needs_correction {
@@ -35,7 +35,7 @@ pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transaction
     // A key that starts as null is empty, just as the scanner assumed, so leave it out.
     let mut first_values = first_values_in_header(&builder, header)?;
     first_values.retain(|_, value| *value != Value::Null);
-    note_first_values(&mut keys, &first_values, &builder)?;
+    note_first_values(&mut corrections, &first_values, &builder)?;
 
     // A delete from before an excerpt could explain any read of null, so those prove nothing.
     let null_policy = if header.is_excerpt() && has_deletes {
@@ -43,7 +43,7 @@ pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transaction
     } else {
         NullReadPolicy::Keep
     };
-    let unresolved_null_reads = correct_reads(&mut builder.history, &keys, null_policy)?;
+    let unresolved_null_reads = correct_reads(&mut builder.history, &corrections, null_policy)?;
     // The builder will work out why each of these reads found its key absent.
     builder.absent = unresolved_null_reads;
 
@@ -163,7 +163,9 @@ fn correct_reads(
             let key = history.keys[step.key()];
             match choose_fix(step, key, corrections[step.key()], null_policy) {
                 StepFix::Keep => {}
+                // The step read the value that the file's header says the key starts with.
                 StepFix::ReadInitialVersion => step.version = key.initial,
+                // The step read null, perhaps after a delete. Note the index that it gets below.
                 StepFix::ResolveLater => unresolved_reads.push(null_read_at(new_steps.len())),
                 StepFix::Drop => continue,
                 StepFix::Unsupported => return None,
