@@ -186,6 +186,7 @@ fn from_forms(
         kind,
         edn::parse_function(function)?,
     );
+    // An operation that timed out logs an error keyword in place of its value.
     set_value_or_timeout(&mut event, value)?;
     if let Some(error) = optional_error {
         event.error = Some(edn::error_value(error)?);

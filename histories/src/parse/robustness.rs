@@ -157,11 +157,15 @@ impl Robustness {
         self.operations.last_mut().expect("just pushed")
     }
 
+    /// Adds one logged etcd request and its response to the history, or notes that it is not
+    /// checked. Fails on an unknown type of request, because that might have changed any key.
     fn request(&mut self, record: JsonNode<'_>) -> Result<(), String> {
         let input = record.at("Input");
         let output = record.at("Output");
         let client = record.number("ClientId")?;
         let called = record.number("Call")?;
+
+        // An error leaves the outcome unknown, so ignore the response and its time.
         let has_error = output.at("Error").is_set() || output.at("ClientError").is_set();
         let times = if has_error {
             CallTimes {
@@ -175,6 +179,7 @@ impl Robustness {
             }
         };
         let output = if has_error { None } else { Some(output) };
+
         match &*input.at("Type").text() {
             "range" => return self.range(input.at("Range"), output, client, times),
             "txn" => return self.transaction(input.at("Txn"), output, client, times),
@@ -182,6 +187,8 @@ impl Robustness {
                 self.report_as_unchecked(
                     "revocations of leases, which may remove any of their keys",
                 );
+                // Add a possible deletion of the lease's keys, which are filled in once all files
+                // have been read.
                 let lease = input.at("LeaseRevoke").at("LeaseID").0.clone();
                 self.add_operation(Function::Batch, times).revokes = Some(lease);
             }

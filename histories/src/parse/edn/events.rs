@@ -215,9 +215,12 @@ impl<'a> EdnParts<'a> {
             });
         };
 
+        // The user may have said that the file calls a standard key by another name.
         let name = vocabulary
             .resolve_renamed(written_name)
             .unwrap_or(written_name);
+
+        // Store the value. Both `mark_seen` and `push` return false if the key is a duplicate.
         let is_new = if let Some(index) = KEYS.iter().position(|(known, _)| *known == name) {
             self.set_part(name, value, vocabulary)?;
             self.mark_seen(index)

@@ -168,15 +168,15 @@ fn is_keyword(text: &str) -> bool {
     starts && text.chars().all(plain) && !text.ends_with('/')
 }
 
-/// Appends a value in EDN.
-fn write_value(out: &mut Vec<u8>, given: &Value) {
-    match given {
+/// Appends a value to `out` in EDN, Clojure's data notation, such as `{"x" [1 2], "y" nil}`.
+fn write_value(out: &mut Vec<u8>, value: &Value) {
+    match value {
         Value::Null => out.extend_from_slice(b"nil"),
         Value::Bool(truth) => out.extend_from_slice(if *truth { b"true" } else { b"false" }),
         Value::Int(int) => write_number(out, int),
         Value::Number(digits) => {
             out.extend_from_slice(digits.as_bytes());
-            // The suffix marks an integer of any size.
+            // An integer here is too large for `Int`, and EDN marks big integers with `N`.
             if !digits.contains(['.', 'e', 'E']) {
                 out.push(b'N');
             }

@@ -575,33 +575,47 @@ impl RecordCollector<'_, '_> {
         self.raw.take_event(&mut slot, suggested)
     }
 
+    /// Splits a record of a whole operation into a call and a completion, and adds both to the
+    /// history. This is the fast path, for records that report success.
     fn take_usual_operation(
         &mut self,
         record: &mut FastRecord,
-        start: u64,
-        returned: Option<u64>,
+        start_time: u64,
+        end_time: Option<u64>,
     ) -> Result<(), ReadError> {
+        // Note that the file has a field for end times.
         self.has_ends = true;
+
+        // Both events start with the record's client, function and position in the file. `Info`
+        // (outcome unknown) is only a placeholder.
         let mut pair = Pair {
             call: record.placed(Kind::Invoke),
             end: record.placed(Kind::Info),
         };
         if let (Some(LocatedEvent { event: call, .. }), Some(end)) = (&mut pair.call, &mut pair.end)
         {
+            // A completion's value is the result, so error messages should point at that column.
             end.columns.value = end.columns.result;
-            call.time = Some(start);
-            end.event.time = returned;
+
+            call.time = Some(start_time);
+            end.event.time = end_time;
             call.key = record.key.take().filter(|key| *key != Value::Null);
             call.node = record.node.take();
             end.event.key.clone_from(&call.key);
+
+            // Some files log a read's answer as its `value`, so work out which field is which.
             (call.value, end.event.value) = argument_and_answer(
                 &call.f,
                 record.value.take(),
                 record.result.take(),
                 self.reads_into_values,
             );
+
+            // Move the error and any extra fields to the completion.
             record.complete(&mut end.event);
         }
+
+        // Pass the pair and its reported success to the interpreter, which decides the outcome.
         self.raw
             .operation(&mut pair, Some((Meaning::Completed, Why::Stated)))
     }
