@@ -258,6 +258,7 @@ fn check_fault_parameters(fault: &Fault) -> Result<(), &'static str> {
         Fault::OneWay { from, to } if from.is_empty() || to.is_empty() => {
             Err("needs at least one sender and one receiver")
         }
+        // In a smaller ring, all nodes are neighbours, so no link would be cut.
         Fault::Ring { order } if order.len() < 4 => Err("needs a ring of at least four nodes"),
         Fault::Slow { delay, jitter, .. } if jitter > delay => {
             Err("has more jitter than delay: a message cannot arrive before it was sent")

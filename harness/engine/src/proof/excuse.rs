@@ -137,6 +137,8 @@ struct ExcuseScope {
 impl Excuse {
     /// Looks up what this excuse blames in place of the system, and which symptoms it can explain.
     /// A full disk, for example, blames the machine, and explains an exit but no segfault.
+    ///
+    /// `Silence` means that something awaited never came, and `Divergence` that replicas differ.
     fn scope(self) -> ExcuseScope {
         use Blame::{Declared, Lab, Machine, Test, Unknown};
         use Sign::{
@@ -154,6 +156,7 @@ impl Excuse {
             }
             Excuse::FailedDisk => scope(Declared, &[Exit, Killed, Abort, Panic]),
             Excuse::RestartedWithDisk => scope(Declared, &[Silence]),
+            // A node whose data was damaged may vote twice in one election.
             Excuse::ForgottenVote => scope(Declared, &[TwoLeaders]),
             Excuse::Removed => scope(Declared, &[Exit, Killed]),
             // A fault that the user lists in `findings.excuses` was active.
@@ -183,6 +186,7 @@ impl Excuse {
 
             // The cause is unknown, and may still be the system.
             Excuse::EndedFromOutside => scope(Unknown, &[Exit, Killed]),
+            // A node may exit on purpose when it cannot reach a majority or its leader.
             Excuse::CutOff => scope(Unknown, &[Exit]),
             // A node never served, the wait was cut short, or only a lighter load was served.
             Excuse::NeverServed | Excuse::NotAwaited | Excuse::LowerLoad => {
@@ -195,7 +199,7 @@ impl Excuse {
             // The test itself did not do its part.
             Excuse::SwitchedOff => scope(Test, &[Exit, Killed, Abort, Segfault, Silence]),
             Excuse::Interrupted => scope(Test, &[Exit, Silence]),
-            // Two processes that share their data can do anything to each other.
+            // The node's old process may still run, and use the same data as the new one.
             Excuse::FailedKill => scope(Test, &[Exit, Killed, Abort, Segfault]),
             Excuse::Unhealed
             | Excuse::NoProcess

@@ -232,6 +232,7 @@ impl ArmedTriggers {
     }
 
     /// Returns the faults to inject in response to an event, such as a node sending a message.
+    /// A trigger is a rule such as "sometimes kill a node right after it sends".
     fn offer_to_all_triggers(
         &mut self,
         now: Nanos,
@@ -558,8 +559,8 @@ impl ArmedTriggers {
             _ => node,
         };
 
-        // The victim can only lag while a leader makes updates, and some systems never replace
-        // their leader. So spare it.
+        // Some faults last until the victim has missed enough updates. Those need a working leader,
+        // and some systems never replace theirs, so hit the next node instead.
         let spares_leader = lasts_until_victim_lags && self.leader == Some(victim);
         if spares_leader {
             victim = (victim + 1) % node_count;
@@ -625,6 +626,8 @@ impl ArmedTriggers {
             backlog,
             node: victim,
         });
+
+        // Faults of generated triggers and those of the user's triggers never end each other.
         let is_from_generated_trigger = trigger.chain;
 
         TriggeredFault {

@@ -153,9 +153,9 @@ impl Behaviours {
             // What is recorded.
             reads_assertions: true,
             records_exits: true,
-            unbuffers: true,               // Programs flush each line of output.
-            names_asked_node: since_third, // A timeout names the node that was asked last.
-            records_everything: since_third,
+            unbuffers: true,                 // Programs flush each line of output.
+            names_asked_node: since_third,   // A timeout names the node that was asked last.
+            records_everything: since_third, // Even excused symptoms are recorded.
 
             // How a run is driven and ended.
             has_whole_ending: true, // Failed final reads are retried, and `ending.json` is written.
@@ -165,8 +165,8 @@ impl Behaviours {
             fills_backlog_cheaply: since_third,
 
             // How threads are scheduled.
-            holds_threads: since_second,
-            finds_loops: since_second,
+            holds_threads: since_second, // A thread can be paused at a breakpoint.
+            finds_loops: since_second,   // Busy-wait loops are detected.
             splits_updates: since_third, // A thread can be held between a load and its store.
 
             // How closely sockets and timers imitate Linux.

@@ -398,6 +398,7 @@ impl fmt::Display for Shortcoming {
                 "no `{function}` completed, about {expected} were expected: check the errors in \
                  history.jsonl, or remove `{function}` from the mix"
             ),
+            // No compare-and-set (cas) found the value that it expected.
             Shortcoming::NoCasSwapped { completed } => write!(
                 f,
                 "none of {completed} completed cas matched, so they tested little: make sure \

@@ -71,7 +71,8 @@ struct HereDocument {
 }
 
 impl Reader<'_> {
-    /// Scans an unfinished shell script to learn how a value must be quoted when appended to it.
+    /// Quotes `self.value` for appending to an unfinished shell script. It scans the script to
+    /// learn where it ends: `echo "a`, for example, ends inside double quotes.
     ///
     /// Whichever scanner reaches the end of the script returns `Break(quoted_value)`, and `?`
     /// passes that up. With `in_parentheses`, this returns `Continue` if the closing `)` comes
@@ -89,6 +90,7 @@ impl Reader<'_> {
             }
 
             match character {
+                // Recurse into a subshell, up to its closing parenthesis.
                 '(' => self.scan_commands(true)?,
                 ')' if in_parentheses && case_depth <= 0 => return Continue(()),
 

@@ -63,6 +63,7 @@ impl ContainerCluster {
             containers.push(Arc::new(container));
         }
 
+        // Let the run read what the containers print and assert, as it happens.
         configure_stdout_and_assertion_files(&mut project, &containers, &context)?;
 
         Ok(ContainerCluster {

@@ -77,6 +77,7 @@ pub(super) async fn provide(
         if nodes.contains(service) {
             project.name_volumes(service, declared_volumes);
             if upgrade_image.is_some() && !project.has_writable_volume(service) {
+                // This fails only for nodes that get upgraded: those with the first node's image.
                 refuse_upgrade_without_volume(project, service, nodes)?;
             }
         }
@@ -228,7 +229,8 @@ pub(super) async fn provide_for_sidecars(
     }
 }
 
-/// Builds a minimal Docker image that holds only `program` and its shared libraries.
+/// Builds a minimal Docker image that holds only `program` and its shared libraries. It is for the
+/// sidecars, the helper containers that inject network faults.
 async fn build_sidecar_image(
     commands: &Commands,
     project_name: &str,
@@ -237,6 +239,7 @@ async fn build_sidecar_image(
     // Ignore a failure of `ldd`, because it may fail on a statically linked program.
     let ldd_output = call(&["ldd", &program.to_string_lossy()], &[]).unwrap_or_default();
     let mut files = libraries(&ldd_output);
+    // The image runs the program as `/testimony`, through the dynamic loader if `ldd` listed one.
     let entrypoint = entrypoint_instruction(&files);
     files.insert("testimony".to_owned(), program.to_owned());
     let archive = tar_archive(files)?;

@@ -43,8 +43,8 @@ impl ResolvedFile {
     /// Loads the Docker Compose file that a test plan names, and prepares it for one isolated run.
     ///
     /// # Errors
-    /// If the engine or Compose is missing, or the file cannot run apart from the machine's other
-    /// containers and files.
+    /// If the container engine or Compose is missing, or the project cannot be isolated from the
+    /// machine's other containers and files.
     pub fn of(plan: &RunSpec) -> Result<Self, PreflightError> {
         let compose_section = plan.keys().compose.as_ref().ok_or_else(missing_section)?;
         let system_section = plan.description().ok_or_else(missing_section)?;

@@ -110,11 +110,11 @@ impl LocalCluster {
             seed: plan.seed,
             kills_children: settings.kill_children.unwrap_or(true),
             restarts_silent_nodes: should_restart_silent_nodes(plan),
-            skews: Mutex::default(),
+            skews: Mutex::default(), // No clock is skewed yet.
             node_locks: one_lock_per_node(names),
             target,
             equipment: disk_fault_support,
-            _ports: ports,
+            _ports: ports, // They stay reserved, so that a restarted node keeps its addresses.
         })
     }
 
