@@ -154,9 +154,9 @@ impl Conductor {
             workload: spec.generator(),
             has_program: spec.workload_program().is_some(),
             processes: Processes::new(plan),
-            calls: Calls::new(spec),
+            calls: Calls::new(spec), // Is `None` unless the plan lists the calls.
             updates_until: settings.updates_until,
-            is_quiet: false,
+            is_quiet: false, // From `updates_until` on, the clients only read.
 
             // How fast they make them.
             pace: Pace::new(plan),   // Spaces out the bursts of calls.
@@ -167,7 +167,7 @@ impl Conductor {
             // The faults.
             injections: Injections::new(spec),
             tempo: settings.tempo.clone(), // Prolongs a fault until the cluster reacts.
-            ends_faults: false,
+            ends_faults: false,            // Ends the faults ahead of schedule once it is set.
 
             // What is known of the cluster and its recovery.
             status: None,

@@ -116,7 +116,7 @@ impl VirtualRun {
             return retry.run_and_judge(folder, may_replay, judge);
         }
 
-        // Save the run's hash and dependencies, so that later replays can be compared with it.
+        // The fingerprint is the run's hash and dependencies. Later replays are compared with it.
         let mut fingerprint = self.save_execution(folder, &execution);
 
         // Collect the evidence of any crash first, because the verdict quotes it.

@@ -213,7 +213,8 @@ impl Replicas {
         let read_timeout = self.read_timeout(limit);
         let cause = self.divergence_cause();
 
-        // Remember each node's latest state, because not every node answers every poll.
+        // Remember each node's latest state, because not every node answers every poll. One timer
+        // runs from the first poll, and another restarts whenever a state changes.
         let timer_from_now = pausing_clock.begin(now);
         let seen = self
             .final_states
@@ -235,11 +236,13 @@ impl Replicas {
 
         let comparison = StateComparison::new(&seen.latest, guarantees);
         if comparison.has_converged() {
+            // Record how long convergence took, unless no two nodes were required to match.
             self.equal_after = comparison.has_compared_any().then_some(total_time);
             return Settling::Equal;
         }
 
         // A replica that still changes may be catching up, so only a lasting difference is a bug.
+        // This poll must confirm it, because a node that fell silent may have caught up since.
         let has_stopped_changing = pausing_clock.waited(seen.since_change, now) >= limit;
         if has_stopped_changing && comparison.is_difference_confirmed_by(states) {
             Settling::Failed(comparison.lasting_difference(now, limit).because(cause))

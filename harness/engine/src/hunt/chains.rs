@@ -94,7 +94,8 @@ impl<'a> Chain<'a> {
         let mut cuts = draw_suitable_cuts(run, &mut chance);
         let kills = draw_kills(|fault| run.allows(*fault), &mut chance);
 
-        // Undoing a fault cures most stalls, so some runs hold faults in place to expose those.
+        // Undoing a fault cures most stalls. To expose those, some runs leave the faults in place
+        // after `hold_percent` of their strikes, and add the cuts that most stalls need.
         let mut hold_percent = 0;
         if may_hold_faults(run) {
             hold_percent = chance.one_of(HOLD_PERCENTS);

@@ -91,8 +91,10 @@ impl Hunt {
         scenario.draft.seed = Some(0);
         let baseline = scenario.clone().resolve(&target)?;
 
-        // Work out what may vary from run to run: settings, cluster sizes and kinds of faults.
+        // If the scenario excuses failures around faults, dense faults would excuse the whole run.
         leave_time_to_judge_between_faults(&mut scenario);
+
+        // Work out what may vary from run to run: settings, cluster sizes and kinds of faults.
         let profile = target.profile_of(baseline.mode.as_deref());
         merge_choices(&mut hunt_config, choices, &scenario, &profile);
         let small_cluster_nodes =

@@ -158,10 +158,13 @@ impl RunSpec {
             None => default_settings.clone(),
         };
         let mut params = self.schedule_params(&settings, custom_fault_names, target)?;
+        // Kinds of faults that were added later are opt-in, so that old seeds keep their schedules.
         self.drop_unrequested_opt_in_faults(&mut params, &requested_kinds);
 
         let mut schedule = self.random_schedule(&params)?;
+        // The user's own faults were drawn by name only. Those with nothing to undo become instant.
         self.resolve_custom_faults(&mut schedule);
+        // Nodes that speak the Maelstrom protocol get duplicates only if the user asks for them.
         self.drop_unrequested_message_duplication(&mut schedule, &requested_kinds);
 
         // A run that is meant to have faults must not pass without any.

@@ -107,10 +107,11 @@ fn stop(interrupter: &Interrupter) -> bool {
     stopped
 }
 
-/// Follows the history to its first violation, or until the run is over.
+/// Feeds the growing `history` file to `checker`, and returns the first violation in it. Returns
+/// `None` if the run ends first, which disconnects the channel `is_over`.
 fn watch(
     history: &Path,
-    mut live: Live,
+    mut checker: Live,
     is_over: &Receiver<()>,
 ) -> Result<Option<StoppedEarly>, Failure> {
     let mut tail = None;
@@ -122,13 +123,15 @@ fn watch(
         let Some(tail) = &mut tail else { continue };
 
         tail.read(|bytes| {
-            live.feed(bytes)?;
-            // Once the run is over, skip the rest: the whole history is about to be judged anyway.
-            Ok(live.violation().is_some() || is_over.try_recv() == Err(TryRecvError::Disconnected))
+            checker.feed(bytes)?;
+            // `true` stops the reading. A run that is over is about to be judged in full anyway.
+            Ok(checker.violation().is_some()
+                || is_over.try_recv() == Err(TryRecvError::Disconnected))
         })?;
-        live.catch_up(false)?;
+        // Judge what was read. `false` says that more events with the latest timestamp may follow.
+        checker.catch_up(false)?;
 
-        if let Some(violation) = live.violation() {
+        if let Some(violation) = checker.violation() {
             console::detail(&format!("violation: {}", described(violation)));
             let event = violation.event;
             return Ok(Some(StoppedEarly {

@@ -78,6 +78,7 @@ impl Surroundings {
         }
 
         let mut settings = plan.virtual_lab().clone();
+        // Only a replay's plan has a folder already: `locate_project` sets it in the first run.
         let is_first_run = settings.folder.is_none();
 
         // The project has to include the paths that the plan mentions, so search the plan's text.

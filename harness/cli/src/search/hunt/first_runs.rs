@@ -47,7 +47,8 @@ impl Hunter {
             self.record_baseline(setup, runner, run);
         }
 
-        // Measure the failover time now, unless that would keep the random tests waiting too long.
+        // Measure the failover (the time to replace a leader) now, unless that would keep the
+        // random tests waiting too long.
         let is_failover_postponed = cache.failover().is_none() && self.is_slow_to_start(setup);
         if !is_failover_postponed {
             self.measure_failover(setup, runner, &mut cache)?;
@@ -190,7 +191,8 @@ impl Hunter {
             }
         }
 
-        // No node took over, so the default stays. Record how long we waited in vain.
+        // No node took over, so the default stays. Report how long the last experiment waited in
+        // vain, unless it was cut short.
         if let Some(wait) = last_wait {
             self.report_no_failover(setup, wait);
         }

@@ -120,6 +120,7 @@ impl<'a> HuntOptions<'a> {
 
 impl<'a> HuntSetup<'a> {
     /// Prepares a hunt: a search for bugs that runs random variations of the test plan `draft`.
+    /// `setting_choices` lists the values to try for the target's settings.
     pub(crate) fn new(
         options: HuntOptions<'a>,
         scenario_path: Option<PathBuf>,
@@ -145,7 +146,8 @@ impl<'a> HuntSetup<'a> {
         Ok(HuntSetup {
             options,
             lab: base_plan.lab_kind(),
-            // Variations may change the workload, so only other labs' settings are surely unused.
+            // These are warnings about configuration keys without effect. They cover only the keys
+            // of other labs, because a variation may use those of another workload.
             unused_keys: base_plan.keys_of_other_labs(&draft),
 
             // The usual values are those that a run has before anything is varied.

@@ -56,6 +56,7 @@ pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shr
     let start = load_earlier_best(failed_run, &symptom, options).unwrap_or(original);
     let mut search = ShrinkSearch::new(options, failed_run, symptom, start, budget)?;
 
+    // Only shrinking in virtual time may add a note on how often the failure shows.
     let mut failure_rate_note = String::new();
     if is_deterministic {
         failure_rate_note = shrink_in_virtual_time(&mut search)?;

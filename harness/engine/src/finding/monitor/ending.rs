@@ -419,6 +419,7 @@ impl Monitor {
     /// Decides whether to keep waiting for unresponsive `nodes` to recover, and reports them if
     /// they have run out of time. Returns the delay until the next check, or `None` to stop.
     ///
+    /// `limit` is the time allowed for recovery, counted from when the last fault was healed.
     /// `silence` describes the outage, and `excuse` says why the system may not be to blame for it.
     fn wait_or_report_silence(
         &mut self,
@@ -447,6 +448,7 @@ impl Monitor {
             return Some(time_left.min(RECOVERY_POLL_INTERVAL));
         }
 
+        // The wait is over. A panic explains the silence, so it is reported instead.
         if let Some(panic_report) = panic_report {
             self.report(panic_report);
         } else if has_time_left {

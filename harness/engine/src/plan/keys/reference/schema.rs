@@ -44,6 +44,7 @@ fn value_schema(shape: ValueShape, row: &KeyRow, definitions: &mut Map<String, V
         ValueShape::Boolean => json!({ "type": "boolean" }),
         ValueShape::Integer => json!({ "type": "integer" }),
         ValueShape::Number => json!({ "type": "number" }),
+        // A span is a duration such as "2s". `Spans` also allows a range such as "1s..3s".
         ValueShape::Text | ValueShape::Span | ValueShape::Spans => json!({ "type": "string" }),
         ValueShape::Word(words) => json!({ "type": "string", "enum": words() }),
         ValueShape::List(item) => {
@@ -56,6 +57,7 @@ fn value_schema(shape: ValueShape, row: &KeyRow, definitions: &mut Map<String, V
             json!({ "anyOf": schemas.collect::<Value>() })
         }
         ValueShape::Table => define_table(row.name, definitions),
+        // This table has the same keys as the one named `table`, so they share a definition.
         ValueShape::TableLike(table) => define_table(table, definitions),
         ValueShape::Fields(fields) => {
             let mut properties = Map::new();
@@ -64,6 +66,7 @@ fn value_schema(shape: ValueShape, row: &KeyRow, definitions: &mut Map<String, V
             }
             object_with_only(properties)
         }
+        // A `Map` allows any key, and a `MapOf` allows only the given names.
         ValueShape::Map(value) => {
             let value = value_schema(*value, row, definitions);
             json!({ "type": "object", "additionalProperties": value })
