@@ -121,6 +121,7 @@ impl<C: Course> Passes<C> {
     /// `patience` steps without getting any deeper.
     ///
     /// Each pass goes down the tree greedily. When it gets stuck, the next one starts higher up.
+    /// Each level of the tree has a queue of moves to try, which lasts from pass to pass.
     pub(crate) fn run(
         &mut self,
         limits: Limits<'_>,

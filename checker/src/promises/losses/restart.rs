@@ -48,7 +48,8 @@ pub fn lost_in_restart(
         .map(|key| RestartEvidence::find(key, fault_free_time))
         .collect();
 
-    // A restart loses the latest writes of the whole store, so one cutoff serves all keys.
+    // A restart loses the latest writes of the whole store, so one cutoff serves all keys: a
+    // write does not count as lost if a later write to any key survived.
     let newest_survivor = last_surviving_call(&evidence_by_key);
 
     // Count the missing writes, and note which clients read an older value in their place.

@@ -122,7 +122,7 @@ fn numbers(ops: &[QueueOp], which: impl Fn(&QueueOp) -> bool) -> Vec<u32> {
 }
 
 /// Works out when each value can have entered and left the queue. Skips the values in `repeated`,
-/// and those that may never have entered.
+/// which enter more than once, and those that may never have entered.
 ///
 /// The caller must have checked that no value is dequeued more often than it is enqueued.
 fn lifetimes(
@@ -135,6 +135,7 @@ fn lifetimes(
     let mut lifetimes = Vec::new();
 
     // Initial values have no enqueue, so let them enter at the times 0, 1, 2 and so on.
+    // The times of the operations start after these.
     for (value, time) in initial.iter().zip(0..) {
         if !repeated.contains(value) {
             let enqueue = None;

@@ -222,6 +222,7 @@ impl Consumer {
         progress: &mut PollProgress,
         inspection: &mut Inspection<'_>,
     ) {
+        // The cursor holds the offset at which the consumer must go on, if that is known.
         let mut cursor = self.cursor_before(batch);
         let mut highest_offset = None;
         for (index, offset) in batch.offsets().enumerate() {

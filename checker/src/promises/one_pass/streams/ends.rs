@@ -206,6 +206,9 @@ fn unknown_polls(streams: &StreamContents<'_>) -> FxHashMap<Option<u32>, Vec<u32
 type TimedOutPolls<'a> = [&'a [u32]; 2];
 
 /// Decides for each acknowledged message that no consumer received whether the stream lost it.
+/// For example, if consumers received offsets 4 and 6, then 5 is lost, but 7 may still be waiting.
+///
+/// `sends` has the sends of those messages, each with its offset.
 fn judge_unpolled(
     streams: &StreamContents<'_>,
     stream: u32,

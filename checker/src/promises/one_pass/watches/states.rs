@@ -547,31 +547,43 @@ impl<'a> StoreReplay<'a> {
     }
 
     /// Adds to the counterexample the operations that require an unobserved change, and those that
-    /// rule it out. Returns whether a revision is still free for that change.
+    /// rule it out. For example, a read that lacks a written key requires a removal, and a watch
+    /// that delivered none rules it out.
+    ///
+    /// Returns whether the change has both a candidate update and a revision that is still free.
     fn keep_evidence(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
-        let last = self
+        // Keep what bounds the change in time: the key's previous change, and the revisions seen
+        // before and after the call. A sighting is a revision with the operation that shows it.
+        let previous_change = self
             .last_change_of(need.state_before)
             .map(ChangeRecord::sighting);
         let RevisionBounds { past, next } = need.bounds;
-        for sighting in [last, past, next].into_iter().flatten() {
+        for sighting in [previous_change, past, next].into_iter().flatten() {
             kept.keep(sighting);
         }
+
+        // If `next` reported no revision, keep the changes from which its revision was inferred.
         if let Some(&revision) =
             next.and_then(|next| self.unseen.store.inferred_revisions.get(&next.op))
         {
             let from = self
                 .changes
                 .partition_point(|change| change.revision < revision);
-            let made = self.changes[from..]
+            let changes_at_revision = self.changes[from..]
                 .iter()
                 .take_while(|change| change.revision == revision);
-            made.for_each(|change| kept.keep(change.sighting()));
+            changes_at_revision.for_each(|change| kept.keep(change.sighting()));
         }
+
+        // Keep the last read that saw the old state, and the operation that requires the change.
         kept.operations
             .extend(need.state_before.confirmed_by.iter().chain([&need.op]));
         if !need.kind.removes {
+            // A write is required only because the next revision removes the key, so show that.
             kept.revisions.push(need.deadline + 1);
         }
+
+        // The search for a free revision also keeps the operations that rule revisions out.
         let revisions = self.earliest_next_revision(need.state_before)..=need.deadline;
         !self.unseen.candidate_updates(need.kind).is_empty()
             && self

@@ -29,6 +29,8 @@ enum ElementVerdict {
 impl SetInspector {
     /// Returns whether the last read of a set contains the element at `index`. Reports a missing
     /// element as lost if it is known to have been in the set before.
+    ///
+    /// `seen_by_last_reader` maps values to calls by that read's client which show them in the set.
     pub(super) fn judge_by_last_read(
         &self,
         index: usize,
