@@ -257,6 +257,9 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// Passes a message from another node to the handler for its kind.
+    ///
+    /// `pre` marks a trial vote before the real election, and `forced` an election that the leader
+    /// asked for. `round` numbers the leader's heartbeats, and each answer repeats it.
     fn receive(&mut self, from: NodeId, message: RaftMessage<M::Command>) {
         let RaftMessage { term, body } = message;
 

@@ -105,11 +105,11 @@ impl Elections {
         id: NodeId,
         node: &R,
         term: u64,
-        verdicts: &EnabledRules,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         if let Some(other_leader) = self.leaders.insert(term, id) {
             let violation = format!("{other_leader} and {id} lead term {term}");
-            return verdicts.fail_if_enabled(Rule::ElectionSafety, violation);
+            return rules.fail_if_enabled(Rule::ElectionSafety, violation);
         }
 
         // Some implementations do not expose their votes or voters, so there is nothing to count.
@@ -130,7 +130,7 @@ impl Elections {
             comma_separated(&supporters),
             voters.describe_members()
         );
-        verdicts.fail_if_enabled(Rule::ElectionSafety, violation)
+        rules.fail_if_enabled(Rule::ElectionSafety, violation)
     }
 
     /// The nodes that voted for `candidate` in `term`, which always include the candidate itself.
@@ -151,7 +151,7 @@ impl Elections {
         voter: &Member<R>,
         candidate: &Member<R>,
         term: u64,
-        verdicts: &EnabledRules,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         if R::FAMILY != Family::Raft {
             return Ok(());
@@ -182,7 +182,7 @@ impl Elections {
             describe_last_entry(&voter_state),
             describe_last_entry(&candidate_state)
         );
-        verdicts.fail_if_enabled(Rule::ElectionSafety, violation)
+        rules.fail_if_enabled(Rule::ElectionSafety, violation)
     }
 }
 

@@ -57,7 +57,7 @@ impl Promises {
         &mut self,
         outgoing: &OutgoingMessage<'_, R>,
         elections: &mut Elections,
-        verdicts: &EnabledRules,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         let Some(sent_vote) = outgoing.promised_term_and_vote() else {
             return Ok(());
@@ -68,19 +68,20 @@ impl Promises {
 
         // A node may vote only once in a term.
         if let Some(candidate) = sent_vote.candidate {
-            record_and_check_vote(sender, candidate, term, elections, verdicts)?;
+            record_and_check_vote(sender, candidate, term, elections, rules)?;
         }
 
         // To survive a crash, the disk must name the same candidate, or the election's winner.
         if !keeps_promised_vote::<R>(on_disk.vote, sent_vote, elections) {
             let violation = outgoing.describe_unsaved_vote(sent_vote, on_disk.vote);
-            verdicts.fail_if_enabled(Rule::DurablePromises, violation)?;
+            rules.fail_if_enabled(Rule::DurablePromises, violation)?;
         }
 
         // Remember the promise, so that later checks can hold the sender to it.
         let sender_history = self.by_node.entry(sender).or_default();
         sender_history.record_vote_if_newer(sent_vote);
         if matches!(outgoing.promise, Promise::Vote { .. }) {
+            // The sender must not accept entries past this point from an older leader.
             sender_history.record_log_end_at_vote(term, on_disk.last);
         }
 
@@ -88,7 +89,7 @@ impl Promises {
         if let Promise::Holds { index, .. } = outgoing.promise {
             // The audit reports which rules it could check, so note that this case came up.
             self.has_seen_acknowledgement = true;
-            sender_history.check_acknowledgement(outgoing, &on_disk, term, index, verdicts)?;
+            sender_history.check_acknowledgement(outgoing, &on_disk, term, index, rules)?;
         }
         Ok(())
     }
@@ -99,7 +100,7 @@ impl Promises {
         &mut self,
         member: &Member<R>,
         elections: &Elections,
-        verdicts: &EnabledRules,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         let id = member.id;
         let Some(promises) = self.by_node.get_mut(&id) else {
@@ -113,10 +114,10 @@ impl Promises {
                 describe_vote(promises.vote),
                 describe_actual_vote(stored.vote, promises.vote)
             );
-            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
+            rules.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
 
-        promises.check_acknowledged_entry_kept(member, &stored, verdicts)
+        promises.check_acknowledged_entry_kept(member, &stored, rules)
     }
 
     /// Checks that a restarted node remembers what it told other nodes before it went down: its
@@ -127,7 +128,7 @@ impl Promises {
         node: &R,
         stored: &StoredLog,
         elections: &Elections,
-        verdicts: &EnabledRules,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         // There is nothing to compare unless the node exposes its vote and has promised something.
         let Some(restored_vote) = node.vote() else {
@@ -141,7 +142,7 @@ impl Promises {
         // candidate with the winner, which is looked up in `elections`.
         if !keeps_promised_vote::<R>(restored_vote, promises.vote, elections) {
             let violation = describe_forgotten_vote(id, promises.vote, restored_vote);
-            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
+            rules.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
 
         // An acknowledged entry must stay, because the leader may have counted it for a commit.
@@ -152,7 +153,7 @@ impl Promises {
                 "{id} has acknowledged entry {} in term {}, but restarts without it",
                 ack.index, ack.term
             );
-            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
+            rules.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
         Ok(())
     }
@@ -190,7 +191,7 @@ impl NodePromises {
         stored: &StoredLog,
         term: u64,
         index: u64,
-        verdicts: &EnabledRules,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         let follower = outgoing.sender.id;
         let leader = outgoing.receiver_id;
@@ -203,7 +204,7 @@ impl NodePromises {
                 "{follower} accepts entry {index} in term {term}, after its vote in term {}",
                 self.last_vote_term
             );
-            verdicts.fail_if_enabled(Rule::KeptPromises, violation)?;
+            rules.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
 
         // If the follower has moved on to a newer term, a new leader may have replaced the entry,
@@ -218,7 +219,7 @@ impl NodePromises {
             let violation = format!(
                 "{follower} acknowledges entry {index} to {leader} in term {term}, while {mismatch}"
             );
-            verdicts.fail_if_enabled(Rule::DurablePromises, violation)?;
+            rules.fail_if_enabled(Rule::DurablePromises, violation)?;
         } else {
             // Remember the acknowledgement, so that later checks notice if the entry is lost.
             self.keep_later_ack(ack);
@@ -239,7 +240,7 @@ impl NodePromises {
         &mut self,
         member: &Member<R>,
         stored: &StoredLog,
-        verdicts: &EnabledRules,
+        rules: &EnabledRules,
     ) -> Result<(), Breach> {
         let Some(ack) = self.last_ack else {
             return Ok(());
@@ -261,7 +262,7 @@ impl NodePromises {
             "{} has acknowledged entry {} in term {}, but now its disk lacks it",
             member.id, ack.index, ack.term
         );
-        verdicts.fail_if_enabled(Rule::KeptPromises, violation)
+        rules.fail_if_enabled(Rule::KeptPromises, violation)
     }
 
     /// Records where the node's log ends, if this is its first vote in a new term.
@@ -373,13 +374,13 @@ fn record_and_check_vote(
     candidate: NodeId,
     term: u64,
     elections: &mut Elections,
-    verdicts: &EnabledRules,
+    rules: &EnabledRules,
 ) -> Result<(), Breach> {
     let Some(other) = elections.record_vote(term, voter, candidate) else {
         return Ok(());
     };
     let what = format!("{voter} votes for {candidate} in term {term}, and before for {other}");
-    verdicts.fail_if_enabled(Rule::KeptPromises, what)
+    rules.fail_if_enabled(Rule::KeptPromises, what)
 }
 
 /// Whether a node with the `present` vote keeps the `promised` one.

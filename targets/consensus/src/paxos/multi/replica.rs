@@ -35,6 +35,8 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
 
         let snapshots = Snapshots::new(settings.snapshot_every, disk.snapshot.clone());
         let state = snapshots.state(setup)?;
+
+        // The next campaign must outbid every round that this node has begun or promised.
         let highest_known_round = disk.round.max(disk.promised.round);
 
         let mut node = MultiPaxos {
