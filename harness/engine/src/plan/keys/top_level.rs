@@ -61,7 +61,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// operations a second between faults. `rate` then holds only for a few calls around each
     /// fault, heal and election, and after the last heal
-    "calm_rate": Integer = "15", default "`rate`" {
+    "calm_rate": Integer = "15", default "the value of `rate`" {
         limit: Limit::Count {
             value: |spec| spec.keys.calm_rate,
             range: 1..=1_000_000,
