@@ -111,7 +111,7 @@ struct Hunter {
 
 /// How many of a hunt's random tests, one for each seed, are run in one go.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum TestCount {
+enum SeedShare {
     OnePerWorker,
     AllThatAreLeft,
 }
@@ -186,7 +186,14 @@ impl Hunter {
         };
         self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
         calibration?;
-        self.run_random_tests(setup, runs, TestCount::AllThatAreLeft)
+
+        // If the system does not run in this lab either, the stronger lab was not the cause.
+        if self.why_system_never_answered().is_some() {
+            self.note(|facts| facts.weaker_lab.clear());
+        } else {
+            setup.warn_of_weaker_lab();
+        }
+        self.run_seeds(setup, runs, SeedShare::AllThatAreLeft)
     }
 
     /// Why the system has not answered a single call, if it has not.
@@ -199,11 +206,11 @@ impl Hunter {
         Review::new(self.sweep.results())
     }
 
-    fn run_random_tests(
+    fn run_seeds(
         &mut self,
         setup: &HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
-        share: TestCount,
+        share: SeedShare,
     ) -> Result<(), Failure> {
         if self.should_stop_searching(setup.options) {
             return Ok(());
@@ -212,18 +219,19 @@ impl Hunter {
             if runs.is_past_deadline() {
                 return Ok(());
             }
-            console::progress(&format!(
-                "seeds from {}; the hunt assumes that a failover takes {}",
-                self.sweep.seeds().first,
-                span::format(setup.hunt.failover())
-            ));
+            let mut line = format!("seeds from {}", self.sweep.seeds().first);
+            if !setup.hunt.target().leaderless {
+                let failover = span::format(setup.hunt.failover());
+                line += &format!("; the hunt assumes that a failover takes {failover}");
+            }
+            console::progress(&line);
         }
 
         let make = |id: RunId| runs.perform_seed(setup, id);
         self.sweep.run(&make, &mut |results, run| {
             tell(setup, results, &run);
             self.examples.offer(results, run);
-            share == TestCount::AllThatAreLeft && !self.examples.is_hopeless(results)
+            share == SeedShare::AllThatAreLeft && !self.examples.is_hopeless(results)
         })
     }
 

@@ -12,6 +12,20 @@ fn json(text: &str) -> Value {
 }
 
 #[test]
+fn a_hunt_whose_server_never_starts_names_the_cause_and_blames_no_lab() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = "nodes = 1\nsystem.start.command = ['sh', '-c', 'echo no licence >&2; exit 9']\n\
+        system.http.read = { path = '/{key}', value = 'body', ok = 200 }\n\
+        system.http.write = { method = 'PUT', path = '/{key}?{value}', ok = 200 }";
+    file(folder.path(), "scenario.toml", scenario);
+    typed(folder.path(), "hunt --runs 1").exits_with(4);
+
+    let results = json(&text_of(folder.path(), "runs/results.json"));
+    assert!(results["what"].as_str().unwrap().contains("no licence"));
+    assert!(!results["warnings"].to_string().contains("cannot use"));
+}
+
+#[test]
 fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
     let folder = tempfile::tempdir().unwrap();
     file(folder.path(), "scenario.toml", BRIEF);

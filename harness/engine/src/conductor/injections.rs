@@ -27,7 +27,7 @@ use strikes::{Strikes, Struck};
 const TOO_LATE: &str = "the time of faults was over before it could begin";
 const CUT_OFF: &str = "the run was ended early";
 const DECIDED: &str = "the run could no longer pass, and further faults would have hidden why";
-const FUTILE: &str = "the first fault of this kind was waited for in vain";
+const FUTILE: &str = "the first fault of this kind took no effect";
 /// How often the heal of an injection is asked for at most.
 const HEALS_MAX: u32 = 3;
 

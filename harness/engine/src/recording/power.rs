@@ -101,11 +101,11 @@ impl FailedRestart {
     pub const AFTER: &str = "after-power-loss";
 }
 
-/// `n1 forgot 300 bytes and 1 name`.
+/// `n1 forgot 300 bytes and 1 unsynced file name`.
 impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bytes = counted(self.forgot.bytes, "byte");
-        let names = counted(self.forgot.names, "name");
+        let names = counted(self.forgot.names, "unsynced file name");
         write!(f, "{} forgot {bytes} and {names}", self.node)
     }
 }

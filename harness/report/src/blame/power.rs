@@ -387,7 +387,8 @@ mod tests {
             unsynced.ends_with("n1 never synced, n2 last synced at 1.500 s."),
             "{unsynced}"
         );
-        let amounts = "At that loss n1 forgot 70 bytes and 1 name, n2 forgot 70 bytes and 1 name.";
+        let amounts = "At that loss n1 forgot 70 bytes and 1 unsynced file name, n2 forgot 70 \
+            bytes and 1 unsynced file name.";
         assert_eq!(account(2_050, false), amounts);
         assert_eq!(account(1_500, true), amounts);
     }

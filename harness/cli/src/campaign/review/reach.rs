@@ -12,7 +12,7 @@ use crate::campaign::results::Results;
 
 /// What the virtual lab misses even with breakpoints.
 const RACES_OUT_OF_REACH: &str = "races not searched for: in libc, in code that the \
-    single-stepped run did not reach, between processes or pinned threads, and from reordered \
+    hunt's first runs did not reach, between processes or pinned threads, and from reordered \
     memory accesses";
 
 /// The coverage of all shards of a hunt.

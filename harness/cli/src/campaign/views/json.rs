@@ -270,6 +270,13 @@ impl Review<'_> {
         let details = self.results_json(lists, files);
         let reason = match self.findings.first() {
             Some(finding) => Some(finding.cause.smallest.what.clone()),
+            // A system that has never answered mostly says why, as in a failed start.
+            None if self.results.operations() == 0
+                && self.results.outcome() != RunOutcome::Pass
+                && let Some(trouble) = self.troubles.first() =>
+            {
+                Some(trouble.cause.smallest.what.clone())
+            }
             None => self.why_no_pass(),
         };
         let mut answer = Answer::new(self.results.outcome(), details, self.next()).about(reason);

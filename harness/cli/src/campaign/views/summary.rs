@@ -363,7 +363,7 @@ impl Review<'_> {
             }
             _ if results.all_runs() == 0 && !is_unfinished => "it had no seed to run".to_owned(),
             Ruling::Undecided | Ruling::Open if is_drawn => {
-                "a run is open or undecided, and may hide a bug".to_owned()
+                "a run has no verdict, and may hide a bug".to_owned()
             }
             _ if !results.gaps().is_empty() => results.gaps().join("; "),
             Ruling::Incomplete if results.judged() > 0 || results.unjudged() == 0 => {

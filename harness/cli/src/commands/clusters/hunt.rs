@@ -71,6 +71,7 @@ pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u
 /// Prints what the run of the first seed would do, and returns the exit code.
 fn print_dry_run(arguments: &HuntArguments, setup: &HuntSetup<'_>) -> Result<u8, Failure> {
     setup.announce();
+    setup.warn_of_weaker_lab();
     let seed = setup.first_seed.unwrap_or_else(chance::seed);
     let draft = setup.hunt.draft(seed)?;
     if !setup.hunt.first_runs(0).is_empty() {

@@ -15,7 +15,7 @@ use super::remembered::MeasurementCache;
 use super::repeating::FIRST_RUNS_SEED;
 use super::runs::{FIRST_RUNS_MIN, HuntRuns};
 use super::setup::HuntSetup;
-use super::{Hunter, TestCount, tell};
+use super::{Hunter, SeedShare, tell};
 use crate::campaign::account::hunt_facts::{NoFailover, RaceFacts};
 use crate::campaign::account::trials::TrialKind;
 use crate::campaign::races::Candidates;
@@ -64,8 +64,8 @@ impl Hunter {
 
         // Random tests find more bugs than measurements do, so run a few before any slow one.
         let has_slow_measurements = is_failover_postponed || needs_sample;
-        if self.may_run_random_tests_early(setup) && has_slow_measurements {
-            self.run_random_tests(setup, runner, TestCount::OnePerWorker)?;
+        if self.may_run_seeds_early(setup) && has_slow_measurements {
+            self.run_seeds(setup, runner, SeedShare::OnePerWorker)?;
         }
 
         if is_failover_postponed {
@@ -95,7 +95,7 @@ impl Hunter {
 
     /// Whether seeds come before the costly measurements. Without faults they would only repeat
     /// the first run, and a hunt of certain seeds has to draw each as it did before.
-    fn may_run_random_tests_early(&self, setup: &HuntSetup<'_>) -> bool {
+    fn may_run_seeds_early(&self, setup: &HuntSetup<'_>) -> bool {
         let has_faults = !setup.hunt.fault_kinds().is_empty();
         has_faults && self.sweep.seeds().count.is_none() && !setup.lab.is_simulated()
     }
@@ -107,7 +107,7 @@ impl Hunter {
         };
         let allowed = (duration / BEFORE_SEEDS_PARTS).max(FIRST_RUNS_MIN);
         let expected = self.sweep.watch.seconds() * WITH_FAILOVER_FACTOR;
-        self.may_run_random_tests_early(setup) && expected > allowed.as_secs_f64()
+        self.may_run_seeds_early(setup) && expected > allowed.as_secs_f64()
     }
 
     /// Makes a run without faults and returns it. If the system cannot keep up with the rate of

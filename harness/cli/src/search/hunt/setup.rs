@@ -195,6 +195,10 @@ impl<'a> HuntSetup<'a> {
         let lab = self.lab;
         let system = self.unnamed_scenario().unwrap_or(format!("{name}{file}"));
         console::progress(&format!("hunting {system} in the {lab} lab"));
+    }
+
+    /// Says which stronger labs the hunt could not use.
+    pub(crate) fn warn_of_weaker_lab(&self) {
         for sentence in &self.lab_fallback_warnings {
             console::warn(sentence);
         }

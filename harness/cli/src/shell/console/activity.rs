@@ -41,7 +41,7 @@ pub(crate) fn note(phase: Phase, elapsed: Duration) {
         Phase::FinalReads => "waits for its final reads",
         Phase::Done => "is being judged",
     };
-    let words = format!("a run is {} s old and {doing}", elapsed.as_secs());
+    let words = format!("a run began {} s ago, and {doing}", elapsed.as_secs());
     let mut activities = activities();
     if let Some(file) = &activities.own_file
         && activities.own_words != words
