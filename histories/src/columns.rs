@@ -242,15 +242,15 @@ fn read_once<'a>(
         && allows_scanning(options, conventions, suggested)
     {
         let reader = open_json_lines(&first_bytes, source, options, conventions)?;
-        match reader.read(options, suggested) {
-            // Negative times are shifted by the file's first time, which a block does not know. So
-            // start again and read the file as a whole.
-            Err(CompactError::Read(error)) if is_negative_time(&error) => {
-                source = open()?;
-                first_bytes = beginning(&mut source)?;
-            }
-            result => return result,
+        let attempt = reader.read(options, suggested);
+        if !failed_on_negative_time(&attempt) {
+            return attempt;
         }
+
+        // Negative times are shifted by the file's first time, which a block does not know. So
+        // start again, for the general parser.
+        source = open()?;
+        first_bytes = beginning(&mut source)?;
     }
 
     // The general parser reads any format, but must reach the end before it can pair calls with
@@ -261,9 +261,9 @@ fn read_once<'a>(
     Ok(Attempt::Read(Box::new(history)))
 }
 
-/// Whether `error` is about a timestamp below zero.
-fn is_negative_time(error: &ReadError) -> bool {
-    below_zero(&error.problem).is_some()
+/// Whether `attempt` ended in an error about a timestamp below zero.
+fn failed_on_negative_time(attempt: &Result<Attempt, CompactError>) -> bool {
+    matches!(attempt, Err(CompactError::Read(error)) if below_zero(&error.problem).is_some())
 }
 
 /// Whether a file that begins with `start` is JSON lines in plain text. Fails for plain text of no
@@ -389,20 +389,19 @@ impl<R: Read + Send> JsonLines<R> {
         options: &CompactOptions,
         suggested: Option<Model>,
     ) -> Result<Attempt, CompactError> {
-        // The options or the header may state the model. The result records which of them did.
-        let (stated_model, stated_in) = explicit_model(&self.header, options).unzip();
-
-        // A user-defined model needs the general parser, which the next attempt will use.
-        let user_defined = Model::Own;
-        if stated_model == Some(user_defined) {
-            return Ok(Attempt::Suggests(user_defined));
+        // The options or the header may state the model. The user's own model needs the general
+        // parser, which the next attempt will use.
+        let stated = explicit_model(&self.header, options);
+        if let Some((Model::Own, _)) = stated {
+            return Ok(Attempt::Suggests(Model::Own));
         }
 
         // If no model is stated, guess it from the functions that the first lines call.
         let first_batch = Scanner::default().scan(self.rest_of_first_block);
-        let model = stated_model
-            .or(suggested)
-            .unwrap_or_else(|| guess_model(&first_batch));
+        let model = match stated {
+            Some((stated_model, _)) => stated_model,
+            None => suggested.unwrap_or_else(|| guess_model(&first_batch)),
+        };
 
         let pairing =
             ColumnPairing::new(model, self.header.initial.clone(), self.header_line_number)
@@ -415,8 +414,8 @@ impl<R: Read + Send> JsonLines<R> {
             paired.warnings.insert(0, warning);
         }
 
-        if let Some(model_source) = stated_in {
-            return finish_attempt(self.header, paired, model_source);
+        if let Some((_, stated_in)) = stated {
+            return finish_attempt(self.header, paired, stated_in);
         }
 
         // Later lines may call other functions, so check the guess against the whole file.

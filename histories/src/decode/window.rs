@@ -205,36 +205,39 @@ impl<'a> Window<'a> {
         let text = &*self.text;
         let parts = split_into_parts(text, start, part_size, record_starts, self.line_counter);
 
-        // Everything before `at` is consumed. The caller must parse `at..end` sequentially.
-        let mut progress = PartRange {
-            at: start,
-            end: start + part_size,
-            lines: self.line_counter,
-        };
+        let mut consumed_until = start;
+        let mut end_of_last_part = start + part_size;
+        let outcome = relay::run(
+            scanners,
+            parts,
+            |scanner, part| scan_part(scanner, text, &part),
+            // This runs for one part at a time, in file order. An error discards all later parts.
+            |scanner, unparsed: PartRange| {
+                consume(scanner).map_err(PartStop::Failed)?;
+                consumed_until = unparsed.at;
+                end_of_last_part = unparsed.end;
 
-        // To make a wrong guess harmless, stop after the first part that does not end as guessed.
-        let parse_in_parallel = |scanner: &mut S, part: PartRange| scan_part(scanner, text, &part);
-        let consume_in_order = |scanner: &mut S, left_unparsed: PartRange| {
-            consume(scanner).map_err(PartStop::Failed)?;
-            progress.advance_to(&left_unparsed);
-            progress.check_at_end_of_part()
-        };
-        let outcome = relay::run(scanners, parts, parse_in_parallel, consume_in_order);
-        self.save_progress(&progress);
+                // A scanner that gave up on a record may have counted lines beyond its start.
+                if unparsed.lines.counted <= unparsed.at {
+                    self.line_counter = unparsed.lines;
+                }
+
+                // The next part is valid only if it starts exactly where this scanner stopped.
+                if unparsed.at != unparsed.end {
+                    return Err(PartStop::Misaligned);
+                }
+                Ok(())
+            },
+        );
+
+        // Leave the rest of the last part to the caller. Starting the threads again after each
+        // unusual record would scan the following parts many times.
+        self.sequential_until = self.line_counter.dropped + end_of_last_part;
 
         match outcome {
             Err(PartStop::Failed(error)) => Err(error),
-            // Stopping early is no error, because the caller parses the rest.
-            Ok(()) | Err(PartStop::Misaligned) => Ok(progress.at),
+            Ok(()) | Err(PartStop::Misaligned) => Ok(consumed_until),
         }
-    }
-
-    /// Adopts the line count of a parallel scan, and leaves the rest of its last part to the
-    /// sequential reader.
-    fn save_progress(&mut self, progress: &PartRange) {
-        self.line_counter = progress.lines;
-        // Starting again after each unusual record would scan the following parts many times.
-        self.sequential_until = progress.lines.dropped + progress.end;
     }
 
     /// Gives the column of each byte of a record that stands at `start..end` and at `place`. A byte
@@ -253,27 +256,6 @@ impl<'a> Window<'a> {
             } else {
                 0
             }
-        }
-    }
-}
-
-impl PartRange {
-    /// Moves this range to what a scanner has left of its part.
-    fn advance_to(&mut self, rest: &PartRange) {
-        self.at = rest.at;
-        self.end = rest.end;
-        // A scanner that stopped may have counted lines behind the start of its last record.
-        if rest.lines.counted <= rest.at {
-            self.lines = rest.lines;
-        }
-    }
-
-    /// Fails unless the scan ended exactly where the next part starts.
-    fn check_at_end_of_part(&self) -> Result<(), PartStop> {
-        if self.at == self.end {
-            Ok(())
-        } else {
-            Err(PartStop::Misaligned)
         }
     }
 }

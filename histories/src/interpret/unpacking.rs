@@ -109,20 +109,21 @@ impl Unpacker<'_> {
     /// the compare-and-sets that failed for an unclear reason, so that the user can be warned.
     ///
     /// An operation has two events, its call and its end, which can only be decoded together.
+    /// So the end is decoded at the call's position, and waits until its own position comes.
     pub(crate) fn for_each_event(
         &self,
         positions: Range<usize>,
         mut visit: impl FnMut(usize, &LocatedEvent),
     ) -> Result<UnclearFailures, ReadError> {
         let mut unclear_failures = UnclearFailures::default();
-        let mut cached_ends = FxHashMap::default();
+        let mut waiting_ends = FxHashMap::default();
 
         let encoded_events = self.events.encoded(positions.clone());
         let mut events = positions.zip(encoded_events).peekable();
         while let Some((position, event)) = events.next() {
             let operation_id = event.operation_id();
             if event.is_end() {
-                let mut end = self.take_or_decode_end(operation_id, &mut cached_ends)?;
+                let mut end = self.take_or_decode_end(operation_id, &mut waiting_ends)?;
                 self.emit(position, end.as_mut(), &mut visit);
                 continue;
             }
@@ -130,12 +131,16 @@ impl Unpacker<'_> {
             let mut operation = self.decode_operation(operation_id, &mut unclear_failures)?;
             self.emit(position, operation.call.as_mut(), &mut visit);
 
-            // Cache the end to avoid decoding it again, unless it comes next anyway.
-            let adjacent_end = events.next_if(|(_, next)| next.operation_id() == operation_id);
-            if adjacent_end.is_some() {
-                self.emit(position + 1, operation.end.as_mut(), &mut visit);
-            } else if let Some(end) = operation.end {
-                cached_ends.insert(operation_id, end);
+            // A shortcut, only for speed: an end that directly follows its call need not wait.
+            if let Some((end_position, _)) =
+                events.next_if(|(_, next)| next.operation_id() == operation_id)
+            {
+                self.emit(end_position, operation.end.as_mut(), &mut visit);
+                continue;
+            }
+
+            if let Some(end) = operation.end {
+                waiting_ends.insert(operation_id, end);
             }
         }
         Ok(unclear_failures)
@@ -156,14 +161,14 @@ impl Unpacker<'_> {
         Ok(pair)
     }
 
-    /// Takes the end of an operation from the cache, or decodes it if its call was out of range.
+    /// Takes the waiting end of an operation, or decodes it if its call was out of range.
     #[inline]
     fn take_or_decode_end(
         &self,
         number: u32,
-        cached_ends: &mut FxHashMap<u32, LocatedEvent>,
+        waiting_ends: &mut FxHashMap<u32, LocatedEvent>,
     ) -> Result<Option<LocatedEvent>, ReadError> {
-        if let Some(end) = cached_ends.remove(&number) {
+        if let Some(end) = waiting_ends.remove(&number) {
             return Ok(Some(end));
         }
 

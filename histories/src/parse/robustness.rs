@@ -167,18 +167,12 @@ impl Robustness {
 
         // An error leaves the outcome unknown, so ignore the response and its time.
         let has_error = output.at("Error").is_set() || output.at("ClientError").is_set();
-        let times = if has_error {
-            CallTimes {
-                called,
-                returned: called,
-            }
-        } else {
-            CallTimes {
-                called,
-                returned: record.number("Return")?.max(called),
-            }
-        };
         let output = if has_error { None } else { Some(output) };
+        let returned = match output {
+            Some(_) => record.number("Return")?.max(called),
+            None => called,
+        };
+        let times = CallTimes { called, returned };
 
         match &*input.at("Type").text() {
             "range" => return self.range(input.at("Range"), output, client, times),

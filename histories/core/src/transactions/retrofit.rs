@@ -18,17 +18,16 @@ use crate::operations::history::Origin;
 use crate::value::Value;
 
 /// Finishes a history that the fast scanner has read. The scanner assumes that keys start empty and
-/// are never deleted, so this corrects its reads for deletes, for initial values in the header, and
-/// for an excerpt, which starts in the middle of a run.
+/// are never deleted, so this corrects its reads for deletes, for the first values that the header
+/// gives to keys, and for an excerpt, which starts in the middle of a run.
 ///
 /// Returns `None` for an unusual or invalid history, which the general reader then has to read.
 #[doc(hidden)]
 pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
     let mut corrections = corrections_for_all_keys(&builder.history);
     let has_deletes = corrections.iter().any(|key| key.is_deleted);
-    let is_excerpt_or_has_first_values = header.starts_by_key();
-    let needs_correction = has_deletes || is_excerpt_or_has_first_values;
-    if !needs_correction {
+    let keys_start_empty = !header.starts_by_key();
+    if keys_start_empty && !has_deletes {
         return builder.finish(&FirstValues::new()).ok();
     }
 
@@ -43,9 +42,9 @@ pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transaction
     } else {
         NullReadPolicy::Keep
     };
-    let unresolved_null_reads = correct_reads(&mut builder.history, &corrections, null_policy)?;
-    // The builder will work out why each of these reads found its key absent.
-    builder.absent = unresolved_null_reads;
+
+    // The builder will work out why each remaining read of null found its key absent.
+    builder.absent = correct_reads(&mut builder.history, &corrections, null_policy)?;
 
     // An excerpt may read values that were written before it began, so make up their writers.
     if header.is_excerpt() {
@@ -144,11 +143,11 @@ fn first_values_in_header(builder: &ColumnBuilder, header: &Header) -> Option<Fi
     names().all(is_alone).then(|| respelt.collect())
 }
 
-/// Corrects reads that the fast parser recorded on the assumption that every key starts as null
+/// Corrects reads that the fast scanner recorded on the assumption that every key starts as null
 /// and is never deleted. Also sorts the steps (reads and writes) by transaction.
 ///
 /// Returns a `PendingAbsence` for each read that found its key absent for a reason that is not yet
-/// known, or `None` if the caller must fall back to the general parser.
+/// known, or `None` if the caller must fall back to the general reader.
 fn correct_reads(
     history: &mut Transactions,
     corrections: &[KeyCorrection],
@@ -161,12 +160,13 @@ fn correct_reads(
         let first_step = new_steps.len();
         for mut step in history.steps(transaction).iter().copied() {
             let key = history.keys[step.key()];
+            let new_index = new_steps.len();
             match choose_fix(step, key, corrections[step.key()], null_policy) {
                 StepFix::Keep => {}
                 // The step read the value that the file's header says the key starts with.
                 StepFix::ReadInitialVersion => step.version = key.initial,
-                // The step read null, perhaps after a delete. Note the index that it gets below.
-                StepFix::ResolveLater => unresolved_reads.push(null_read_at(new_steps.len())),
+                // The step read null, perhaps after a delete.
+                StepFix::ResolveLater => unresolved_reads.push(null_read_at(new_index)),
                 StepFix::Drop => continue,
                 StepFix::Unsupported => return None,
             }

@@ -31,22 +31,21 @@ impl ColumnPairing {
         };
 
         // Only a compare-and-set has a replacement: its value is the pair `[old, new]`.
-        let mut replacement = ValueId::ABSENT;
-        let argument;
-        let requires_pair = matches!(signature, Takes::Needed(Shape::Pair));
-        if requires_pair {
+        if matches!(signature, Takes::Needed(Shape::Pair)) {
             let [old, new] = batch.pair(row.value)?;
-            argument = batch.intern(old, values);
-            replacement = batch.intern(new, values);
-        } else {
-            argument = intern_argument(row.value, signature, batch, values)?;
+            return Some(DecodedCall {
+                action,
+                key,
+                argument: batch.intern(old, values),
+                replacement: batch.intern(new, values),
+            });
         }
 
         Some(DecodedCall {
             action,
             key,
-            argument,
-            replacement,
+            argument: intern_argument(row.value, signature, batch, values)?,
+            replacement: ValueId::ABSENT,
         })
     }
 

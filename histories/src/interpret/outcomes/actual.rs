@@ -40,26 +40,31 @@ impl NullActuals {
         instructions: &Ledger,
     ) {
         // A call has not found anything yet, so its null must be a default.
-        if let Some(call) = &mut operation.call {
-            self.has_null_as_default |= remove_null_actual(&mut call.event);
+        if let Some(call) = &mut operation.call
+            && has_null_actual(&call.event)
+        {
+            call.event.actual = None;
+            self.has_null_as_default = true;
         }
 
         let Some(end) = &mut operation.end else {
             return;
         };
-        let had_null = remove_null_actual(&mut end.event);
-        if !had_null {
+        if !has_null_actual(&end.event) {
             return;
         }
 
         // Remember the line of the first guess of each kind, to point the user to it later.
         match self.meaning_of_null(&end.event, likely_outcome, meaning_of_failure, instructions) {
-            NullActual::CertainDefault => self.has_null_as_default = true,
+            NullActual::CertainDefault => {
+                end.event.actual = None;
+                self.has_null_as_default = true;
+            }
             NullActual::LikelyDefault => {
+                end.event.actual = None;
                 self.first_dropped.get_or_insert(end.line);
             }
             NullActual::LikelyAbsentKey => {
-                end.event.actual = Some(Value::Null);
                 self.first_kept.get_or_insert(end.line);
             }
         }
@@ -124,12 +129,9 @@ fn has_failed(end: &Event, suggested: &SuggestedOutcome) -> bool {
     }
 }
 
-/// Removes an event's `actual` if it is null, and returns whether it was.
-fn remove_null_actual(event: &mut Event) -> bool {
-    event
-        .actual
-        .take_if(|actual| matches!(actual, Value::Null))
-        .is_some()
+/// Whether an event has the field `actual`, with null in it.
+fn has_null_actual(event: &Event) -> bool {
+    matches!(event.actual, Some(Value::Null))
 }
 
 /// Whether a completion says that its comparison found another value than it expected.

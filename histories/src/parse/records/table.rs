@@ -61,6 +61,9 @@ pub(super) fn read(
 }
 
 /// Parses all rows below the heading of a CSV file, and hands each to the collector.
+///
+/// `input` buffers only a part of the file, so its end may look like the end of a row or of the
+/// file. `check_not_cut_off` fails in that case, and the file is then read again as a whole.
 fn read_rows(
     parser: &mut Rows<'_>,
     input: &mut Window<'_>,
@@ -76,7 +79,6 @@ fn read_rows(
         // Refill the buffer. That drops the text already parsed, and so shifts the offset.
         offset = input.advance(offset)?;
         if offset == input.text().len() {
-            // Make sure that this is the end of the file, and not just that of the buffer.
             return input.check_not_cut_off(offset);
         }
 
@@ -88,16 +90,15 @@ fn read_rows(
         }
 
         let row = parser.read(input, offset, &mut record)?;
+        input.check_not_cut_off(row.end)?;
         offset = row.end;
-        // A row that reaches the end of the buffer may go on in the file, so do not trust it.
-        input.check_not_cut_off(offset)?;
         if row.is_blank {
             continue;
         }
 
         // Only warn of half a last row, because the program that wrote it may have been killed.
-        let is_incomplete = !row.has_newline && row.cells < parser.fields.len();
-        if is_incomplete {
+        let is_torn_last_row = !row.has_newline && row.cells < parser.fields.len();
+        if is_torn_last_row {
             let line = input.place(offset).line;
             collector.raw.warnings.push(Warning::TornLastLine { line });
             return Ok(());

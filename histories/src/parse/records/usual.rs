@@ -519,7 +519,7 @@ impl FastRecord {
 
     /// Moves the record's error and extra fields into an event.
     #[inline(always)]
-    fn complete(&mut self, event: &mut Event) {
+    fn move_error_and_extras_to(&mut self, event: &mut Event) {
         event.error = self.error.take();
         if !self.extra.is_empty() {
             event.extra = Some(self.extra.drain(..).collect());
@@ -569,7 +569,7 @@ impl RecordCollector<'_, '_> {
             event.value = record.value.take();
             event.node = record.node.take();
             self.answer(event, record.result.take());
-            record.complete(event);
+            record.move_error_and_extras_to(event);
         }
         let suggested = usual.is_return.then_some((Meaning::Completed, Why::Stated));
         self.raw.take_event(&mut slot, suggested)
@@ -583,7 +583,6 @@ impl RecordCollector<'_, '_> {
         start_time: u64,
         end_time: Option<u64>,
     ) -> Result<(), ReadError> {
-        // Note that the file has a field for end times.
         self.has_ends = true;
 
         // Both events start with the record's client, function and position in the file. `Info`
@@ -592,27 +591,26 @@ impl RecordCollector<'_, '_> {
             call: record.placed(Kind::Invoke),
             end: record.placed(Kind::Info),
         };
-        if let (Some(LocatedEvent { event: call, .. }), Some(end)) = (&mut pair.call, &mut pair.end)
+        if let Some(call) = &mut pair.call
+            && let Some(end) = &mut pair.end
         {
-            // A completion's value is the result, so error messages should point at that column.
-            end.columns.value = end.columns.result;
+            call.event.time = Some(start_time);
+            call.event.key = record.key.take().filter(|key| *key != Value::Null);
+            call.event.node = record.node.take();
 
-            call.time = Some(start_time);
             end.event.time = end_time;
-            call.key = record.key.take().filter(|key| *key != Value::Null);
-            call.node = record.node.take();
-            end.event.key.clone_from(&call.key);
+            end.event.key.clone_from(&call.event.key);
+            record.move_error_and_extras_to(&mut end.event);
 
             // Some files log a read's answer as its `value`, so work out which field is which.
-            (call.value, end.event.value) = argument_and_answer(
-                &call.f,
+            (call.event.value, end.event.value) = argument_and_answer(
+                &call.event.f,
                 record.value.take(),
                 record.result.take(),
                 self.reads_into_values,
             );
-
-            // Move the error and any extra fields to the completion.
-            record.complete(&mut end.event);
+            // A completion's value is the result, so error messages should point at that column.
+            end.columns.value = end.columns.result;
         }
 
         // Pass the pair and its reported success to the interpreter, which decides the outcome.
