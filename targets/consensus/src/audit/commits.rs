@@ -96,24 +96,23 @@ impl Commits {
             return Ok(());
         };
         let state = node.view();
-        let commit_index = state.commit;
 
-        // Compare with the other nodes, from where the last call stopped.
-        let Some(unchecked) = self.take_unchecked_indexes(member, commit_index) else {
+        // Compare with the other nodes, from where the last call for this member stopped.
+        let Some(indexes) = self.take_unchecked_indexes(member, state.commit) else {
             return Ok(());
         };
-        let first_unchecked = *unchecked.start();
-        self.check_agreement(member.id, node, unchecked, rules)?;
+        self.check_agreement(member.id, node, indexes.clone(), rules)?;
 
-        // The remaining checks cover the whole cluster, so skip them if another node has already
-        // committed these entries.
-        if commit_index <= self.highest_index {
+        // The remaining checks cover the whole cluster, so they run only for entries that no node
+        // has committed before.
+        if state.commit <= self.highest_index {
             return Ok(());
         }
-        let first_new = first_unchecked.max(self.highest_index + 1);
-        self.highest_index = commit_index;
-        self.highest_index_by_term.insert(state.term, commit_index);
-        // Remember the voters, because the checks of elections need to know what a majority is.
+        let first_new = (self.highest_index + 1).max(*indexes.start());
+
+        // Record the commit first, because those checks read its index, its term and its voters.
+        self.highest_index = state.commit;
+        self.highest_index_by_term.insert(state.term, state.commit);
         self.voters = current_voters(node, state.role, cluster, elections);
 
         // Neither a future leader nor a present one may lose the new entries.

@@ -59,37 +59,38 @@ impl Promises {
         elections: &mut Elections,
         rules: &EnabledRules,
     ) -> Result<(), Breach> {
-        let Some(sent_vote) = outgoing.promised_term_and_vote() else {
+        let Some(promised) = outgoing.promised_term_and_vote() else {
             return Ok(());
         };
         let sender = outgoing.sender.id;
-        let term = sent_vote.term;
         let on_disk = R::stored(&outgoing.sender.disk);
 
         // A node may vote only once in a term.
-        if let Some(candidate) = sent_vote.candidate {
-            record_and_check_vote(sender, candidate, term, elections, rules)?;
+        if let Some(candidate) = promised.candidate {
+            record_and_check_vote(sender, candidate, promised.term, elections, rules)?;
         }
 
         // To survive a crash, the disk must name the same candidate, or the election's winner.
-        if !keeps_promised_vote::<R>(on_disk.vote, sent_vote, elections) {
-            let violation = outgoing.describe_unsaved_vote(sent_vote, on_disk.vote);
+        if !keeps_promised_vote::<R>(on_disk.vote, promised, elections) {
+            let violation = outgoing.describe_unsaved_vote(promised, on_disk.vote);
             rules.fail_if_enabled(Rule::DurablePromises, violation)?;
         }
 
         // Remember the promise, so that later checks can hold the sender to it.
         let sender_history = self.by_node.entry(sender).or_default();
-        sender_history.record_vote_if_newer(sent_vote);
-        if matches!(outgoing.promise, Promise::Vote { .. }) {
-            // The sender must not accept entries past this point from an older leader.
-            sender_history.record_log_end_at_vote(term, on_disk.last);
-        }
+        sender_history.record_vote_if_newer(promised);
 
-        // If the sender claims to hold a log entry, that entry must be on its disk too.
-        if let Promise::Holds { index, .. } = outgoing.promise {
-            // The audit reports which rules it could check, so note that this case came up.
-            self.has_seen_acknowledgement = true;
-            sender_history.check_acknowledgement(outgoing, &on_disk, term, index, rules)?;
+        // Two kinds of message also promise something about the sender's log.
+        match outgoing.promise {
+            // The sender must not accept entries past its log's present end from an older leader.
+            Promise::Vote { term } => sender_history.record_log_end_at_vote(term, on_disk.last),
+            // The sender claims to hold a log entry, so that entry must be on its disk too.
+            Promise::Holds { term, index } => {
+                // The audit reports which rules it could check, so note that this case came up.
+                self.has_seen_acknowledgement = true;
+                sender_history.check_acknowledgement(outgoing, &on_disk, term, index, rules)?;
+            }
+            Promise::Nothing | Promise::Campaign { .. } | Promise::Follows { .. } => {}
         }
         Ok(())
     }
@@ -214,16 +215,15 @@ impl NodePromises {
         }
 
         // The entry on the follower's disk must be the same as the one in the leader's log.
-        let leader_state = outgoing.receiver;
-        if let Some(mismatch) = ack.describe_disk_mismatch(stored, leader_state) {
+        if let Some(mismatch) = ack.describe_disk_mismatch(stored, outgoing.receiver) {
             let violation = format!(
                 "{follower} acknowledges entry {index} to {leader} in term {term}, while {mismatch}"
             );
-            rules.fail_if_enabled(Rule::DurablePromises, violation)?;
-        } else {
-            // Remember the acknowledgement, so that later checks notice if the entry is lost.
-            self.keep_later_ack(ack);
+            return rules.fail_if_enabled(Rule::DurablePromises, violation);
         }
+
+        // Remember the acknowledgement, so that later checks notice if the entry is lost.
+        self.keep_later_ack(ack);
         Ok(())
     }
 

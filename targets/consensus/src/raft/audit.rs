@@ -251,30 +251,34 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         let status = node.view();
         check_commit_never_decreases(id, old_commit, status.commit)?;
 
-        // The node may have compacted its log, so use the audit's record of all entries.
-        // Each links to its predecessor by term, so follow those links from the newest entry.
+        // The node may have compacted its log, so look its entries up, by index and term, among all
+        // that any node has saved. Go backwards, because each gives the term of the one before it.
         let mut entry_term = term_of_committed_entry(id, node, status.commit)?;
-        let mut first_time_commits = Vec::new();
+        let mut new_commits = Vec::new();
         for index in (old_commit + 1..=status.commit).rev() {
-            let recorded = self.find_recorded_entry(id, index, entry_term)?;
-            if let Some(earlier_commit) = self.earlier_commit_at(index) {
-                check_same_entry(id, index, entry_term, &recorded.entry, earlier_commit)?;
+            let Saved {
+                entry,
+                previous_term,
+            } = self.find_recorded_entry(id, index, entry_term)?;
+
+            // The first commit at an index is the one that all later commits there must match.
+            if let Some(first_commit) = self.earlier_commit_at(index) {
+                check_same_entry(id, index, entry_term, entry, first_commit)?;
             } else {
                 // Mark an entry that is not on the disk yet, because a crash may still undo it.
                 let is_unsaved = first_unsaved.is_some_and(|first| index >= first);
-                first_time_commits.push(Committed {
+                new_commits.push(Committed {
                     term: entry_term,
-                    entry: recorded.entry.clone(),
+                    entry: entry.clone(),
                     committer_term: status.term,
                     unsaved_by: is_unsaved.then_some(id),
                 });
             }
-            entry_term = recorded.previous_term;
+            entry_term = *previous_term;
         }
 
-        // Keep the new entries in log order, to compare the commits of other nodes with them.
-        self.committed_log
-            .extend(first_time_commits.into_iter().rev());
+        // The loop went backwards, so restore the order of the log.
+        self.committed_log.extend(new_commits.into_iter().rev());
         Ok(())
     }
 

@@ -65,17 +65,17 @@ where
     /// written last record is only dropped, with a warning.
     pub(crate) fn open(
         path: &Path,
-        identity: Identity,
+        given_identity: Identity,
         rewrite_threshold: usize,
     ) -> Result<OpenedLog<D>, StorageError> {
         let directory = DataDirectory::lock(path)?;
-        let node_id = identity.id;
+        let node_id = given_identity.id;
 
         // A directory that was used before names its owner. Load it only if that is this node.
         let owner = directory.identity()?;
         let (last_file_number, state) = match &owner {
             Some(owner) => {
-                identity.check(owner, path)?;
+                given_identity.check(owner, path)?;
                 read_newest(&directory, node_id)?
             }
             None => initial_state(&directory, node_id)?,
@@ -86,10 +86,11 @@ where
         let (file, checkpoint_bytes) =
             create_file_with_checkpoint(&directory, node_id, file_number, &state)?;
 
-        // Write a new directory's owner last, so that a crash cannot leave an owner without a log.
         let identity = match owner {
+            // The given identity may list other initial members, but the log builds on the owner's.
             Some(owner) => owner,
-            None => finish_creation(&directory, identity)?,
+            // Write the owner last, so that a crash cannot leave an owner without a log.
+            None => finish_creation(&directory, given_identity)?,
         };
 
         let log = DurableLog {

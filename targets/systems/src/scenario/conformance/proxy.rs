@@ -137,7 +137,7 @@ async fn relay(
     let mut request_buffer = vec![0; BUFFER_SIZE];
     let mut answer_buffer = vec![0; BUFFER_SIZE];
     let mut is_client_open = true;
-    // A request triggers the fault, which is kept here until the node answers.
+    // A request sets the fault, and the node's next answer takes it.
     let mut pending_fault = None;
     loop {
         tokio::select! {
@@ -152,9 +152,7 @@ async fn relay(
                 }
 
                 let triggered_fault = record_and_trigger_fault(&state, connection_id, request);
-                if pending_fault.is_none() {
-                    pending_fault = triggered_fault;
-                }
+                pending_fault = pending_fault.or(triggered_fault);
                 if pending_fault == Some(ProxyFault::LoseRequest) {
                     // Keep the connection open for now, so that the client sees only silence.
                     until_disarmed(&state).await;
@@ -167,14 +165,15 @@ async fn relay(
             length = node.read(&mut answer_buffer) => {
                 let answer = &answer_buffer[..length?];
                 let node_has_closed = answer.is_empty();
-                if node_has_closed || pending_fault == Some(ProxyFault::Disconnect) {
+                if node_has_closed {
                     return Ok(());
                 }
 
-                if pending_fault == Some(ProxyFault::DelayAnswer) {
-                    until_disarmed(&state).await;
+                match pending_fault.take() {
+                    Some(ProxyFault::Disconnect) => return Ok(()),
+                    Some(ProxyFault::DelayAnswer) => until_disarmed(&state).await,
+                    Some(ProxyFault::LoseRequest) | None => {}
                 }
-                pending_fault = None; // A fault affects only one answer.
                 client.write_all(answer).await?;
             }
         }

@@ -110,47 +110,30 @@ impl OwnClient {
                 NextStep::Retry { redirect, error } => (redirect, error),
             };
 
-            let next_index = self
-                .redirect_or_back_off(node_index, redirect, &mut redirects_in_a_row, deadline)
-                .await;
-            if is_too_late_to_retry(deadline) {
-                // Report the node that was asked. Only replays of old tests report the next one,
-                // to reproduce their recorded output.
-                let reported_node = self.node_to_report(node_index, next_index);
-                let ending = Ending::Fail(error.into());
-                return self.reply(attempts, reported_node, ending, http_response);
+            // Limit redirects, because two nodes may point at each other during an election.
+            let asked_index = node_index;
+            if let Some(target_index) = redirect
+                && redirects_in_a_row < REDIRECTS_MAX
+            {
+                node_index = target_index;
+                redirects_in_a_row += 1;
+            } else {
+                // Give the cluster time to recover, then try the next node in turn.
+                sleep_until(deadline.min(Instant::now() + PAUSE)).await;
+                node_index = (node_index + 1) % self.nodes.len();
+                redirects_in_a_row = 0;
             }
-            node_index = next_index;
-        }
-    }
 
-    /// Returns the index of the node to try next: the target of a redirect at once, or else the
-    /// node after `node_index`, after a pause.
-    async fn redirect_or_back_off(
-        &self,
-        node_index: usize,
-        redirect: Option<usize>,
-        redirects_in_a_row: &mut u32,
-        deadline: Instant,
-    ) -> usize {
-        if let Some(target_index) = redirect
-            && *redirects_in_a_row < REDIRECTS_MAX
-        {
-            *redirects_in_a_row += 1;
-            return target_index;
-        }
-        sleep_until(deadline.min(Instant::now() + PAUSE)).await;
-        *redirects_in_a_row = 0;
-        (node_index + 1) % self.nodes.len()
-    }
-
-    /// The index of the node that the history names for a call that ran out of time.
-    fn node_to_report(&self, asked_index: usize, next_index: usize) -> usize {
-        // Some stored plans name the next node, and their histories must stay the same.
-        if self.names_asked_node {
-            asked_index
-        } else {
-            next_index
+            if is_too_late_to_retry(deadline) {
+                // Replays of old plans name the next node, since their histories must not change.
+                let reported_index = if self.names_asked_node {
+                    asked_index
+                } else {
+                    node_index
+                };
+                let ending = Ending::Fail(error.into());
+                return self.reply(attempts, reported_index, ending, http_response);
+            }
         }
     }
 
