@@ -44,8 +44,14 @@ pub(crate) fn find_counterexample<I: Clone + Eq, O: Clone + Eq>(
     let on_key = select_key(checker, history, key);
 
     // Processes were renumbered for the check, so restore the ids that the user knows.
-    let ops_to_shrink = with_client_ids(on_key, unsimplified.as_ref().unwrap_or(history));
-    let to_quote = history_to_quote(unsimplified, &ops_to_shrink);
+    let as_recorded = unsimplified.as_ref().unwrap_or(history);
+    let ops_to_shrink = with_client_ids(on_key, as_recorded);
+
+    // Shrinking removes operations and answers, so keep a full copy for the explanation.
+    let to_quote = History::from_operations(match unsimplified {
+        Some(recorded) => with_client_ids(recorded.operations().to_vec(), &recorded),
+        None => ops_to_shrink.clone(),
+    });
 
     // Remove operations for as long as the remaining ones still show the violation.
     let failure_time = stuck_at.and_then(|op| history.operations()[op as usize].returned);
@@ -63,17 +69,6 @@ pub(crate) fn find_counterexample<I: Clone + Eq, O: Clone + Eq>(
         Ok(counterexample) => Verdict::Illegal(Box::new(counterexample)),
         Err(problem) => Verdict::Undecided(evidence_failed(key, problem)),
     }
-}
-
-/// The history that an explanation quotes: the `recorded` one if given, or else `operations`.
-fn history_to_quote<I: Clone, O: Clone>(
-    recorded: Option<History<I, O>>,
-    operations: &[Operation<I, O>],
-) -> History<I, O> {
-    History::from_operations(match recorded {
-        Some(recorded) => with_client_ids(recorded.operations().to_vec(), &recorded),
-        None => operations.to_vec(),
-    })
 }
 
 /// Shrinks `operations` to a few that are still illegal, and records in `diagnostics` how it went.

@@ -65,7 +65,7 @@ pub(super) fn needs_by_operation(
 ) -> Result<Vec<OperationFacts>, Failure> {
     let make_rules = rules_factory(context.model)?;
     let is_update = context.update_flags(history);
-    let mut entries = vec![OperationFacts::default(); history.len()];
+    let mut facts = vec![OperationFacts::default(); history.len()];
 
     // Go key by key, because an answer depends only on the updates of its own key.
     for (key_number, operations) in (0..).zip(by_key(history)) {
@@ -74,26 +74,27 @@ pub(super) fn needs_by_operation(
 
         // Note how much each update adds to a counter, or to the length of a log.
         for &update in key.updates.iter() {
-            entries[update as usize].amount = model_rules.amount(&history[update as usize])?;
+            facts[update as usize].amount = model_rules.amount(&history[update as usize])?;
         }
-        let only_grows = key.only_grows(&entries);
+        let only_grows = key.only_grows(&facts);
 
         for &op in key.operations.iter().filter(|&&op| is_wanted(op)) {
-            let entry = &mut entries[op as usize];
-            entry.key = Rc::clone(&key);
-            entry.needs = model_rules.needs(&history[op as usize])?.into();
+            let needs = model_rules.needs(&history[op as usize])?;
 
             // If the object never shrinks, its size tells how recent the answer is, so keep that.
-            if only_grows {
-                entry.observed_size = exact_size(&entry.needs).map(Box::new);
-            }
+            let observed_size = if only_grows { exact_size(&needs) } else { None };
 
             // The needs can be large, so stop as soon as they exceed the budget.
-            charge_memory(context, &entry.needs);
+            charge_memory(context, &needs);
             context.may_go_on()?;
+
+            let entry = &mut facts[op as usize];
+            entry.key = Rc::clone(&key);
+            entry.needs = needs.into();
+            entry.observed_size = observed_size.map(Box::new);
         }
     }
-    Ok(entries)
+    Ok(facts)
 }
 
 /// Returns the constructor of the model's rules for answers. Fails if the model has none.

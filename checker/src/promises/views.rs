@@ -320,7 +320,7 @@ impl ViewSearch<'_> {
 
             // If the answer relies on a compare-and-set of unknown outcome, that must have matched,
             // so examine it next. Should it be beyond repair, `op` can still stop seeing it.
-            if comparison.repair_options.is_empty()
+            if comparison.repairs_by_mismatch.is_empty()
                 && let Some(write) = comparison.source_write
                 && is_unanswered_cas(&self.rules.all[write as usize])
             {
@@ -367,9 +367,9 @@ impl ViewSearch<'_> {
 #[derive(Default)]
 struct ViewComparison {
     /// For each mismatch, the alternative ways to repair it.
-    repair_options: Vec<Vec<Repair>>,
+    repairs_by_mismatch: Vec<Vec<Repair>>,
     /// For a wrong sum, the edges that are likely to make it right at once.
-    likely_constraints: Vec<ViewEdge>,
+    likely_edges: Vec<ViewEdge>,
     /// The write that the answer is based on.
     source_write: Option<u32>,
 }
@@ -378,13 +378,13 @@ impl ViewComparison {
     /// Turns each mismatch into a choice of edges, which ends with those of `fallback`.
     fn into_repairs(self, view: &OperationView<'_>, fallback: &Clause) -> ViewRepairs {
         let clauses = self
-            .repair_options
+            .repairs_by_mismatch
             .into_iter()
             .map(|repairs| view.clause(repairs, fallback))
             .collect();
         ViewRepairs {
             clauses,
-            likely_edges: self.likely_constraints,
+            likely_edges: self.likely_edges,
         }
     }
 }
@@ -400,30 +400,29 @@ fn compare_with_answer(
     view: &OperationView<'_>,
     op: u32,
 ) -> ViewComparison {
-    let operations = rules.all;
     let mut result = ViewComparison::default();
 
     // A value that can only grow must not be smaller than an earlier operation found it.
     if let Some(repairs) = view.repairs_for_shrunk_value() {
-        result.repair_options.push(repairs);
+        result.repairs_by_mismatch.push(repairs);
         return result;
     }
 
-    for requirement in &rules.facts[op as usize].needs {
-        match &**requirement {
+    // A need is a condition that the answer puts on the updates in the view.
+    for need in &rules.facts[op as usize].needs {
+        match need.as_ref() {
             // The answer tells which updates came last, as a read of a register does.
             Need::Ending(ending) => {
-                result
-                    .repair_options
-                    .extend(view.repairs_for_ending(ending));
+                let mismatches = view.repairs_for_ending(ending);
+                result.repairs_by_mismatch.extend(mismatches);
                 result.source_write = view.last_seen_source_write(ending);
             }
             // The answer tells what the updates add up to, as a read of a counter does.
             Need::Sum(sum) => {
                 if let Some(repairs) = view.repairs_for_sum(sum) {
                     // Suggest the ordering constraints that most likely correct the sum.
-                    result.likely_constraints = view.likely_edges_for_sum(sum);
-                    result.repair_options.push(repairs);
+                    result.likely_edges = view.likely_edges_for_sum(sum);
+                    result.repairs_by_mismatch.push(repairs);
                 }
             }
             // There is no shortcut, so run the updates and compare the outcome.
@@ -431,9 +430,9 @@ fn compare_with_answer(
                 let updates = view.seen_updates();
                 let from_initial_state = true;
                 if !replay_gives_answer(&updates, from_initial_state, op) {
-                    result.repair_options.push(view.all_repairs());
+                    result.repairs_by_mismatch.push(view.all_repairs());
                 }
-                result.source_write = last_write(operations, &updates);
+                result.source_write = last_write(rules.all, &updates);
             }
         }
     }

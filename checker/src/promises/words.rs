@@ -151,12 +151,19 @@ fn explain_violation(
     };
 
     // Take the most specific headline that applies.
-    let headline = known_cause
-        .clone()
-        .or(impossible_swap)
-        .or_else(|| lease_headline(promise, &describer, &ops_to_mention))
-        .or_else(|| cycle_headline(cycle.as_deref()?, operations, &describer))
-        .unwrap_or_else(|| fallback_headline(promise, &describer, &ops_to_mention, missed_update));
+    let headline = if let Some(cause) = known_cause {
+        cause.clone()
+    } else if let Some(about_swap) = impossible_swap {
+        about_swap
+    } else if let Some(about_lease) = lease_headline(promise, &describer, &ops_to_mention) {
+        about_lease
+    } else if let Some(edges) = &cycle
+        && let Some(about_cycle) = cycle_headline(edges, operations, &describer)
+    {
+        about_cycle
+    } else {
+        fallback_headline(promise, &describer, &ops_to_mention, missed_update)
+    };
 
     let mut sentences = sentences_by_process(operations, &describer, &ops_to_mention);
     sentences.push(broken_rule);
@@ -423,14 +430,13 @@ fn analyze_takeover(
     renewals: &[&Recorded],
     release: Option<&Recorded>,
 ) -> Option<LockTakeover> {
-    // `called` and `returned` are positions in the order of events. The timestamps of the same two
-    // events are in `call` and `end`.
+    // Select the operations by their positions in the order of events, which need no clock.
     let takeover_position = new_grant.returned?;
     let began_before_takeover = |op: &Recorded| op.called <= takeover_position;
 
     // The lease runs from the holder's last renewal before the takeover, or from its grant.
     let timely_renewal = renewals.iter().rfind(|op| began_before_takeover(op));
-    let lease_start = timely_renewal.map_or(old_grant.call, |op| op.call);
+    let last_lease_request = timely_renewal.copied().unwrap_or(old_grant);
 
     // If the grants overlap, either may have come last, so a later renewal proves nothing.
     let grants_overlap = old_grant
@@ -442,9 +448,10 @@ fn analyze_takeover(
         renewals.iter().find(|op| !began_before_takeover(op))
     };
 
+    // A lease expires by the clock, so return the events `call` and `end`, which have timestamps.
     Some(LockTakeover {
         taken_at: new_grant.end?,
-        old_expiry: delayed_by(lease_start, lease)?,
+        old_expiry: delayed_by(last_lease_request.call, lease)?,
         was_released: release.is_some_and(began_before_takeover),
         late_renewal: late_renewal.map(|op| op.call),
     })

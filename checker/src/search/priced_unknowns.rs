@@ -20,7 +20,7 @@ mod walk;
 
 use super::automaton::{Automaton, Problem, StateId};
 use super::window::{Alike, Window};
-use super::{Found, Limits, Prunings, SearchAnswer, unless_model_is_faulty};
+use super::{Found, Limits, Prunings, SearchAnswer, Work, unless_model_is_faulty};
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Reason;
@@ -71,44 +71,40 @@ fn raise_prices(
     limits: Limits<'_>,
 ) -> Found {
     let mut prices = Prices::equal(history);
+    let mut total_work = Work::default();
 
-    // Until there is a proof, the result is "out of steps", with no operation to blame.
-    let blocking_op = None;
-    let mut result = Found::gave_up(blocking_op, Reason::Steps);
-
-    loop {
+    let mut result = loop {
         // Find the cheapest path at the current prices, with the steps that are left.
-        let steps = limits.steps.saturating_sub(result.work.steps);
-        let search = PathSearch::new(
-            history,
-            model,
-            &prices,
-            prunings,
-            Limits { steps, ..limits },
-        );
+        let limits_left = Limits {
+            steps: limits.steps.saturating_sub(total_work.steps),
+            ..limits
+        };
+        let search = PathSearch::new(history, model, &prices, prunings, limits_left);
         let (cheapest_path, work) = search.run(start_states);
-        result.work += work;
+        total_work += work;
 
         match cheapest_path {
             // An affordable path proves nothing, so make what it overused dearer and try again.
             PathResult::Affordable(use_counts) => {
                 let is_worth_retrying = prices.adapt(use_counts);
                 if !is_worth_retrying {
-                    return result;
+                    break Found::gave_up(None, Reason::Steps);
                 }
             }
             // This is the proof, unless the model was caught misreporting what an operation does.
             PathResult::TooExpensive(blocking_op) => {
-                result.furthest = Some(blocking_op);
-                result.answer = unless_model_is_faulty(model, SearchAnswer::NoOrder);
-                return result;
+                break Found {
+                    answer: unless_model_is_faulty(model, SearchAnswer::NoOrder),
+                    furthest: Some(blocking_op),
+                    ..Found::impossible()
+                };
             }
-            PathResult::GaveUp(reason) => {
-                result.answer = SearchAnswer::GaveUp(reason);
-                return result;
-            }
+            PathResult::GaveUp(reason) => break Found::gave_up(None, reason),
         }
-    }
+    };
+
+    result.work = total_work;
+    result
 }
 
 #[cfg(test)]

@@ -37,16 +37,16 @@ pub(super) fn assess(
         return (passed, assessment);
     };
 
-    // Weak levels allow wrong balances, so the test passes if the user asked only for those.
     let mut asked_levels = question.levels.iter().copied();
-    let violated_level = asked_levels.find(|&level| forbids_wrong_balances(level));
-    // If the user named no level, any wrong balance fails the test.
-    let names_no_level = question.levels.is_empty();
-    let verdict = if violated_level.is_some() || names_no_level {
+    let verdict = if question.levels.is_empty() {
+        // The user named no level, so any wrong balance fails the test.
+        Verdict::Illegal(Box::new(violation.evidence.clone()))
+    } else if let Some(violated_level) = asked_levels.find(|&level| forbids_wrong_balances(level)) {
         // The report names only one of the asked levels, so make that the violated one.
-        assessment.asked = violated_level;
+        assessment.asked = Some(violated_level);
         Verdict::Illegal(Box::new(violation.evidence.clone()))
     } else {
+        // The user asked only for weak levels, which allow wrong balances.
         passed
     };
 

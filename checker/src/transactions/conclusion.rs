@@ -45,17 +45,19 @@ pub(super) fn conclude(
     };
 
     // A violated level always has a proof, which comes before the extra ones.
-    let verdict = if let Some(level) = violated_level
-        && let Some(main_proof) = proofs.first()
+    let violation = violated_level.zip(proofs.first());
+
+    // The proof treats each delete as a write, but in SQL a delete may write nothing. Give no
+    // verdict if that difference matters.
+    if let Some((level, proof)) = violation
+        && let Some(doubt) = doubt_about_deletes(results, level, proof)
     {
-        // The proof treats each delete as a write, but in SQL a delete may write nothing. Give no
-        // verdict if that difference matters.
-        if let Some(doubt) = doubt_about_deletes(results, level, main_proof) {
-            return undecided_without_evidence(doubt, assessment.asked);
-        }
-        Verdict::Illegal(Box::new(main_proof.evidence.clone()))
-    } else {
-        verdict_without_violation(results, &mut assessment)
+        return undecided_without_evidence(doubt, assessment.asked);
+    }
+
+    let verdict = match violation {
+        Some((_, proof)) => Verdict::Illegal(Box::new(proof.evidence.clone())),
+        None => verdict_without_violation(results, &mut assessment),
     };
 
     // Each proof is a set of transactions that contradict each other. Report them all.

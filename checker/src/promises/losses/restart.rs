@@ -41,7 +41,8 @@ pub fn lost_in_restart(
     }
     let kill_time = fault_free_time.start;
 
-    // For each key, find the writes that survived the kill, and the reads of old values.
+    // For each key, find the writes that survived the kill, and the reads of old values. A key
+    // has no such evidence if its values cannot be traced to writes.
     let keys = by_key(history, test_setup);
     let evidence_by_key: Vec<_> = keys
         .iter()
@@ -54,21 +55,21 @@ pub fn lost_in_restart(
 
     // Count the missing writes, and note which clients read an older value in their place.
     let mut total = LossTally::default();
-    let mut witnesses = FxHashSet::default();
+    let mut clients_with_old_reads = FxHashSet::default();
     for (key, evidence) in keys.iter().zip(&evidence_by_key) {
         let tally = count_missing_writes(key, evidence.as_ref(), kill_time, newest_survivor);
         if tally.lost > 0
             && let Some(evidence) = evidence
         {
             for &read in &evidence.old_reads {
-                witnesses.insert(history.process(read as usize));
+                clients_with_old_reads.insert(history.process(read as usize));
             }
         }
         total = total.and(tally);
     }
 
     // Require two clients, because one may just have asked a node that lags after its restart.
-    if witnesses.len() < 2 {
+    if clients_with_old_reads.len() < 2 {
         return None;
     }
     Some(Losses::of(history, Updates::Writes, total))

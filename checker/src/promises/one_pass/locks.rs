@@ -468,21 +468,24 @@ impl LockHolds<'_> {
         let mut held = at_call.held_by_others_than(client);
         held.add(refusal.own_permits);
 
-        // Replay the other clients' acquires and releases until the refusal returns, or until
-        // acknowledged acquires fill the semaphore without those of unknown outcome.
-        let mut may_be_full = held.is_full_counting_unknown(capacity);
-        for event in at_call.remaining {
-            if held.is_full_by_acknowledged(capacity) || event.position > returned {
+        // One full moment justifies the refusal, so replay the other clients' acquires and releases
+        // during the call.
+        let mut was_ever_full = held.is_full_counting_unknown(capacity);
+        let later_events = at_call.remaining.iter();
+        for event in later_events.take_while(|event| event.position <= returned) {
+            // No later moment can justify it better, so let `held` stay at this one.
+            if held.is_full_by_acknowledged(capacity) {
                 break;
             }
+
             let (holder, change) = self.change_at(event);
             if holder != client {
                 held.add(change);
-                may_be_full |= held.is_full_counting_unknown(capacity);
+                was_ever_full |= held.is_full_counting_unknown(capacity);
             }
         }
 
-        if !may_be_full {
+        if !was_ever_full {
             LockOccupancy::NeverFull
         } else if held.is_full_by_acknowledged(capacity) {
             LockOccupancy::Full

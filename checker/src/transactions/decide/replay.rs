@@ -76,7 +76,8 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
             return None;
         }
 
-        // Try this transaction, and any postponed ones that it unblocks.
+        // Try this transaction, and any postponed ones that it unblocks. The number of tries is
+        // limited, so that the time stays linear.
         replay.enqueue(transaction, precedence);
         replay.execute_ready_transactions()?;
 
@@ -87,6 +88,7 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         }
     }
 
+    // No transaction is left that could unblock one which is still postponed.
     let all_executed = replay.order.len() == committed_count;
     all_executed.then_some(replay.order)
 }

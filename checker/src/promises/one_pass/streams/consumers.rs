@@ -229,10 +229,11 @@ impl Consumer {
             if let Some(expected) = cursor
                 && let Some(jump) = find_jump(streams, batch, expected, offset)
             {
-                // Between two polls, a call that timed out may have moved the consumer. That is
-                // no excuse if this poll named the offset to start from.
-                let resumes_last_poll = index == 0 && batch.asked_offset.is_none();
-                let is_excused = resumes_last_poll
+                // Between two polls, a call that timed out may have moved the consumer, so each
+                // such call excuses one jump. None does if this poll named the offset to start at.
+                let is_between_polls = index == 0;
+                let is_excused = is_between_polls
+                    && batch.asked_offset.is_none()
                     && self
                         .moves
                         .try_excuse_jump(batch.stream, expected.next, offset);
@@ -240,6 +241,8 @@ impl Consumer {
                     report_jump(streams, &jump, progress, inspection);
                 }
             }
+
+            // Go on from here even after a jump, so that it is reported only once.
             cursor = Some(Cursor {
                 next: offset + 1,
                 set_by: Some(batch.poll),

@@ -226,29 +226,28 @@ fn judge_unpolled(
     let mut skipped_ranges = progress.skipped.as_slice();
     let mut excuses = PollExcuses::default();
 
-    for NumberedOp {
-        number: offset,
-        op: send,
-    } in sends
-    {
-        let mut category = match first_poll_past(history, progress, offset) {
+    for send in sends {
+        let offset = send.number;
+        let category = match first_poll_past(history, progress, offset) {
             // No consumer had to pass the message, so it may still be there.
             None => NEVER_POLLED,
             // A poll whose answer never arrived may have consumed the message.
-            Some(poll) if excuses.cover_gap_before(history, poll.op, timed_out_polls) => EXCUSED,
+            Some(poll) if excuses.try_cover_gap(history, poll.op, timed_out_polls) => EXCUSED,
             // The consumers passed the message without receiving it.
             Some(poll) => {
-                let counterexample = || passed_over(streams, stream, send, offset, poll);
+                let counterexample = || passed_over(streams, stream, send.op, offset, poll);
                 report_lost_message(inspection, &counterexample);
                 LOST
             }
         };
 
-        // A poll that skipped the message has been reported already, so only count the loss.
+        // A message that a poll jumped over is lost in any case. The check of the clients' order
+        // has reported that jump already.
         if was_skipped(&mut skipped_ranges, offset) {
-            category = LOST;
+            count_message(history, send.op, LOST, inspection);
+        } else {
+            count_message(history, send.op, category, inspection);
         }
-        count_message(history, send, category, inspection);
     }
 }
 
@@ -297,7 +296,7 @@ struct PollExcuses {
 
 impl PollExcuses {
     /// Whether one of the `unknown` polls excuses the messages missing before `poll`. Uses it up.
-    fn cover_gap_before(
+    fn try_cover_gap(
         &mut self,
         history: &CompactHistory,
         poll: u32,

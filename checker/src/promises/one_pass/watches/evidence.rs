@@ -55,35 +55,36 @@ pub(super) fn excerpt(
     revisions: &[i64],
     faulty_key: Option<AccusedKey<'_>>,
 ) -> Excerpt {
-    let unique_ops = sorted_once(shown.iter().copied());
+    let shown_ops = sorted_once(shown.iter().copied());
+    let made_by_shown_ops = revisions_made_by(history, &shown_ops);
 
-    // `kept_revisions` selects the events that stay in the answers, and `update_revisions` the
-    // updates that are shown even without such an event.
-    let mut update_revisions = revisions_made_by(history, &unique_ops);
+    // An event stays in an answer only if its revision is in this set.
     let mut kept_revisions: FxHashSet<i64> = revisions.iter().copied().collect();
-    kept_revisions.extend(&update_revisions);
+    kept_revisions.extend(&made_by_shown_ops);
 
     // Trim the reads first, because the events that they keep bring more revisions along.
     let mut answers = Vec::new();
-    for read in filter_by_action(history, &unique_ops, Action::Read) {
+    for read in filter_by_action(history, &shown_ops, Action::Read) {
         let trimmed = trim_read(history, read, &kept_revisions, faulty_key);
         kept_revisions.extend(event_revisions(&trimmed.events));
         answers.push(trimmed);
     }
 
     // Keep the write before each removal, or the store would seem to remove an absent key.
-    let watches = filter_by_action(history, &unique_ops, Action::Watch);
-    let write_revisions = writes_before_removals(history, &watches, &kept_revisions);
-    kept_revisions.extend(&write_revisions);
-    update_revisions.extend(write_revisions);
+    let watches = filter_by_action(history, &shown_ops, Action::Watch);
+    let earlier_writes = writes_before_removals(history, &watches, &kept_revisions);
+    kept_revisions.extend(&earlier_writes);
 
+    // Trim the watches last, because a watch must deliver every revision that stays.
     for watch in watches {
         answers.push(trim_watch(history, watch, &kept_revisions));
     }
 
-    // Add the updates behind the remaining events, or those would seem to come from nowhere.
-    let mut evidence = updates_behind(history, &answers, update_revisions);
-    evidence.extend(&unique_ops);
+    // Add the updates behind the remaining events, or those would seem to come from nowhere. The
+    // earlier writes and the shown updates are needed even if no answer has their events.
+    let always_needed = made_by_shown_ops.into_iter().chain(earlier_writes);
+    let mut evidence = updates_behind(history, &answers, always_needed.collect());
+    evidence.extend(&shown_ops);
     excerpt_with_answers(history, &evidence, answers)
 }
 

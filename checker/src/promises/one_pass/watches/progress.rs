@@ -23,16 +23,16 @@ pub(super) struct RevisionProgress {
 #[derive(Clone, Copy, Default)]
 pub(super) struct RevisionBounds {
     /// The highest revision that was shown before the call.
-    pub(super) past: Option<NumberedOp>,
+    pub(super) before_call: Option<NumberedOp>,
     /// The lowest revision that a later call found the store at.
-    pub(super) next: Option<NumberedOp>,
+    pub(super) after_call: Option<NumberedOp>,
 }
 
 impl RevisionBounds {
     pub(super) fn revisions(self) -> [i64; 2] {
         [
-            self.past.map_or(-1, |past| past.number),
-            self.next.map_or(i64::MAX, |next| next.number),
+            self.before_call.map_or(-1, |bound| bound.number),
+            self.after_call.map_or(i64::MAX, |bound| bound.number),
         ]
     }
 }
@@ -128,9 +128,11 @@ impl RevisionProgress {
         let lowest_found = index_later_revisions(history, inferred_revisions);
         removes
             .map(|op| {
-                let past = self.highest_shown.before(history, op);
-                let next = lowest_found.after(history, op);
-                (op, RevisionBounds { past, next })
+                let bounds = RevisionBounds {
+                    before_call: self.highest_shown.before(history, op),
+                    after_call: lowest_found.after(history, op),
+                };
+                (op, bounds)
             })
             .collect()
     }

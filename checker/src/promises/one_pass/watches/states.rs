@@ -444,18 +444,20 @@ impl<'a> StoreReplay<'a> {
     ) -> Option<SuspectRemove> {
         let key = self.key_number_of(op)?;
 
-        // Find the state of the key when the call began, and its changes during the call.
+        // The answer is right if the key was absent when the call began.
         let [revision_at_call, revision_at_return] = bounds.revisions();
         let start = self.first_change_above(changes_by_key, key, revision_at_call);
-        let end = self.first_change_above(changes_by_key, key, revision_at_return);
         let state_before = self.state_after(key, &changes_by_key[..start]);
-        let during_call = changes_by_key.get(start..end).unwrap_or_default();
-
-        // The answer is right if the key was absent before the call, or removed during it. A
-        // removal of unknown outcome counts only if it was invoked before `op` returned.
         let previous_change = self.last_change_of(state_before);
-        let was_absent = previous_change.is_none_or(ChangeRecord::is_removal);
-        if was_absent || self.has_removal_that_may_precede(op, during_call) {
+        if previous_change.is_none_or(ChangeRecord::is_removal) {
+            return None;
+        }
+
+        // It is also right if the key was removed during the call. If the store's revision went
+        // backwards, `end` may lie before `start`, and then no change falls into the call.
+        let end = self.first_change_above(changes_by_key, key, revision_at_return);
+        let during_call = changes_by_key.get(start..end).unwrap_or_default();
+        if self.has_removal_that_may_precede(op, during_call) {
             return None;
         }
 
@@ -510,7 +512,8 @@ impl<'a> StoreReplay<'a> {
         })
     }
 
-    /// Whether one of the changes at `indices` is a removal that can have come before `op`.
+    /// Whether one of the changes at `indices` is a removal that can have come before `op`. One of
+    /// unknown outcome counts only if it was invoked before `op` returned.
     fn has_removal_that_may_precede(&self, op: u32, indices: &[u32]) -> bool {
         indices
             .iter()
@@ -550,45 +553,51 @@ impl<'a> StoreReplay<'a> {
     /// rule it out. For example, a read that lacks a written key requires a removal, and a watch
     /// that delivered none rules it out.
     ///
-    /// Returns whether the change has both a candidate update and a revision that is still free.
+    /// Returns whether the change was possible on its own: some update without a known revision
+    /// makes such a change, and some revision is free, which means neither taken nor watched.
     fn keep_evidence(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
-        // Keep what bounds the change in time: the key's previous change, and the revisions seen
-        // before and after the call. A sighting is a revision with the operation that shows it.
-        let previous_change = self
-            .last_change_of(need.state_before)
-            .map(ChangeRecord::sighting);
-        let RevisionBounds { past, next } = need.bounds;
-        for sighting in [previous_change, past, next].into_iter().flatten() {
-            kept.keep(sighting);
+        // Keep what bounds the change in time: the key's previous change, and the operations that
+        // show the store's revision before and after the call.
+        if let Some(previous_change) = self.last_change_of(need.state_before) {
+            kept.keep(previous_change.sighting());
         }
+        if let Some(lower_bound) = need.bounds.before_call {
+            kept.keep(lower_bound);
+        }
+        if let Some(upper_bound) = need.bounds.after_call {
+            kept.keep(upper_bound);
 
-        // If `next` reported no revision, keep the changes from which its revision was inferred.
-        if let Some(&revision) =
-            next.and_then(|next| self.unseen.store.inferred_revisions.get(&next.op))
-        {
-            let from = self
-                .changes
-                .partition_point(|change| change.revision < revision);
-            let changes_at_revision = self.changes[from..]
-                .iter()
-                .take_while(|change| change.revision == revision);
-            changes_at_revision.for_each(|change| kept.keep(change.sighting()));
+            // If that operation reported no revision, keep the changes that reveal it.
+            if let Some(&revision) = self.unseen.store.inferred_revisions.get(&upper_bound.op) {
+                let first = self
+                    .changes
+                    .partition_point(|change| change.revision < revision);
+                let changes_at_revision = self.changes[first..]
+                    .iter()
+                    .take_while(|change| change.revision == revision);
+                for change in changes_at_revision {
+                    kept.keep(change.sighting());
+                }
+            }
         }
 
         // Keep the last read that saw the old state, and the operation that requires the change.
-        kept.operations
-            .extend(need.state_before.confirmed_by.iter().chain([&need.op]));
+        kept.operations.extend(need.state_before.confirmed_by);
+        kept.operations.push(need.op);
         if !need.kind.removes {
             // A write is required only because the next revision removes the key, so show that.
             kept.revisions.push(need.deadline + 1);
         }
 
+        // If no update can have made the change at all, the revisions need no evidence.
+        if self.unseen.candidate_updates(need.kind).is_empty() {
+            return false;
+        }
+
         // The search for a free revision also keeps the operations that rule revisions out.
         let revisions = self.earliest_next_revision(need.state_before)..=need.deadline;
-        !self.unseen.candidate_updates(need.kind).is_empty()
-            && self
-                .unseen
-                .has_free_revision(need.kind.key, revisions, Some(kept))
+        self.unseen
+            .has_free_revision(need.kind.key, revisions, Some(kept))
     }
 
     /// Builds the failure report for an answer that implies a change of `key` which no update can
@@ -659,7 +668,7 @@ impl<'a> StoreReplay<'a> {
     /// Says in words why a needed change cannot have been made.
     fn why_impossible(&self, need: NeededChange) -> String {
         let last = self.last_change_of(need.state_before);
-        let why = match (need.bounds.past, last) {
+        let why = match (need.bounds.before_call, last) {
             // Only a remove that found no key has bounds.
             (Some(_), Some(last)) => format!(
                 "{} at revision {} was its last change before that call",

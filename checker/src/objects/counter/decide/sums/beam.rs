@@ -250,29 +250,31 @@ impl<'a> BeamSearch<'a> {
     ///
     /// For example, if the counter is at 10 and a read returned 15, the adds must sum to 5.
     ///
-    /// `new_ops` is a bit mask of the operations that this state has not been expanded with yet.
+    /// `untried` is a bit mask of the operations that this state has not been expanded with yet.
     /// A successor must apply one of them, because all others have been generated before.
     fn push_successors(
         &mut self,
         beam: &mut Beam,
         state: SumState,
-        new_ops: SlotSet,
+        untried: SlotSet,
         effort: SumEffort,
     ) {
+        // Only an operation that was called and has not returned can take effect now.
         let open_ops = &beam.window;
-        let pending_reads = open_ops.reads_to_try(state.done, new_ops);
+        let pending_reads = open_ops.reads_to_try(state.done, untried);
         let read_count = pending_reads.count_ones() as usize;
         if read_count == 0 {
             return;
         }
         self.charge_step_budget(open_ops);
 
-        // Adds of unknown outcome may have taken effect too, so try some sets as alternatives.
+        // Adds of unknown outcome may supply a part of the sum, so try each read with several sets
+        // of them.
         let search = SuccessorSearch {
             state,
             window: open_ops,
             unknown_add_sets: self.choose_sets_of_unknown_adds(beam, &state, effort),
-            untried: new_ops,
+            untried,
             max_successors_per_read: effort.successors_per_read(),
         };
 

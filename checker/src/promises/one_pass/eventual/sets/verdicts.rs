@@ -48,16 +48,20 @@ impl SetInspector {
             return true;
         }
 
+        // The set started with the element, so its loss needs no proof.
+        if index < self.initial.len() {
+            self.report_loss(index, None, last_read, key_history, report);
+            return false;
+        }
+
         // Find an add or a read that proves that the element was there. Prefer one by the last
         // reader itself, because a client's own calls are ordered even at equal timestamps.
         let value = self.value(history, index);
-        let own_proof = seen_by_last_reader.get(&value).copied();
-        let proof = own_proof.unwrap_or(element.proof(history));
-
-        if index < self.initial.len() {
-            // The set started with the element, so no proof is needed.
-            self.report_loss(index, None, last_read, key_history, report);
-        } else if proof != NONE && history.precedes(proof, last_read) {
+        let proof = match seen_by_last_reader.get(&value) {
+            Some(&own_call) => own_call,
+            None => element.proof(history),
+        };
+        if proof != NONE && history.precedes(proof, last_read) {
             self.report_loss(index, Some(proof), last_read, key_history, report);
         } else {
             // The element may have been added only after the last read, or never.
