@@ -573,9 +573,6 @@ impl<'a> World<'a> {
             .finish()
             .map_err(|error| SimError::Recording(error.to_string()))?;
 
-        let event_trace = files.story;
-        let trigger_log = self.conductor.strike_log();
-        let failures = self.conductor.monitor().findings();
         Ok(SimRun {
             // The run's summary and the contents of its files.
             simulated: Simulated {
@@ -583,16 +580,17 @@ impl<'a> World<'a> {
                 history: files.history,
                 injections: files.injections,
                 status: files.status,
-                story: event_trace,
+                // The trace of all events.
+                story: files.story,
                 breach: self.first_violation,
                 // This field takes every reason why the run is invalid, not only dead nodes.
                 deaths: self.untested_reasons,
                 costs: self.costs,
             },
             // Further observations, for the verdict and the report.
-            findings: failures,
+            findings: self.conductor.monitor().findings(),
             // Only the faults that an event triggered. `injections` has all faults.
-            strikes: trigger_log,
+            strikes: self.conductor.strike_log(),
             served: self.availability,
             log: self.node_log_lines,
             ending: self.conductor.monitor().end_record(self.now),

@@ -265,13 +265,15 @@ impl Network {
 
     /// Forwards the data that a proxied TCP connection has queued from the socket `inbound`, as far
     /// as the simulated network delay allows. Returns when to try again, or `NEVER` if all is sent.
+    ///
+    /// The proxy has two sockets for the connection: `sender -> [inbound, outbound] -> receiver`.
     fn deliver(&mut self, inbound: usize, now: u64) -> u64 {
         let Some((outbound, outbound_socket)) = self.opposite_relay_socket(inbound) else {
             return NEVER;
         };
 
-        while let Some(sender) = self.relay.sockets.get_mut(&inbound)
-            && let Some((departure, segment)) = sender.queue.front()
+        while let Some(inbound_end) = self.relay.sockets.get_mut(&inbound)
+            && let Some((departure, segment)) = inbound_end.queue.front()
         {
             // TCP delivers in order, so stop at the first segment that is still on its way.
             let arrival_time = self.links.arrival_time(departure);
@@ -281,8 +283,9 @@ impl Network {
 
             match segment {
                 Segment::Bytes(_) => {
-                    // The link limits its bandwidth, so it has to record how much crosses and when.
-                    let written = sender.send_throttled(&outbound_socket, &mut self.links, now);
+                    // This removes the segment from the queue once all its bytes have crossed.
+                    let written =
+                        inbound_end.send_throttled(&outbound_socket, &mut self.links, now);
                     if written == 0 {
                         // The receiver's buffer is full, so give it time to read.
                         return now + RETRY_DELAY;
@@ -291,12 +294,13 @@ impl Network {
                 Segment::Shutdown => {
                     self.sockets[outbound].shut_write = true;
                     let _ = net::shutdown(&outbound_socket, Shutdown::Write);
-                    sender.queue.pop_front();
+                    inbound_end.queue.pop_front();
                 }
                 Segment::Close | Segment::Reset => {
+                    // The queue goes away with the connection.
                     let is_reset = matches!(segment, Segment::Reset);
                     self.hang_up(inbound, is_reset);
-                    break;
+                    return NEVER;
                 }
             }
         }

@@ -126,14 +126,15 @@ impl Holding {
         // makes the same choice. The hit count tells apart hits at the same simulated time.
         let thread_id = thread_state.stable_id.key;
         let location_seed = thread_id ^ instruction.offset;
-        let time_seed = Nanos(machine.moment + hits.of_breakpoint);
+        let time_seed = Nanos(machine.moment + hits.of_this_breakpoint);
         let mut rng = self.random_streams.at(location_seed, time_seed);
 
         let should_hold = match self.only_hit_to_hold {
             // The run was configured to hold only at the nth hit on each host.
-            Some(chosen_hit) => hits.on_host == chosen_hit,
-            // Lower the probability with each hit, so that hot code does not get all the holds.
-            None => rng.below(EARLY_HITS + hits.of_breakpoint) < EARLY_HITS,
+            Some(chosen_hit) => hits.of_all_breakpoints == chosen_hit,
+            // The nth hit holds with the probability `EARLY_HITS / (EARLY_HITS + n)`. That falls
+            // with each hit, so that hot code does not get all the holds.
+            None => rng.below(EARLY_HITS + hits.of_this_breakpoint) < EARLY_HITS,
         };
         if !should_hold {
             return Ok(None);
@@ -148,13 +149,13 @@ impl Holding {
     /// Counts a hit of a breakpoint on `host`, and returns the new counts.
     fn count_hit(&mut self, host: Host, breakpoint: usize) -> HitCounts {
         let usage = self.usage.entry(host).or_default();
-        let of_breakpoint = usage.hits.entry(breakpoint).or_default();
-        *of_breakpoint += 1;
-        let on_host = self.all_hits.entry(host).or_default();
-        *on_host += 1;
+        let of_this_breakpoint = usage.hits.entry(breakpoint).or_default();
+        *of_this_breakpoint += 1;
+        let of_all_breakpoints = self.all_hits.entry(host).or_default();
+        *of_all_breakpoints += 1;
         HitCounts {
-            of_breakpoint: *of_breakpoint,
-            on_host: *on_host,
+            of_this_breakpoint: *of_this_breakpoint,
+            of_all_breakpoints: *of_all_breakpoints,
         }
     }
 
@@ -206,7 +207,7 @@ impl Holding {
 /// How often the threads of one host have hit breakpoints.
 struct HitCounts {
     /// The hits of one breakpoint in the present period.
-    of_breakpoint: u64,
+    of_this_breakpoint: u64,
     /// The hits of all breakpoints since the run began.
-    on_host: u64,
+    of_all_breakpoints: u64,
 }

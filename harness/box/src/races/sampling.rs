@@ -51,7 +51,7 @@ pub(super) struct Sampler {
     word_usage: WordUsage,
     atomics: BTreeSet<CodeAddress>,
     /// The stores that followed a load of the same word, with these words.
-    updates: BTreeMap<CodeAddress, BTreeSet<Location>>,
+    writes_after_reads: BTreeMap<CodeAddress, BTreeSet<Location>>,
 }
 
 /// Tracks which words of memory more than one turn has used.
@@ -118,7 +118,7 @@ impl Sampler {
             code: SeenCode::default(),
             word_usage: WordUsage::default(),
             atomics: BTreeSet::new(),
-            updates: BTreeMap::new(),
+            writes_after_reads: BTreeMap::new(),
         }
     }
 
@@ -295,23 +295,30 @@ impl Sampler {
         let code_address = &decoded.code_address;
         let instruction = &decoded.instruction;
 
+        // A later run could not find JIT-compiled code in any file, so only count it.
         let is_jit_compiled = code_address.file.is_empty();
         if is_jit_compiled {
-            // A later run could not find this code in any file, so only count it.
             self.jit_steps += 1;
-        } else if matches!(instruction, Instruction::Atomic) {
-            self.atomics.insert(code_address.clone());
-        } else if let Some(word) = accessed_word(instruction, registers, turn.process) {
-            // Only shared memory can race, so track which time slices touch this word.
-            self.word_usage.record(word, self.turn_number);
+            return Ok(());
+        }
 
-            // A race can lose a write that follows a read. Skip libc, which guards its own state.
-            if matches!(instruction, Instruction::Load(_)) {
-                turn.remember_read(word);
-            } else if turn.is_write_after_read(instruction, word) && !is_of_libc(code_address) {
-                let updated_words = self.updates.entry(code_address.clone()).or_default();
-                updated_words.insert(word);
-            }
+        if matches!(instruction, Instruction::Atomic) {
+            self.atomics.insert(code_address.clone());
+            return Ok(());
+        }
+
+        // Only shared memory can race, so track which time slices touch each word of memory.
+        let Some(word) = accessed_word(instruction, registers, turn.process) else {
+            return Ok(());
+        };
+        self.word_usage.record(word, self.turn_number);
+
+        // A race can lose a write that follows a read. Skip libc, which guards its own state.
+        if matches!(instruction, Instruction::Load(_)) {
+            turn.remember_read(word);
+        } else if turn.is_write_after_read(instruction, word) && !is_of_libc(code_address) {
+            let words = self.writes_after_reads.entry(code_address.clone());
+            words.or_default().insert(word);
         }
         Ok(())
     }
@@ -320,7 +327,7 @@ impl Sampler {
         // A word that only one turn has used is no state that two requests share.
         let is_shared = |word: &Location| self.word_usage.is_shared(word);
         let mut candidates = self.atomics.clone();
-        for (store, words) in &self.updates {
+        for (store, words) in &self.writes_after_reads {
             if words.iter().any(is_shared) {
                 candidates.insert(store.clone());
             }

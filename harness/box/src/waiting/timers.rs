@@ -226,39 +226,45 @@ fn set(
 ) -> Answer {
     let unit = time_unit(timer_id);
     let now = machine.clock.now();
-    let emulates_linux_setitimer = machine.behaviours.follows_itimer;
-    let has_itimer_quirks = timer_id == TimerId::Alarm && emulates_linux_setitimer;
+    // Linux's `setitimer` has two quirks. A replay of an older version's run goes without them.
+    let has_itimer_quirks = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
     let process = machine.process(call.process)?;
-    let stored_timer = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
-    let mut timer = stored_timer.get();
+    let timer_cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
+    let old_timer = timer_cell.get();
 
-    // Remember the old setting before it is overwritten. Linux restarts a `setitimer` timer only
-    // when its signal is delivered, so it reads zero while that signal is pending.
+    // Work out the old setting. The first quirk is that the next period begins only when the last
+    // one's signal is delivered.
     let remaining = if has_itimer_quirks {
-        time_left_or_zero_if_signal_pending(timer, call, now)
+        time_left_or_zero_if_signal_pending(old_timer, call, now)
     } else {
-        time_left(timer, now)
+        time_left(old_timer, now)
     };
-    let old_setting = [timer.interval, remaining].map(|span| encode_duration(span, unit));
+    let old_setting = [old_timer.interval, remaining].map(|span| encode_duration(span, unit));
 
-    // Apply the new setting, if there is one. An expiry time of zero disarms the timer.
     if new_address != NULL {
         let expiry = read_duration(call.thread, expiry_field_address(new_address), unit)?;
-        timer.interval = read_duration(call.thread, new_address, unit)?;
-        timer.has_expired = false;
-        if expiry == 0 {
-            timer.due = NEVER;
-            if has_itimer_quirks {
-                // Linux's `setitimer` also clears the interval of a timer that it disarms.
-                timer.interval = 0;
-            }
+        let interval = read_duration(call.thread, new_address, unit)?;
+
+        let disarms = expiry == 0;
+        let due = if disarms {
+            NEVER
         } else if is_absolute {
-            let deadline = process.wall_clock.to_virtual_time(timer.clock, expiry, now);
-            timer.due = deadline.max(now);
+            let deadline = process
+                .wall_clock
+                .to_virtual_time(old_timer.clock, expiry, now);
+            deadline.max(now)
         } else {
-            timer.due = now.saturating_add(expiry);
-        }
-        stored_timer.set(timer);
+            now.saturating_add(expiry)
+        };
+
+        // The second quirk is that a disarmed timer forgets its interval.
+        let clears_interval = has_itimer_quirks && disarms;
+        timer_cell.set(Timer {
+            due,
+            interval: if clears_interval { 0 } else { interval },
+            has_expired: false,
+            ..old_timer
+        });
     }
 
     if old_address != NULL {

@@ -123,7 +123,7 @@ impl Regressions<'_> {
 
         console::progress(&format!("trying {name}: {}", counted(required_runs, "run")));
         let summary = self.repeat(plan, required_runs)?;
-        if let Some(failed_run) = &summary.red {
+        if let Some(failed_run) = &summary.failed_run {
             console::tell(&format!("{name} is red again"));
             RunFolder::open(failed_run.folder())?.point_latest_here(self.out);
             return Ok(Some(as_extra_run(failed_run)));

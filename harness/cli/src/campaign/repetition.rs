@@ -95,7 +95,7 @@ pub(crate) struct RerunResults {
     pub(crate) other_finding: Option<String>,
     /// The first run with a violation that is not merely counted. It has ended the repetition,
     /// unless that measures a rate: then it is a run with another finding.
-    pub(crate) red: Option<DecidedRun>,
+    pub(crate) failed_run: Option<DecidedRun>,
     pub(crate) is_interrupted: bool,
     /// Whether a run had a symptom that nothing explains. No number of passes outweighs that.
     pub(crate) has_open_run: bool,
@@ -164,7 +164,7 @@ impl Repetition<'_> {
             summary = self.summarize(sweep.results(), goal);
 
             if violation.is_some() && goal.ends_at_violation() {
-                summary.red = violation;
+                summary.failed_run = violation;
                 return Ok(summary);
             }
         }
@@ -172,7 +172,7 @@ impl Repetition<'_> {
         if summary.is_hopeless() && !summary.is_interrupted {
             return Err(Failure::Broken(anyhow!("{}", summary.remarks().trim())));
         }
-        summary.red = violation;
+        summary.failed_run = violation;
         Ok(summary)
     }
 
@@ -341,7 +341,7 @@ impl Repetition<'_> {
             made: results.runs() + results.unfinished().len() as u64,
             others: other_findings,
             other_finding: self.describe_other_finding(results),
-            red: None,
+            failed_run: None,
             is_interrupted: results.is_interrupted(),
             has_open_run: main_cause.is_some_and(|cause| cause.open),
             untested: untested - tolerated,
@@ -412,7 +412,7 @@ impl RerunResults {
     /// Whether the runs show that the rate `was` has fallen.
     pub(crate) fn has_fallen_from(&self, was: Rate) -> bool {
         let needed = self.passes_needed(was);
-        self.red.is_none() && needed.is_some_and(|needed| self.rate.runs >= needed)
+        self.failed_run.is_none() && needed.is_some_and(|needed| self.rate.runs >= needed)
     }
 
     /// How many passes reach the goal. If untested runs make a proof impossible, the usual number

@@ -11,9 +11,9 @@ pub(crate) struct DetailedJudgement {
     pub(crate) judgement: Judgement,
     pub(crate) detail: Detail,
     /// How the counterexample was shrunk, if the user asked.
-    pub(crate) shrinking: Option<ShrinkLog>,
+    pub(crate) shrink_log: Option<ShrinkLog>,
     /// Whether the counterexample's headline begins with an earlier operation ("after ...").
-    pub(super) has_preface: bool,
+    pub(super) headline_needs_context: bool,
     pub(super) keys: CheckedKeys,
     /// The time from the parsed history to the verdict.
     pub(super) check_seconds: f64,
@@ -26,8 +26,8 @@ impl DetailedJudgement {
         DetailedJudgement {
             judgement,
             detail: Detail::default(),
-            shrinking: None,
-            has_preface: false,
+            shrink_log: None,
+            headline_needs_context: false,
             keys: CheckedKeys::default(),
             check_seconds,
             explain_seconds: 0.0,
@@ -42,8 +42,8 @@ impl DetailedJudgement {
             decision.conclude_with_brief_log()
         };
         DetailedJudgement {
-            has_preface: log.has_preface,
-            shrinking: logs.then_some(log),
+            headline_needs_context: log.has_preface,
+            shrink_log: logs.then_some(log),
             ..DetailedJudgement::new(judgement, check_seconds)
         }
     }
@@ -51,7 +51,7 @@ impl DetailedJudgement {
     /// Makes the verdict undecided, and forgets all that rested on it.
     pub(super) fn withdraw(&mut self, why: Exhausted) {
         self.judgement.verdict = Verdict::Undecided(why);
-        self.shrinking = None;
+        self.shrink_log = None;
         if let Some(levels) = std::mem::take(&mut self.detail).levels {
             self.detail.levels.insert(Assessment::default()).asked = levels.asked;
         }

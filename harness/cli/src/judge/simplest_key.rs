@@ -148,9 +148,8 @@ impl CheckedKeys {
                 Verdict::Undecided(_) => self.unchecked += 1,
                 Verdict::Illegal(counterexample) => violations.push(KeyViolation {
                     counterexample: *counterexample,
-                    // A preface such as "after ..." makes a headline harder to read.
-                    headline_needs_context: result.has_preface,
-                    shrink_log: result.shrinking,
+                    headline_needs_context: result.headline_needs_context,
+                    shrink_log: result.shrink_log,
                 }),
             }
         }

@@ -198,7 +198,7 @@ impl Replicas {
     }
 
     /// Checks whether the replicas have converged after all faults and updates have stopped.
-    /// The caller polls this with freshly read `states` for as long as it returns `Pending`.
+    /// The caller polls this with fresh `answers` for as long as it returns `Pending`.
     ///
     /// `guarantees` says how closely each node must match the others. Replicas that differ fail
     /// once they have not changed for `limit`, from which the other timeouts are derived too.
@@ -206,29 +206,32 @@ impl Replicas {
         &mut self,
         now: Nanos,
         guarantees: &BTreeMap<NodeName, Convergence>,
-        states: &States,
+        answers: &States,
         pausing_clock: &Patience,
         limit: Duration,
     ) -> Settling {
-        let read_timeout = self.read_timeout(limit);
-        let cause = self.divergence_cause();
-
         // Remember each node's latest state, because not every node answers every poll. One timer
         // runs from the first poll, and another restarts whenever a state changes.
-        let timer_from_now = pausing_clock.begin(now);
-        let seen = self
-            .final_states
-            .get_or_insert(FinalStates::new(timer_from_now));
-        seen.update(states, timer_from_now);
+        let new_timer = pausing_clock.begin(now);
+        let seen = self.final_states.get_or_insert(FinalStates::new(new_timer));
+        seen.update(answers, new_timer);
 
-        // Timers pause while the machine is overloaded, so a deadline in real time backs them up.
+        // Both timers pause while the machine is overloaded, so a fixed deadline backs them up.
+        let time_since_first_poll = pausing_clock.waited(seen.since_first, now);
+        let time_without_change = pausing_clock.waited(seen.since_change, now);
         let total_time = seen.elapsed(now);
         let is_past_deadline = now >= seen.deadline(limit);
 
         // Compare nothing until every node has answered once.
         let unread = seen.unread_nodes(guarantees);
         if !unread.is_empty() {
-            if is_past_deadline || pausing_clock.waited(seen.since_first, now) >= read_timeout {
+            // In a repeated run an unreadable replica is a violation, so it gets the whole limit.
+            let answer_timeout = if self.is_repeat {
+                limit
+            } else {
+                limit.min(ANSWER_TIME)
+            };
+            if time_since_first_poll >= answer_timeout || is_past_deadline {
                 return Settling::Failed(unread_finding(now, unread, self.compares_status_fields));
             }
             return Settling::Pending(total_time);
@@ -243,32 +246,19 @@ impl Replicas {
 
         // A replica that still changes may be catching up, so only a lasting difference is a bug.
         // This poll must confirm it, because a node that fell silent may have caught up since.
-        let has_stopped_changing = pausing_clock.waited(seen.since_change, now) >= limit;
-        if has_stopped_changing && comparison.is_difference_confirmed_by(states) {
-            Settling::Failed(comparison.lasting_difference(now, limit).because(cause))
-        } else if is_past_deadline {
-            Settling::Failed(comparison.inconclusive_difference(now))
-        } else {
-            Settling::Pending(total_time)
+        if time_without_change >= limit && comparison.is_difference_confirmed_by(answers) {
+            let cause = if self.compares_status_fields {
+                "status"
+            } else {
+                "no convergence"
+            };
+            return Settling::Failed(comparison.lasting_difference(now, limit).because(cause));
         }
-    }
 
-    /// How much of `limit` a node gets for its first answer.
-    fn read_timeout(&self, limit: Duration) -> Duration {
-        if self.is_repeat {
-            limit
-        } else {
-            limit.min(ANSWER_TIME)
+        if is_past_deadline {
+            return Settling::Failed(comparison.inconclusive_difference(now));
         }
-    }
-
-    /// The cause that the finding for a lasting difference names.
-    fn divergence_cause(&self) -> &'static str {
-        if self.compares_status_fields {
-            "status"
-        } else {
-            "no convergence"
-        }
+        Settling::Pending(total_time)
     }
 }
 

@@ -37,21 +37,21 @@ const SPAN_MIN: Duration = Duration::from_micros(10);
 pub(crate) struct TriggeredFault {
     pub(crate) kind: FaultKind,
     pub(crate) fault: Fault,
-    pub(crate) after: Duration,
+    pub(crate) start_delay: Duration,
     pub(crate) duration: Duration,
     /// Whether this fault ends the earlier triggered faults that cut, delay or pause.
-    pub(crate) moves: bool,
+    pub(crate) ends_earlier_faults: bool,
     /// Whether a hunt has added this fault's trigger to the scenario's own; see [`Trigger::chain`].
-    pub(crate) chain: bool,
+    pub(crate) is_of_added_trigger: bool,
     pub(crate) max_down: Option<u32>,
     pub(crate) max_removed: u32,
     /// Whether the faults stay at this one's end; see [`Trigger::holds`].
-    pub(crate) holds: bool,
+    pub(crate) stays_until_majority_recovers: bool,
     pub(crate) spacing: Spacing,
     /// The node whose connections are reset once the cut is in effect.
-    pub(crate) resets: Option<usize>,
+    pub(crate) node_to_reset: Option<usize>,
     /// If set, the fault ends once its node has missed this many updates.
-    pub(crate) until: Option<BacklogGoal>,
+    pub(crate) backlog_goal: Option<BacklogGoal>,
 }
 
 /// The updates that a node has to miss before its triggered fault ends.
@@ -132,7 +132,7 @@ struct EventContext {
 struct StrikeTargets {
     victim: usize,
     /// The other end, if the fault cuts a single link.
-    peer: usize,
+    link_end: usize,
     /// The node that a fault for a follower hits if the victim leads.
     fallback_victim: usize,
 }
@@ -465,8 +465,8 @@ impl ArmedTriggers {
     /// If the fault makes a node fall behind, lets only that node's disk calls fire the group's
     /// triggers, which the busy nodes would otherwise use up.
     fn focus_on_lagging_node(&mut self, decision: &TriggeredFault) {
-        if let Some(goal) = decision.until {
-            for armed in group(&mut self.triggers, decision.chain) {
+        if let Some(goal) = decision.backlog_goal {
+            for armed in group(&mut self.triggers, decision.is_of_added_trigger) {
                 armed.lagging = Some(goal.node);
             }
         }
@@ -528,7 +528,7 @@ impl ArmedTriggers {
         let chance = &mut self.chance;
         let duration = draw_duration(chance, self.triggers[index].trigger.duration);
         let fault = strike
-            .fault(&self.nodes, &victims, targets.peer, duration, chance)
+            .fault(&self.nodes, &victims, targets.link_end, duration, chance)
             .unwrap_or_else(|| self.draw_dependent_fault(index, strike, &targets));
 
         let duration = if fault.is_instant() {
@@ -539,47 +539,49 @@ impl ArmedTriggers {
         self.draw_options(index, strike.kind(), fault, targets.victim, duration)
     }
 
-    /// Randomly chooses the nodes to hit, after an event of `node` has fired a trigger. If the
-    /// event is the sending of a message, `receiver` is its destination.
+    /// Randomly chooses the nodes to hit, after an event of `event_node` has fired a trigger. If
+    /// that node has sent a message, `receiver` is its destination.
     fn draw_targets(
         &mut self,
         trigger_index: usize,
-        node: usize,
+        event_node: usize,
         receiver: Option<usize>,
     ) -> StrikeTargets {
         let trigger = &self.triggers[trigger_index].trigger;
-        let hit_receiver_percent = trigger.peer;
-        let lasts_until_victim_lags = trigger.until.is_some();
         let chance = &mut self.chance;
         let node_count = self.nodes.len();
 
-        let hits_receiver = chance.percent(hit_receiver_percent);
-        let mut victim = match receiver {
-            Some(receiver) if hits_receiver => receiver,
-            _ => node,
+        // `trigger.peer` is the percentage of faults that hit the receiver in place of the sender.
+        let prefers_receiver = chance.percent(trigger.peer);
+        let first_choice = match receiver {
+            Some(receiver) if prefers_receiver => receiver,
+            _ => event_node,
         };
 
         // Some faults last until the victim has missed enough updates. Those need a working leader,
         // and some systems never replace theirs, so hit the next node instead.
-        let spares_leader = lasts_until_victim_lags && self.leader == Some(victim);
-        if spares_leader {
-            victim = (victim + 1) % node_count;
-        }
-
-        // A fault that is meant for a follower needs another node in case the victim leads.
-        let fallback_victim = draw_node_except(victim, node_count, chance);
-
-        // A fault of a single link needs a second node. If the victim has just sent a message,
-        // take its receiver half of the time.
-        let victim_is_sender = !spares_leader && !hits_receiver;
-        let peer = match receiver {
-            Some(receiver) if victim_is_sender && chance.percent(50) => receiver,
-            _ => fallback_victim,
+        let needs_working_leader = trigger.until.is_some();
+        let spares_leader = needs_working_leader && self.leader == Some(first_choice);
+        let victim = if spares_leader {
+            (first_choice + 1) % node_count
+        } else {
+            first_choice
         };
+
+        // A fault of a single link needs the link's other end. If the victim has just sent a
+        // message, take its receiver half of the time.
+        let random_other_node = draw_node_except(victim, node_count, chance);
+        let victim_is_sender = !spares_leader && !prefers_receiver;
+        let link_end = match receiver {
+            Some(receiver) if victim_is_sender && chance.percent(50) => receiver,
+            _ => random_other_node,
+        };
+
         StrikeTargets {
             victim,
-            peer,
-            fallback_victim,
+            link_end,
+            // A fault that is meant for a follower hits this node if the victim leads.
+            fallback_victim: random_other_node,
         }
     }
 
@@ -622,28 +624,26 @@ impl ArmedTriggers {
         let stays_until_majority_recovers = draw_if_enabled(chance, trigger.holds);
 
         // Some faults end once the victim has missed a given number of updates.
-        let updates_to_miss = trigger.until.map(|backlog| BacklogGoal {
+        let backlog_goal = trigger.until.map(|backlog| BacklogGoal {
             backlog,
             node: victim,
         });
 
-        // Faults of generated triggers and those of the user's triggers never end each other.
-        let is_from_generated_trigger = trigger.chain;
-
         TriggeredFault {
             kind,
             fault,
-            resets: resets_connections.then_some(victim),
+            node_to_reset: resets_connections.then_some(victim),
 
             // When it starts and ends.
-            after: start_delay,
+            start_delay,
             duration,
-            until: updates_to_miss,
-            holds: stays_until_majority_recovers,
+            backlog_goal,
+            stays_until_majority_recovers,
 
-            // How it interacts with other faults.
-            moves: ends_earlier_faults,
-            chain: is_from_generated_trigger,
+            // How it interacts with other faults. Those of the triggers that a hunt has added and
+            // those of the scenario's own triggers never end each other.
+            ends_earlier_faults,
+            is_of_added_trigger: trigger.chain,
             max_down: trigger.max_down,
             max_removed: trigger.max_removed,
             spacing: trigger.spacing(),

@@ -44,28 +44,29 @@ pub(crate) async fn carry(
         // faults ends the wait below.
         fault_changes.mark_unchanged();
 
-        // The gate does the writing, so it also reports a broken connection to the receiver.
-        let write_status = queue.write_due_bytes(gate, counters, receiver);
-        if matches!(write_status, Some(GateAnswer::Broken)) {
+        // Write until the queue is empty (`None`) or the gate names an obstacle: a delay, a cut,
+        // or a receiver that is full or gone.
+        let obstacle = queue.write_due_bytes(gate, counters, receiver);
+        if matches!(obstacle, Some(GateAnswer::Broken)) {
             return PipeOutcome::ReceiverFailed;
         }
         if queue.finished() {
             return PipeOutcome::StreamEnded;
         }
 
+        // Sleep until the sender has more, the obstacle is gone, or the link's faults change.
         tokio::select! {
             readable = sender.readable(), if queue.has_room() => {
                 if readable.is_ok() {
                     queue.read_from(sender, &mut buffer, counters, &mut rng);
                 } else {
-                    // The end of the stream is delayed like data, so it needs a jitter too.
+                    // An error ends the stream. That end is delayed like data, with a jitter.
                     let jitter_share = rng.random();
                     queue.close(jitter_share);
                 }
             }
-            () = wait_until_unblocked(write_status, receiver) => {}
-            // This cannot fail, because the gate outlives its connections. So the link's faults
-            // have changed.
+            () = wait_until_unblocked(obstacle, receiver) => {}
+            // This cannot fail, because the gate outlives its connections.
             _ = fault_changes.changed() => {}
         }
     }

@@ -68,24 +68,28 @@ fn find_undone_operation(
     let originals = operations_before_shrinking(shrunk, history);
 
     // A power loss can only explain the violation if it came before the violation was complete.
+    // `loss_after` gives the id of the first such loss that may have undone an operation.
     let violation_end = originals.iter().filter_map(return_time).max();
     let loss_after =
         |operation: &Recorded| next_power_loss(operation, violation_end, events, power_losses);
 
-    // Prefer an update, then a part of the contradiction, then the latest operation.
-    let mut operation = originals
+    // Of the operations that such a loss followed, prefer an update, then a part of the
+    // contradiction, then the latest.
+    let suspect = originals
         .into_iter()
         .filter(|operation| loss_after(operation).is_some())
         .max_by_key(|operation| update_first_sort_key(operation, counterexample))?;
-    let power_loss_id = loss_after(&operation)?;
+    let power_loss_id = loss_after(&suspect)?;
 
     // A read cannot be undone, so name the update that it saw, if the same loss followed that.
-    if !is_applied_update(&operation)
-        && let Some(update) = update_seen_by(&operation, shrunk, history)
+    let operation = if !is_applied_update(&suspect)
+        && let Some(update) = update_seen_by(&suspect, shrunk, history)
         && loss_after(&update) == Some(power_loss_id)
     {
-        operation = update;
-    }
+        update
+    } else {
+        suspect
+    };
     Some(UndoneOperation {
         operation,
         power_loss_id,

@@ -315,7 +315,8 @@ fn positions_in_counterexample(
     counterexample: &Counterexample,
     events: &[&Event],
 ) -> HashMap<u64, Position> {
-    // The calls and returns that shrinking kept sort by their position in the counterexample.
+    // Give each event a sort key of the form (position, tie break). A call or return that shrinking
+    // kept has its position in the counterexample: A gets (0, 0), and C gets (1, 0).
     let kept_at = |position| EventOrder {
         position: Some(position),
         tie_break: 0,
@@ -328,15 +329,19 @@ fn positions_in_counterexample(
         }
     }
 
-    // A dropped event sorts right after all kept events that precede it in `events`. It borrows
-    // their highest position, and loses the tie because its number is at least 1.
-    let mut highest_position = None;
+    // A dropped event sorts right after all kept events that precede it in `events`. So B, which is
+    // number 2 there, gets (0, 2).
+    let mut highest_kept_position = None;
     for (number, event) in (1..).zip(events) {
-        let sort_key = sort_keys.entry(event.index).or_insert(EventOrder {
-            position: highest_position,
-            tie_break: number,
-        });
-        highest_position = highest_position.max(sort_key.position);
+        if let Some(kept) = sort_keys.get(&event.index) {
+            highest_kept_position = highest_kept_position.max(kept.position);
+        } else {
+            let after_kept_events = EventOrder {
+                position: highest_kept_position,
+                tie_break: number,
+            };
+            sort_keys.insert(event.index, after_kept_events);
+        }
     }
 
     // Replace the sort keys with consecutive ranks.

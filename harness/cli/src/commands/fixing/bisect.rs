@@ -190,7 +190,7 @@ impl Bisection<'_> {
         Ok(match repetition.until(Goal::Absence(self.rate)) {
             Ok(repeated) => {
                 let counts = format!("{} in {}", repeated.rate.hits, repeated.rate.runs);
-                match repeated.red {
+                match repeated.failed_run {
                     Some(_) => (CommitVerdict::Bad, counts),
                     None if repeated.has_fallen_from(self.rate) => (CommitVerdict::Good, counts),
                     None => (

@@ -84,7 +84,7 @@ impl<'a> ConfirmJson<'a> {
                 .map(|line| line.trim().to_owned())
                 .collect(),
             path: repeated
-                .red
+                .failed_run
                 .as_ref()
                 .map(|run| run.folder().display().to_string()),
         }
@@ -192,7 +192,7 @@ fn not_reproduced(failed_run: &FailedRun, plan: &RunSpec, reruns: &RerunResults)
 
     // Another finding that does come back is a better start, and may hide this one.
     let next = reruns
-        .red
+        .failed_run
         .as_ref()
         .and_then(|other| NextStep::after_red_run(plan, other.folder()))
         .unwrap_or_else(|| NextStep::new(format!("confirm {path_and_options} --for 1h")));
@@ -215,7 +215,7 @@ fn remarks_on_reruns(reruns: &RerunResults) -> String {
         let runs = counted(reruns.others, "run");
         remarks += &format!("  {runs} had another finding, such as {first}\n");
     }
-    if let Some(other) = &reruns.red {
+    if let Some(other) = &reruns.failed_run {
         remarks += &format!("  one of them is kept in {}\n", other.folder().display());
     }
     remarks
@@ -296,7 +296,8 @@ fn rerun_until_decided(
 
 /// Says what went wrong in the rerun that failed, or else in the original run.
 fn describe_latest_finding(failed_run: &FailedRun, reruns: &RerunResults) -> String {
-    match reruns.red.as_ref().and_then(|run| run.report().cause()) {
+    let failed_rerun = reruns.failed_run.as_ref();
+    match failed_rerun.and_then(|run| run.report().cause()) {
         Some((_, description)) => description,
         None => failed_run.what.clone(),
     }
@@ -311,18 +312,14 @@ fn judge_fix(
     retry_command: NextStep,
     command_if_fixed: Option<NextStep>,
 ) -> ConfirmVerdict {
-    let old_failures = old_failure_rate.hits;
-    let new_failures = reruns.rate.hits;
-    let old_tally = format!(
-        "{old_failures} of {}",
-        counted(old_failure_rate.runs, "run")
-    );
-    let new_tally = format!("{new_failures} of {}", reruns.rate.runs);
+    // A rate's `hits` are its failed runs.
+    let old_runs = counted(old_failure_rate.runs, "run");
+    let old_tally = format!("{} of {old_runs}", old_failure_rate.hits);
+    let new_tally = format!("{} of {}", reruns.rate.hits, reruns.rate.runs);
     let comparison = format!("{old_tally} failed before; {new_tally} failed now");
 
     // If a rerun failed, its error signature tells whether that is the same bug or a new one.
-    let failed_rerun = reruns.red.as_ref();
-    if let Some(new_failure) = failed_rerun {
+    if let Some(new_failure) = &reruns.failed_run {
         let old_signature = &original_failure.signature;
         let is_same_bug = new_failure.report().signature().as_ref() == Some(old_signature);
         return if is_same_bug {

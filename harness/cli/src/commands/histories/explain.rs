@@ -102,7 +102,7 @@ fn to_json(
 
 fn log(judged: &JudgedHistory) -> Option<&ShrinkLog> {
     judged.detailed.judgement.verdict.counterexample()?;
-    judged.detailed.shrinking.as_ref()
+    judged.detailed.shrink_log.as_ref()
 }
 
 /// The shrinker's log, if the user asked for it.

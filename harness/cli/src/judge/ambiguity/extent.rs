@@ -76,7 +76,8 @@ pub(super) fn advise_if_split_across_files(baseline: &BaselineVerdict<'_>) -> Op
 
     let this_file = TimedFile::read_with_options_of(file, &file.name, file.source())?;
     let keys_and_values = CounterexampleFootprint::collect(counterexample, &this_file)?;
-    let period = this_file.period_of_run();
+    // Without timestamps, nothing could show that two files overlap.
+    let period = this_file.period_of_run()?;
 
     // Search the other files for a write from the same period that may explain the violation.
     for name in file.others() {
@@ -88,11 +89,7 @@ pub(super) fn advise_if_split_across_files(baseline: &BaselineVerdict<'_>) -> Op
             // The files are not split by client, so they are separate runs.
             return None;
         }
-        let Some(period) = &period else {
-            // Without timestamps, nothing shows that the files overlap.
-            return None;
-        };
-        for operation in other.possible_operations_during(period) {
+        for operation in other.possible_operations_during(&period) {
             if keys_and_values.may_be_explained_by(&operation.input, file.model()) {
                 return Some(advise_joining_files(operation, &other.name));
             }

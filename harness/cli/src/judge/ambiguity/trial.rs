@@ -117,11 +117,10 @@ impl Trial {
         None
     }
 
-    /// Tests whether another interpretation of an ambiguous log file changes its verdict (its
-    /// `standing`). `queue` holds the interpretations that are still to be tried.
+    /// Tests whether an `alternative` interpretation of an ambiguous log file changes the
+    /// `baseline` verdict. `queue` holds the alternatives that are still to be tried.
     ///
-    /// Returns the new verdict with advice for the user, or `None` if it equals the `baseline`. An
-    /// interpretation that cannot be tested cannot be ruled out, so it makes the verdict undecided.
+    /// Returns the new verdict with advice for the user, or `None` if the baseline stands.
     fn try_one(
         &mut self,
         baseline: &BaselineVerdict<'_>,
@@ -130,41 +129,39 @@ impl Trial {
     ) -> Option<ChangedVerdict> {
         let advice = alternative.advice;
 
-        // Rewrite the file as this interpretation understands it.
-        let rewrite = match alternative.change {
-            Change::To(rewrite) => rewrite,
-            Change::Unknown => return Some(undecided(advice)),
+        // Rewrite the file as the alternative understands it, and check it again. If either is
+        // impossible, the alternative is not ruled out, so the verdict becomes undecided.
+        let Change::To(rewrite) = alternative.change else {
+            return Some(undecided(advice));
         };
         let mut rewritten_file = match rewrite(baseline.file) {
             Ok(rewritten_file) => rewritten_file,
             Err(NoRewrite::Irrelevant) => return None,
             Err(NoRewrite::Failed) => return Some(undecided_with_tentative_advice(advice)),
         };
-
-        // Check the rewritten file, and compare the verdicts.
-        let Ok(result) = RecheckResult::judge(&mut rewritten_file, baseline) else {
+        let Ok(recheck) = RecheckResult::judge(&mut rewritten_file, baseline) else {
             return Some(undecided_with_tentative_advice(advice));
         };
-        let new_verdict = result.standing;
+
+        let new_verdict = recheck.standing;
         if new_verdict != baseline.standing {
             return Some(verdict_changed_to(new_verdict, advice));
         }
 
-        // The verdict is the same, but may still depend on what the rewritten operations mean, such
-        // as on their initial values. Test that recursively.
+        // This alternative alone changes nothing, but it may together with a second one. Try those
+        // about the meaning of the operations, such as their initial values, at once.
         let name = alternative.name_in_report;
-        let mut nested = self.nested_search(name.as_deref());
-        let nested_baseline = result.baseline(&rewritten_file, baseline.limits);
-        if let Some(changed) = nested.run_on_rewritten_file(&nested_baseline, &advice) {
-            return Some(undecided(join_advice(advice, changed.advice)));
+        let mut second_trial = self.nested_search(name.as_deref());
+        let second_baseline = recheck.baseline(&rewritten_file, baseline.limits);
+        if let Some(second) = second_trial.run_on_rewritten_file(&second_baseline, &advice) {
+            return Some(undecided(join_advice(advice, second.advice)));
         }
 
-        // It may also depend on how the file's other fields are parsed. Queue those choices for
-        // later, each combined with this one.
+        // Queue those about the parsing of the file's other fields for later.
         self.enqueue_combinations(baseline, &advice, &rewritten_file, queue);
 
-        // If no interpretation changes the verdict, the report shows the most plausible one.
-        self.keep_if_fewest_contradictions(rewritten_file, name, nested);
+        // If no alternative changes the verdict, the report shows the most plausible one.
+        self.keep_if_fewest_contradictions(rewritten_file, name, second_trial);
         None
     }
 

@@ -102,11 +102,7 @@ impl JudgedHistory {
                 continue;
             }
 
-            // A pass reports how many operations were checked. It also counts the answers after the
-            // first fault, because only those say anything about fault tolerance.
-            checked_operations += completed;
-            counts.judged += results_after_first_fault(history.operations(), faults);
-
+            // An undecided period does not end the search, since a later one may have a violation.
             let judged_period =
                 JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
             let verdict = &judged_period.detailed.judgement.verdict;
@@ -121,6 +117,11 @@ impl JudgedHistory {
             if let Some(violation) = self.find_hidden_stale_read(operations, period, limits)? {
                 return Ok(violation);
             }
+
+            // A pass reports how many operations were checked. It also counts the answers after the
+            // first fault, because only those say anything about fault tolerance.
+            checked_operations += completed;
+            counts.judged += results_after_first_fault(history.operations(), faults);
         }
 
         match first_undecided {

@@ -37,11 +37,11 @@ impl Check for Linearizability {
             Verdict::Linearizable(_) => judge_across_keys(&mut detailed, file, limits),
             Verdict::Illegal(counterexample) if !limits.verdict_only => {
                 if detailed.judgement.partitions > 1 && counterexample.key.is_some() {
-                    let log = &mut detailed.shrinking;
+                    let log = &mut detailed.shrink_log;
                     detailed.keys = limits.search_after_verdict(|budget| {
                         CheckedKeys::choose_simplest(
                             counterexample,
-                            detailed.has_preface,
+                            detailed.headline_needs_context,
                             log,
                             file,
                             test_certainty,

@@ -57,7 +57,8 @@ impl Injections {
 
 impl Injection {
     fn begins_hold(&self, now: Nanos) -> bool {
-        self.struck.is_some_and(|struck| struck.holds)
+        self.struck
+            .is_some_and(|struck| struck.stays_until_majority_recovers)
             && self.can_stay()
             && matches!(self.state, State::Active(until) if until <= now)
     }

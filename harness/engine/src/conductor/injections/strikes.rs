@@ -50,13 +50,13 @@ pub(super) struct Strikes {
 /// The additional state of an injection that a trigger has started.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Struck {
-    moves: bool,
-    chain: bool,
+    ends_earlier_faults: bool,
+    is_of_added_trigger: bool,
     max_down: Option<u32>,
     max_removed: u32,
-    pub(super) holds: bool,
+    pub(super) stays_until_majority_recovers: bool,
     spacing: Spacing,
-    resets: Option<usize>,
+    node_to_reset: Option<usize>,
     pub(super) ends_early: bool,
     /// The system call that the lab holds back until this fault is injected.
     held: Option<HeldCall>,
@@ -275,17 +275,17 @@ impl Injections {
         }
     }
 
-    /// Ends the triggered faults that a due one with `moves` replaces. Also notes whether any
-    /// triggered fault is under way.
+    /// Ends the triggered faults that a due one with `ends_earlier_faults` replaces. Also notes
+    /// whether any triggered fault is under way.
     pub(super) fn move_strikes(&mut self, now: Nanos) {
         self.note_strikes(now);
         let mut moving_groups = Vec::new();
         for injection in &mut self.list {
             if let Some(struck) = &mut injection.struck
                 && injection.at <= now
-                && std::mem::take(&mut struck.moves)
+                && std::mem::take(&mut struck.ends_earlier_faults)
             {
-                moving_groups.push(struck.chain);
+                moving_groups.push(struck.is_of_added_trigger);
             }
         }
         // A triggered fault that replaces earlier ones does not end a kill or a power loss early.
@@ -295,7 +295,7 @@ impl Injections {
                 Fault::Kill { .. } | Fault::PowerLoss { .. }
             )
         };
-        let is_replaced = |struck: Struck| moving_groups.contains(&struck.chain);
+        let is_replaced = |struck: Struck| moving_groups.contains(&struck.is_of_added_trigger);
         for injection in &mut self.list {
             if injection.struck.is_some_and(is_replaced) && !restarts(injection) {
                 injection.end_early(now);
@@ -375,23 +375,23 @@ impl Injections {
         if injection.planned.fault.is_instant() {
             self.strikes.over.push(injection.planned.clone());
         }
-        if let Some(node) = struck.resets
+        if let Some(node) = struck.node_to_reset
             && !self.closing
         {
             let nodes = vec![Selector::Node(self.nodes[node].clone())];
             let reset = TriggeredFault {
                 kind: FaultKind::DropConnections,
                 fault: Fault::Reset { nodes },
-                after: Duration::ZERO,
+                start_delay: Duration::ZERO,
                 duration: Duration::ZERO,
-                moves: false,
-                chain: struck.chain,
+                ends_earlier_faults: false,
+                is_of_added_trigger: struck.is_of_added_trigger,
                 max_down: None,
                 max_removed: 1,
-                holds: false,
+                stays_until_majority_recovers: false,
                 spacing: Spacing::default(),
-                resets: None,
-                until: None,
+                node_to_reset: None,
+                backlog_goal: None,
             };
             self.schedule_strike(reset, None, now);
         }
@@ -438,7 +438,7 @@ impl Injections {
     /// Queues the fault that a trigger has chosen as an injection, to begin after the trigger's
     /// delay.
     fn schedule_strike(&mut self, decision: TriggeredFault, held: Option<HeldCall>, now: Nanos) {
-        let start = now + self.achievable_delay(decision.after);
+        let start = now + self.achievable_delay(decision.start_delay);
         let trigger_state = Struck::from_decision(&decision, held);
         let planned = PlannedInjection {
             id: self.strikes.next_id(),
@@ -448,8 +448,8 @@ impl Injections {
             fault: decision.fault,
         };
         let backlog = decision
-            .until
-            .map(|until| Growing::new(until.backlog, until.node));
+            .backlog_goal
+            .map(|goal| Growing::new(goal.backlog, goal.node));
 
         self.list.push(Injection {
             struck: Some(trigger_state),
@@ -498,13 +498,13 @@ impl Struck {
     /// The initial state of the fault that a trigger has chosen.
     fn from_decision(decision: &TriggeredFault, held: Option<HeldCall>) -> Self {
         Struck {
-            moves: decision.moves,
-            chain: decision.chain,
+            ends_earlier_faults: decision.ends_earlier_faults,
+            is_of_added_trigger: decision.is_of_added_trigger,
             max_down: decision.max_down,
             max_removed: decision.max_removed,
-            holds: decision.holds,
+            stays_until_majority_recovers: decision.stays_until_majority_recovers,
             spacing: decision.spacing,
-            resets: decision.resets,
+            node_to_reset: decision.node_to_reset,
             ends_early: false,
             held,
         }

@@ -435,28 +435,34 @@ impl Monitor {
         let time_left = self.recovery_time_left(now, limit, panic_report.as_ref());
         let has_time_left = !time_left.is_zero();
 
-        // If the user cut the wait short, the nodes might still have recovered, so report nothing.
-        if has_time_left && silence.is_interrupted {
-            return None;
-        }
+        if has_time_left {
+            // The user cut the wait short. The nodes might still have recovered, so report nothing.
+            if silence.is_interrupted {
+                return None;
+            }
 
-        // The countdown could pause forever, so a hard deadline bounds the wait.
-        let recovery_timer = self.recovery.unwrap_or_default();
-        let hard_deadline = recovery_timer.end(limit);
-        if has_time_left && now < hard_deadline {
-            self.tell_user_of_wait(&nodes, limit);
-            return Some(time_left.min(RECOVERY_POLL_INTERVAL));
+            // The countdown could pause forever, so a hard deadline bounds the wait.
+            let recovery_timer = self.recovery.unwrap_or_default();
+            let hard_deadline = recovery_timer.end(limit);
+            if now < hard_deadline {
+                self.tell_user_of_wait(&nodes, limit);
+                return Some(time_left.min(RECOVERY_POLL_INTERVAL));
+            }
         }
 
         // The wait is over. A panic explains the silence, so it is reported instead.
         if let Some(panic_report) = panic_report {
             self.report(panic_report);
-        } else if has_time_left {
-            // The hard deadline came first, so blame the overloaded machine.
-            self.report_silence(now, nodes, limit, Some(Excuse::Starved), silence);
-        } else {
-            self.report_silence(now, nodes, limit, excuse, silence);
+            return None;
         }
+
+        // If time is left, the hard deadline came first, so blame the overloaded machine.
+        let excuse = if has_time_left {
+            Some(Excuse::Starved)
+        } else {
+            excuse
+        };
+        self.report_silence(now, nodes, limit, excuse, silence);
         None
     }
 

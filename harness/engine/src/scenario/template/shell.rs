@@ -24,7 +24,7 @@ pub(super) fn quote(script: &str, value: &str) -> String {
         value,
     };
     reader
-        .scan_commands(false)
+        .scan_commands(ScanUntil::EndOfScript)
         .break_value()
         .unwrap_or_default()
 }
@@ -60,8 +60,16 @@ struct Reader<'a> {
 /// The simple command that is being read, without its quotes.
 #[derive(Default)]
 struct SimpleCommand {
-    words: Vec<String>,
-    word: String,
+    earlier_words: Vec<String>,
+    current_word: String,
+}
+
+/// Where a list of commands ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ScanUntil {
+    EndOfScript,
+    /// The commands stand in `(...)` or `$(...)`.
+    ClosingParenthesis,
 }
 
 struct HereDocument {
@@ -74,13 +82,12 @@ impl Reader<'_> {
     /// Quotes `self.value` for appending to an unfinished shell script. It scans the script to
     /// learn where it ends: `echo "a`, for example, ends inside double quotes.
     ///
-    /// Whichever scanner reaches the end of the script returns `Break(quoted_value)`, and `?`
-    /// passes that up. With `in_parentheses`, this returns `Continue` if the closing `)` comes
-    /// first.
-    fn scan_commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
+    /// Each scanner returns `Continue` if its construct is closed, here by `)`. If the script
+    /// ends first, it returns `Break(quoted_value)`, which `?` passes up as the result.
+    fn scan_commands(&mut self, until: ScanUntil) -> ControlFlow<String> {
+        let in_parentheses = until == ScanUntil::ClosingParenthesis;
         let mut command = SimpleCommand::default();
         let mut pending_here_documents = Vec::new();
-        // Track `case` statements, because their patterns end with a `)` that closes nothing.
         let mut case_depth = 0;
 
         while let Some(character) = self.next() {
@@ -90,8 +97,8 @@ impl Reader<'_> {
             }
 
             match character {
-                // Recurse into a subshell, up to its closing parenthesis.
-                '(' => self.scan_commands(true)?,
+                // A subshell begins or ends. Within a `case` statement, `)` only ends a pattern.
+                '(' => self.scan_commands(ScanUntil::ClosingParenthesis)?,
                 ')' if in_parentheses && case_depth <= 0 => return Continue(()),
 
                 // The body of a here-document (`<<EOF`) begins on the next line, so scan it there.
@@ -107,9 +114,12 @@ impl Reader<'_> {
                     }
                 }
 
+                // These separators end the command, and the next ones only the word.
                 ';' | '&' | '|' | ')' => command = SimpleCommand::default(),
                 ' ' | '\t' | '<' | '>' => {}
-                '#' if command.word.is_empty() => self.scan_comment()?,
+
+                // Within a word, `#` is an ordinary character.
+                '#' if command.current_word.is_empty() => self.scan_comment()?,
                 _ => self.scan_word_part(character, &mut command)?,
             }
         }
@@ -140,13 +150,13 @@ impl Reader<'_> {
         match first {
             '\\' => match self.next() {
                 Some('\n') => {}
-                Some(escaped) => command.word.push(escaped),
+                Some(escaped) => command.current_word.push(escaped),
                 // A trailing backslash would escape the opening quote, so a newline consumes it.
                 None => return Break(format!("\n{}", command.quote_argument(self.value))),
             },
             '\'' => {
                 let (text, is_closed) = self.until("'");
-                command.word += &text;
+                command.current_word += &text;
                 if !is_closed {
                     return Break(format!("'{}'", command.quote_argument(self.value)));
                 }
@@ -154,7 +164,7 @@ impl Reader<'_> {
             '"' => self.scan_double_quotes(command)?,
             '`' => self.scan_backquotes("\\`$")?,
             '$' if self.eat("((") => self.scan_arithmetic()?,
-            _ => command.word.push(first),
+            _ => command.current_word.push(first),
         }
         Continue(())
     }
@@ -164,13 +174,13 @@ impl Reader<'_> {
             match character {
                 '"' => return Continue(()),
                 '\\' => match self.next() {
-                    Some(escaped @ ('"' | '\\' | '$' | '`')) => command.word.push(escaped),
-                    Some(other) => command.word.extend(['\\', other]),
+                    Some(escaped @ ('"' | '\\' | '$' | '`')) => command.current_word.push(escaped),
+                    Some(other) => command.current_word.extend(['\\', other]),
                     None => return Break(format!("\n\"{}\"", command.quote_argument(self.value))),
                 },
                 '`' => self.scan_backquotes("\\`$\"")?,
                 '$' => self.scan_expansion()?,
-                _ => command.word.push(character),
+                _ => command.current_word.push(character),
             }
         }
         Break(escaped(&command.for_next_reader(self.value), "\\`$\""))
@@ -181,7 +191,7 @@ impl Reader<'_> {
         if self.eat("((") {
             self.scan_arithmetic()
         } else if self.eat("(") {
-            self.scan_commands(true)
+            self.scan_commands(ScanUntil::ClosingParenthesis)
         } else {
             Continue(())
         }
@@ -217,7 +227,10 @@ impl Reader<'_> {
         let (word, rest) = rest.split_at(end.unwrap_or(rest.len()));
         self.rest = rest;
         let delimiter = word.replace(['\'', '"', '\\'], "");
-        let last = command.words.iter().rfind(|word| !word.starts_with('-'));
+        let last = command
+            .earlier_words
+            .iter()
+            .rfind(|word| !word.starts_with('-'));
         HereDocument {
             is_quoted: delimiter != word,
             is_script: last.is_some_and(|word| SHELLS.contains(&name(word))),
@@ -276,17 +289,18 @@ impl Reader<'_> {
 /// Returns by how much the command's current word changes the nesting of `case` statements.
 fn case_depth_change(command: &SimpleCommand) -> i32 {
     // These two are keywords only as the first word of a command.
-    match command.word.as_str() {
-        "case" if command.words.is_empty() => 1,
-        "esac" if command.words.is_empty() => -1,
+    match command.current_word.as_str() {
+        "case" if command.earlier_words.is_empty() => 1,
+        "esac" if command.earlier_words.is_empty() => -1,
         _ => 0,
     }
 }
 
 impl SimpleCommand {
     fn end_word(&mut self) {
-        if !self.word.is_empty() {
-            self.words.push(std::mem::take(&mut self.word));
+        if !self.current_word.is_empty() {
+            self.earlier_words
+                .push(std::mem::take(&mut self.current_word));
         }
     }
 
@@ -297,11 +311,11 @@ impl SimpleCommand {
 
     /// The value as the command must receive it: quoted, if the command runs a shell on it.
     fn for_next_reader(&self, value: &str) -> String {
-        if is_script(&self.words) {
-            return quote(&self.word, value);
+        if is_script(&self.earlier_words) {
+            return quote(&self.current_word, value);
         }
         match self.joined_script() {
-            Some(words) => quote(&format!("{} {}", words.join(" "), self.word), value),
+            Some(words) => quote(&format!("{} {}", words.join(" "), self.current_word), value),
             None => value.to_owned(),
         }
     }
@@ -309,9 +323,9 @@ impl SimpleCommand {
     /// The words so far that `eval` or `ssh` joins into a script.
     fn joined_script(&self) -> Option<&[String]> {
         let is_joiner = |word: &String| matches!(name(word), "eval" | "ssh");
-        let at = self.words.iter().position(is_joiner)?;
-        let mut rest = &self.words[at + 1..];
-        if self.words[at] == "eval" {
+        let at = self.earlier_words.iter().position(is_joiner)?;
+        let mut rest = &self.earlier_words[at + 1..];
+        if self.earlier_words[at] == "eval" {
             return Some(rest);
         }
         while let Some(option) = rest.first()?.strip_prefix('-') {

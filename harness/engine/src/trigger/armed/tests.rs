@@ -132,7 +132,7 @@ fn any_events_give_strikes_within_the_ranges_and_the_same_for_the_same_seed() {
         let drawn = decisions(seed);
         assert!(!drawn.is_empty() && drawn == decisions(seed));
         for decision in drawn {
-            assert!(decision.after <= trigger.after.max);
+            assert!(decision.start_delay <= trigger.after.max);
             assert!((trigger.duration.min..=trigger.duration.max).contains(&decision.duration));
             assert!(decision.fault.resolve(&nodes, None).is_ok(), "{decision:?}");
         }
@@ -229,7 +229,10 @@ fn after_a_backlog_only_the_disk_calls_of_the_lagging_node_are_struck() {
             .decide(Nanos::ZERO, *node, &sync, NOT_CALM)
             .is_empty()
     });
-    assert_eq!(Vec::from_iter(struck), [opening[0].until.unwrap().node]);
+    assert_eq!(
+        Vec::from_iter(struck),
+        [opening[0].backlog_goal.unwrap().node]
+    );
 }
 
 #[test]

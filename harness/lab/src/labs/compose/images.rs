@@ -72,14 +72,21 @@ pub(super) async fn provide(
         let declared_volumes = images
             .fetch_and_list_volumes(commands, project, service)
             .await?;
+        if !nodes.contains(service) {
+            continue;
+        }
 
-        // An upgrade replaces a node's container, so keep its data in named volumes.
-        if nodes.contains(service) {
-            project.name_volumes(service, declared_volumes);
-            if upgrade_image.is_some() && !project.has_writable_volume(service) {
-                // This fails only for nodes that get upgraded: those with the first node's image.
-                refuse_upgrade_without_volume(project, service, nodes)?;
-            }
+        // An upgrade replaces the containers of the nodes that have the first node's image. Only
+        // data in named volumes survives that.
+        project.name_volumes(service, declared_volumes);
+        let would_lose_data = upgrade_image.is_some()
+            && !project.has_writable_volume(service)
+            && project.image(service) == project.image(&nodes[0]);
+        if would_lose_data {
+            return Err(format!(
+                "service `{service}` has no volume, so it would lose its data in an upgrade, which \
+                 replaces its container: give it one"
+            ));
         }
     }
 
@@ -117,22 +124,6 @@ fn service_names(project: &Project) -> Vec<String> {
         .iter()
         .map(|service| service.name.clone())
         .collect()
-}
-
-/// Fails if an upgrade would replace the container of `node`, which has no volume for its data.
-fn refuse_upgrade_without_volume(
-    project: &Project,
-    node: &str,
-    nodes: &[String],
-) -> Result<(), String> {
-    // An upgrade replaces only the nodes that have the first node's image.
-    if project.image(node) == project.image(&nodes[0]) {
-        return Err(format!(
-            "service `{node}` has no volume, so it would lose its data in an upgrade, which \
-             replaces its container: give it one"
-        ));
-    }
-    Ok(())
 }
 
 /// The images that the engine is known to have, with the volumes that each declares.

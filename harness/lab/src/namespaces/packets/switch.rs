@@ -72,9 +72,10 @@ struct Cable {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct DelayedFrame {
     arrival: Instant,
-    number: u64,
-    cable: usize,
-    pair: Pair,
+    sequence_number: u64,
+    /// The index of the node that sent the frame, and of its cable.
+    sender: usize,
+    address_pair: Pair,
     /// The version of the link's faults when the frame came. A newer version releases the frame at
     /// once.
     settings_version: u64,
@@ -116,7 +117,7 @@ impl Switch {
             shared: Arc::clone(&shared),
             rng: Chance::new(seed, "packets"),
             waiting: BinaryHeap::new(),
-            sent: 0,
+            frames_queued: 0,
             buffer: vec![0; FRAME_BYTES_MAX],
         };
         let builder = thread::Builder::new().name("switch".to_owned());
@@ -205,7 +206,7 @@ struct SwitchThread {
     shared: Arc<SwitchState>,
     rng: Chance,
     waiting: BinaryHeap<Reverse<DelayedFrame>>,
-    sent: u64,
+    frames_queued: u64,
     buffer: Vec<u8>,
 }
 
@@ -293,7 +294,7 @@ impl SwitchThread {
         };
 
         // Decide at random what happens to the frame. Note the version of the link's settings,
-        // because they may change while the frame waits.
+        // because a change of them releases the frames that are waiting.
         let fate = link.admit(now(), length, &mut self.rng);
         let settings_version = link.settings_version;
         drop(links);
@@ -310,12 +311,12 @@ impl SwitchThread {
         // Queue the frame until its arrival time. Numbering keeps equal times in order.
         let copies = if fate.doubled { 2 } else { 1 };
         for _ in 0..copies {
-            self.sent += 1;
+            self.frames_queued += 1;
             self.waiting.push(Reverse(DelayedFrame {
                 arrival,
-                number: self.sent,
-                cable: sender,
-                pair: address_pair,
+                sequence_number: self.frames_queued,
+                sender,
+                address_pair,
                 settings_version,
                 frame: frame.clone(),
             }));
@@ -342,7 +343,7 @@ impl SwitchThread {
         let at_once = now();
         let mut waiting = std::mem::take(&mut self.waiting).into_vec();
         for Reverse(frame) in &mut waiting {
-            let line = links.by_addresses.get(&frame.pair);
+            let line = links.by_addresses.get(&frame.address_pair);
             if line.is_some_and(|line| line.settings_version > frame.settings_version) {
                 frame.arrival = frame.arrival.min(at_once);
             }
@@ -357,13 +358,13 @@ impl SwitchThread {
                 break;
             }
             let mut links = self.shared.lock_links();
-            let line = links.by_addresses.get_mut(&next.pair);
+            let line = links.by_addresses.get_mut(&next.address_pair);
             let passes = line.is_none_or(|line| line.arrivals.admit());
             drop(links);
             if let Some(Reverse(next)) = self.waiting.pop()
                 && passes
             {
-                self.cables[next.cable].bridge.send(&next.frame);
+                self.cables[next.sender].bridge.send(&next.frame);
             }
         }
     }

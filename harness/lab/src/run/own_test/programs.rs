@@ -141,18 +141,20 @@ impl TestPrograms {
         };
 
         let activity = self.activity(now, healed_at, assertions);
-        if activity == Activity::Served {
-            // An operation has completed, so there is nothing left to wait for.
-            false
-        } else if would_report_stall(activity, monitor) {
-            // Giving up would accuse the cluster of hanging, so allow it the full time limit.
-            let is_before_deadline = monitor.is_patient_after_heal(now);
-            self.has_recovery_timed_out = !is_before_deadline;
-            is_before_deadline
-        } else {
-            // Giving up would not count as a failure, so a shorter wait is usually enough.
-            self.is_in_grace_period(now, healed_at, &time_limits, monitor)
+        let has_completed_operation = activity == Activity::Served;
+        if has_completed_operation {
+            return false;
         }
+
+        // If giving up would not count as a failure, a short wait is usually enough.
+        if !would_report_stall(activity, monitor) {
+            return self.is_in_grace_period(now, healed_at, &time_limits, monitor);
+        }
+
+        // Giving up would accuse the cluster of hanging, so allow it the full time limit.
+        let has_time_left = monitor.is_patient_after_heal(now);
+        self.has_recovery_timed_out = !has_time_left;
+        has_time_left
     }
 
     /// Whether the program runs against a recovered cluster, and the run has no verdict yet.

@@ -20,9 +20,7 @@ use crate::run::own_test::programs::TestPrograms;
 
 impl RunLoop {
     /// Runs the final checks on the live cluster, if the test has run to its end. What they find is
-    /// recorded for the verdict, not returned.
-    ///
-    /// Each wait returns `false` if the run is interrupted, which skips the remaining checks.
+    /// recorded for the verdict, not returned. An interrupt skips the remaining checks.
     pub(super) async fn examine(&mut self) -> Result<(), LabError> {
         if !self.conductor.summary().finished {
             return Ok(());
@@ -30,32 +28,31 @@ impl RunLoop {
 
         // Wait for removed nodes to rejoin, and then for the user's workload program to complete an
         // operation, which shows that the cluster has recovered.
-        let mut is_uninterrupted = self.observe_while(RunLoop::awaits_members).await?;
-        is_uninterrupted = is_uninterrupted && self.observe_while(RunLoop::awaits_workload).await?;
+        let mut recovery = self.observe_while(RunLoop::awaits_members).await?;
+        if !recovery.was_interrupted() {
+            recovery = self.observe_while(RunLoop::awaits_workload).await?;
+        }
 
         // Stop the workload program even after an interrupt, and wait for it to exit.
         if let Some(programs) = &mut self.programs {
             programs.stop_workload(self.clock.now())?;
         }
-        if !(self.await_program().await? && is_uninterrupted) {
+        let workload_exit = self.await_program().await?;
+        if recovery.was_interrupted() || workload_exit.was_interrupted() {
             return Ok(());
         }
 
         // Now that the clients have stopped, wait for the replicas' data to become equal.
         self.node_watch.begin_to_settle(&self.conductor);
-        if !self
-            .observe_while(|run| run.node_watch.is_settling())
-            .await?
-        {
+        let data_comparison = self.observe_while(RunLoop::awaits_equal_nodes).await?;
+        if data_comparison.was_interrupted() {
             return Ok(());
         }
 
         // Wait likewise for the nodes' status fields that the setting `findings.agree` lists.
         self.node_watch.begin_to_agree(&mut self.conductor);
-        if !self
-            .observe_while(|run| run.node_watch.is_settling())
-            .await?
-        {
+        let status_comparison = self.observe_while(RunLoop::awaits_equal_nodes).await?;
+        if status_comparison.was_interrupted() {
             return Ok(());
         }
 
@@ -63,7 +60,8 @@ impl RunLoop {
         if let Some(programs) = &mut self.programs {
             programs.start_check(self.clock.now(), &mut self.conductor);
         }
-        self.await_program().await.map(drop)
+        self.await_program().await?;
+        Ok(())
     }
 
     /// Whether the run still waits for removed nodes to be members again. It reads the clock only
@@ -85,31 +83,35 @@ impl RunLoop {
         )
     }
 
-    /// Returns whether the program has ended before an interrupt.
-    async fn await_program(&mut self) -> Result<bool, LabError> {
+    fn awaits_equal_nodes(&mut self) -> bool {
+        self.node_watch.is_settling()
+    }
+
+    /// Waits for the user's running program to exit, and abandons it after an interrupt.
+    async fn await_program(&mut self) -> Result<WaitEnd, LabError> {
         let is_running =
             |run: &mut Self| run.programs.as_ref().is_some_and(TestPrograms::is_running);
-        let has_ended = self.observe_while(is_running).await?;
+        let wait_end = self.observe_while(is_running).await?;
         if let Some(programs) = &mut self.programs {
             programs
                 .abandon(self.clock.now(), self.conductor.monitor())
                 .await;
         }
-        Ok(has_ended)
+        Ok(wait_end)
     }
 
-    /// Goes on watching the nodes while the condition holds. Returns `false` after an interrupt.
-    async fn observe_while(&mut self, holds: fn(&mut Self) -> bool) -> Result<bool, LabError> {
+    /// Goes on watching the nodes while the condition holds, or until an interrupt.
+    async fn observe_while(&mut self, holds: fn(&mut Self) -> bool) -> Result<WaitEnd, LabError> {
         while holds(self) {
             match self.next_event().await {
                 LoopEvent::Tick => drop(self.observe(self.clock.now())?),
                 LoopEvent::Death(death) => self.record_death(death),
                 LoopEvent::Break(error) => return Err(error),
-                LoopEvent::Interrupt => return Ok(false),
+                LoopEvent::Interrupt => return Ok(WaitEnd::Interrupted),
                 LoopEvent::Signal(_) | LoopEvent::Work(_) => {}
             }
         }
-        Ok(true)
+        Ok(WaitEnd::Completed)
     }
 
     /// Runs the test, then stops the clients and the cluster, and writes the result files. The
@@ -200,6 +202,19 @@ impl RunLoop {
             watch_result,
             ended_at,
         }
+    }
+}
+
+/// How a wait in the final checks has ended.
+#[derive(Clone, Copy)]
+enum WaitEnd {
+    Completed,
+    Interrupted,
+}
+
+impl WaitEnd {
+    fn was_interrupted(self) -> bool {
+        matches!(self, WaitEnd::Interrupted)
     }
 }
 

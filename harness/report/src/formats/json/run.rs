@@ -105,14 +105,6 @@ impl<'a> Run<'a> {
     pub(super) fn new(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
         let outcome = report.outcome();
         let config = &run.spec;
-        let test_environment = &config.lab;
-        let unsupported_faults = &config.keys().left_out;
-        let problems_of_nodes = &run.findings;
-        let history_verdict = report.judgement.map(|judgement| judged(report, judgement));
-        let defects_of_test = report.shortcomings();
-        let violated_invariant = run.found(FindingKind::Invariant);
-        let damage_of_violation = Harm::assess(report);
-        let timeline = run.recap;
 
         Run {
             // What was tested, and how to repeat it.
@@ -120,7 +112,8 @@ impl<'a> Run<'a> {
             target: run.target(),
             program: server_path_and_version(run),
             bug: config.bug.as_deref(),
-            lab: test_environment,
+            // The test environment, such as the simulator.
+            lab: &config.lab,
             seed: config.seed,
             variables: config.variables(),
             secrets: config.secret_names(),
@@ -130,22 +123,28 @@ impl<'a> Run<'a> {
             // Whether the test passed, and if not, why.
             outcome,
             exit_code: outcome.exit_code(),
+            // The kind of violation that decided the outcome.
             finding: kind_of_violation(report),
-            findings: problems_of_nodes,
-            judged: history_verdict,
+            // The problems of nodes, such as crashes.
+            findings: &run.findings,
+            // The checker's verdict on the clients' operations.
+            judged: report.judgement.map(|judgement| judged(report, judgement)),
             levels: report.detail.levels.as_ref().map(isolation::levels),
-            shortcomings: defects_of_test,
-            invariant: violated_invariant,
+            // The defects of the test itself.
+            shortcomings: report.shortcomings(),
+            invariant: run.found(FindingKind::Invariant),
             unavailable: outage_message(run),
-            harm: damage_of_violation,
+            harm: Harm::assess(report),
 
             // What happened during the run.
             summary: run.summary,
             errors: report.errors(),
-            story: timeline,
+            // The timeline.
+            story: run.recap,
             stopped_early: run.stopped_early,
             coverage: Coverage::measure(report, run),
-            left_out: unsupported_faults,
+            // The faults that this machine cannot inject.
+            left_out: &config.keys().left_out,
             stretched_by_seconds: seconds_behind_schedule(run),
 
             // Where its files are. A report is named after its run's folder.
