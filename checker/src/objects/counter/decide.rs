@@ -70,21 +70,19 @@ impl Hints<Counter> for CounterHints {
             steps: limits.steps / 2,
             ..limits
         };
-        match search_exactly(model, ops, half_limits) {
-            Some(exact) if exact.is_decided() => Some((exact, Algorithm::CounterLevels)),
-            // It gave up, so spend the other half on the heuristic.
-            Some(undecided) => match sums::search(model.initial(), ops, half_limits) {
-                Some(heuristic) => {
-                    let combined = combine_attempts(&undecided, heuristic);
-                    Some((combined, Algorithm::CounterSums))
-                }
-                None => Some((undecided, Algorithm::CounterLevels)),
-            },
+        let Some(exact) = search_exactly(model, ops, half_limits) else {
             // It does not support these operations, so the heuristic gets all the steps.
-            None => {
-                let heuristic = sums::search(model.initial(), ops, limits)?;
-                Some((heuristic, Algorithm::CounterSums))
-            }
+            let heuristic = sums::search(model.initial(), ops, limits)?;
+            return Some((heuristic, Algorithm::CounterSums));
+        };
+        if exact.is_decided() {
+            return Some((exact, Algorithm::CounterLevels));
+        }
+
+        // The exact algorithm gave up, so spend the other half on the heuristic.
+        match sums::search(model.initial(), ops, half_limits) {
+            Some(heuristic) => Some((combine_attempts(&exact, heuristic), Algorithm::CounterSums)),
+            None => Some((exact, Algorithm::CounterLevels)),
         }
     }
 
