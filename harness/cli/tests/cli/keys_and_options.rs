@@ -58,10 +58,10 @@ const KEYS: &str = "
     workload.offsets = 10 |";
 
 /// The keys at the top that mean the same in every lab. `hunt` is for that command.
-const EVERYWHERE: &str = "name lab seed nodes clients rate promise warm_up time updates_until \
-    call_timeout verify_timeout start_wait recovery require_recovery require_progress \
-    require_availability final_reads variables secrets injections script version nemesis hunt \
-    tempo shrunk origin left_out";
+const EVERYWHERE: &str = "name lab seed nodes clients rate calm_rate promise warm_up time \
+    updates_until call_timeout verify_timeout start_wait recovery require_recovery \
+    require_progress require_availability final_reads variables secrets injections script version \
+    nemesis hunt tempo shrunk origin left_out";
 
 /// A row of `KEYS`.
 struct KeyRow {
