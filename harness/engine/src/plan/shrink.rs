@@ -159,6 +159,12 @@ impl<'a> Shrinker<'a> {
     /// Bisects for the earliest end, and then for the latest start, that keep the finding. A few
     /// runs thus remove most of a long plan.
     fn trim_both_ends(&mut self) {
+        // A try of real programs takes seconds, and the other steps trim a small plan with fewer.
+        let is_small = has_few_calls(&self.best) && self.best.injections.len() <= FOLLOWED;
+        if is_small && !self.best.lab_kind().is_simulated() {
+            return;
+        }
+
         let whole = timeline::marks(&self.best).last().copied();
         let mut from = Duration::ZERO;
         let mut to = whole.unwrap_or_default();

@@ -42,6 +42,10 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     }
     if generates_calls {
         // Each client is a "process" in the recorded history, hence the label.
+        let mut one_client = plan.clone();
+        one_client.clients = 1;
+        candidates.push(("one process", one_client));
+
         let mut fewer_clients = plan.clone();
         fewer_clients.clients /= 2;
         candidates.push(("processes", fewer_clients));

@@ -89,6 +89,29 @@ fn what_does_not_matter_goes_and_what_matters_stays() {
 }
 
 #[test]
+fn a_small_plan_of_real_programs_gets_as_short_with_far_fewer_tries() {
+    let shrink_in = |lab: &str| {
+        let mut tries = 0;
+        let mut judge = |plan: &Plan, _: &'static str| {
+            tries += 1;
+            let has_fault = plan.injections.iter().any(|injection| injection.id == 5);
+            (has_fault && values(plan) == ["20", "190"]).then(|| plan.clone())
+        };
+        let start = Plan {
+            lab: lab.to_owned(),
+            injections: vec![injection(5, 5_000, "n3")],
+            ..plan()
+        };
+        let small = Shrinker::new(start, &mut judge).shrink(&[vec![20, 190]]);
+        assert!(small.time < Duration::from_millis(30), "{:?}", small.time);
+        tries
+    };
+
+    let (real, simulated) = (shrink_in("process"), shrink_in("sim"));
+    assert!(3 * real < 2 * simulated, "{real} and {simulated}");
+}
+
+#[test]
 fn a_good_guess_is_taken() {
     let mut judge = |plan: &Plan, _: &'static str| {
         let found = values(plan);
