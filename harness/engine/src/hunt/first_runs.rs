@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Hunt, failover};
+use crate::chance::Chance;
 use crate::plan::Scenario;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::workload::WorkloadKind;
@@ -62,6 +63,7 @@ impl Hunt {
         let mut run = self.deposing_runs(seed).into_iter().next()?;
         run.draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
         run.draft.rate = self.scenario.draft.rate;
+        run.keys.calm_rate = self.scenario.keys.calm_rate;
         self.fit_to_pace(&mut run.draft);
         Some(run.into())
     }
@@ -74,6 +76,10 @@ impl Hunt {
             self.quicken_failover(&mut run.draft);
             self.keep_simulated_gaps(run);
             self.fit_to_pace(&mut run.draft);
+            if self.load.may_calm() {
+                let chance = &mut Chance::new(seed, "hunt calm rate");
+                self.load.draw_calm_rate(run, chance);
+            }
         }
         runs
     }

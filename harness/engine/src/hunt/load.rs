@@ -67,14 +67,14 @@ pub(super) struct Load {
     may_watch: bool,
     /// Whether the conductor draws the calls, so that a trigger can wait for updates.
     pub(super) is_drawn: bool,
-    /// Whether a run may lower its rate between faults.
-    pub(super) may_calm: bool,
+    /// Whether the lab and the scenario allow for a lower rate between faults.
+    allows_calm_rate: bool,
     /// The highest rate of any run, if the system is slow.
     pub(super) pace: Option<u32>,
 }
 
 /// Whether a hunt may give its runs a `calm_rate`.
-fn may_calm(scenario: &Scenario, usual: &RunSpec) -> bool {
+fn allows_calm_rate(scenario: &Scenario, usual: &RunSpec) -> bool {
     // In real time a run costs its seconds, so fewer calls would gain nothing.
     let pays_for_calls = usual.lab_kind().row().has_interleavings;
 
@@ -113,7 +113,7 @@ impl Load {
             usual: usual.workload.clone(),
             usual_rate: usual.rate,
             pace: None,
-            may_calm: may_calm(scenario, usual),
+            allows_calm_rate: allows_calm_rate(scenario, usual),
             is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
             has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
             has_fixed_keys: user_keys.or(profile.workload.keys).is_some(),
@@ -163,6 +163,12 @@ impl Load {
                 self.draw_workload(draft.workload.get_or_insert_default(), recipe, chance);
             }
         }
+    }
+
+    /// Whether a run with faults may lower its rate between them. A slow system has a low rate
+    /// already.
+    pub(super) fn may_calm(&self) -> bool {
+        self.allows_calm_rate && self.is_drawn && self.pace.is_none()
     }
 
     /// Lowers the rate of a run between its faults.

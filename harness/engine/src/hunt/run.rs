@@ -17,10 +17,11 @@ const SHORT_WARM_UP: Duration = Duration::from_secs(1);
 /// of its cluster: this many failovers, within the range of times.
 const CALM_FAILOVERS: u32 = 24;
 const CALM_TIME: RangeInclusive<Duration> = Duration::from_secs(12)..=Duration::from_secs(60);
-/// A run of real servers is lengthened until its schedule has this many faults, up to
-/// `LENGTHENED_MAX`.
+/// A run of real servers is lengthened until its schedule has this many faults.
 const FAULTS_MIN: usize = 4;
-pub(super) const LENGTHENED_MAX: Duration = Duration::from_secs(120);
+/// No run is lengthened beyond these times: one with an even load, and one with a `calm_rate`.
+const LENGTHENED_MAX: Duration = Duration::from_secs(120);
+const CALM_LENGTHENED_MAX: Duration = Duration::from_secs(300);
 /// A simulated majority gets this many failovers to serve. If only one of three nodes can win an
 /// election, that leaves a correct protocol a chance below 1 in 10^8 to lose all of them.
 const PATIENT_FAILOVERS: u32 = 50;
@@ -86,7 +87,16 @@ impl<'a> Run<'a> {
         let hunt = self.hunt;
         let has_faults = self.recipe.opening != Opening::Nothing
             && !hunt.repertoire.kinds(self.nodes).is_empty();
-        has_faults && hunt.load.may_calm && hunt.load.is_drawn && hunt.pace().is_none()
+        has_faults && hunt.load.may_calm()
+    }
+
+    /// The longest time to which the run may be lengthened, so that it has enough faults.
+    pub(super) fn lengthened_max(&self) -> Duration {
+        if !self.recipe.is_steady && self.may_calm() {
+            CALM_LENGTHENED_MAX
+        } else {
+            LENGTHENED_MAX
+        }
     }
 
     /// The dealt opening or its fallback, unless another opening takes the run over.
@@ -231,11 +241,12 @@ impl<'a> Run<'a> {
             return;
         }
 
+        let time_max = self.lengthened_max();
         while let Ok(plan) = scenario.clone().resolve(&self.hunt.target)
             && (1..FAULTS_MIN).contains(&plan.injections.len())
-            && plan.time < LENGTHENED_MAX
+            && plan.time < time_max
         {
-            scenario.draft.time = Some((plan.time * 3 / 2).min(LENGTHENED_MAX));
+            scenario.draft.time = Some((plan.time * 3 / 2).min(time_max));
         }
     }
 

@@ -391,7 +391,7 @@ fn would_delay_seeds(runner: &HuntRuns<'_, '_>, draft: &Draft, purpose: FirstRun
     match purpose {
         FirstRun::WithoutFaults => false,
         FirstRun::RealTime => runner.is_time_for_seeds(draft.time.unwrap_or_default()),
-        // The runs that measure a failover end as soon as they have seen one.
+        // The seeds need the failover and the sample, so these runs may overrun their share.
         _ => runner.is_time_for_seeds(Duration::ZERO),
     }
 }

@@ -1,5 +1,7 @@
 //! A run at the full rate and without faults, since a bug such as `torn-cas` needs none.
 
+use std::time::Duration;
+
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
 use crate::plan::draft::NemesisDraft;
@@ -10,6 +12,12 @@ pub(super) fn fits(run: &Run<'_>) -> bool {
     draft.injections.is_none() && draft.nemesis.is_none()
 }
 
-pub(super) fn draw(_: &Run<'_>, scenario: &mut Scenario) {
+pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     scenario.draft.nemesis = Some(NemesisDraft::only([]));
+
+    // No leader is replaced here, so slow elections are no reason for a longer run.
+    if run.hunt.has_lengths() {
+        let time = run.recipe.length.time(Duration::ZERO);
+        scenario.draft.time = Some(time.max(run.hunt.load.time_needed()));
+    }
 }

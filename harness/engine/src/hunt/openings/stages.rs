@@ -12,7 +12,7 @@ use crate::cluster::node::NodeName;
 use crate::fault::{Fault, PlannedInjection, Selector};
 use crate::hunt::deck::Cards;
 use crate::hunt::recipe::CallMix;
-use crate::hunt::run::{LENGTHENED_MAX, Run};
+use crate::hunt::run::Run;
 use crate::hunt::schedule::end_of;
 use crate::plan::{Scenario, Until};
 use crate::trigger::Strike;
@@ -198,7 +198,8 @@ impl Staging<'_> {
         if !run.hunt.has_lengths() {
             return run.time;
         }
-        run.time.max(run.span(SEVERAL_STAGES).min(LENGTHENED_MAX))
+        let wanted = run.span(SEVERAL_STAGES).min(run.lengthened_max());
+        wanted.max(run.time)
     }
 
     fn may_request(&self) -> bool {

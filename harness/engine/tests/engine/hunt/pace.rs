@@ -113,6 +113,35 @@ fn no_schedule_ends_after_two_faults() {
 }
 
 #[test]
+fn slow_elections_lengthen_the_long_cuts_but_not_the_run_without_faults() {
+    let hunt = virtual_hunt("hunt.failover = '6s'\nnemesis = 'halves,isolate-leader'");
+    let long_cuts: Vec<_> = (0..20)
+        .filter(|seed| hunt.describe(*seed) == "long cuts")
+        .map(|seed| plan(&hunt, seed))
+        .filter(|plan| plan.keys().calm_rate.is_some())
+        .collect();
+    assert!(!long_cuts.is_empty());
+    assert!(long_cuts.iter().all(|plan| plan.injections.len() >= 3));
+
+    let hunt = virtual_hunt("hunt.failover = '6s'");
+    let seed = (0..20).find(|seed| hunt.describe(*seed) == "no faults");
+    assert_eq!(plan(&hunt, seed.unwrap()).time, Duration::from_secs(6));
+}
+
+#[test]
+fn the_runs_that_measure_the_failover_have_a_calm_rate_in_virtual_time() {
+    for (scenario, is_calm) in [("", true), ("lab = 'process'", false)] {
+        let hunt = virtual_hunt(scenario);
+        let drafts = hunt.first_runs(0);
+        assert_eq!(drafts.len(), 2);
+        for draft in drafts {
+            let plan = RunSpec::of(&Plan::resolve(draft, hunt.target()).unwrap());
+            assert_eq!(plan.keys().calm_rate.is_some(), is_calm, "{scenario}");
+        }
+    }
+}
+
+#[test]
 fn an_early_run_repeats_one_fault_dozens_of_times() {
     let hunt = virtual_hunt("workload.name = 'register'\nhunt.failover = '500ms'");
     let is_repeated = |seed| {
