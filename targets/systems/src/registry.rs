@@ -57,11 +57,11 @@ const SYSTEMS: &[System] = &[
     System {
         info: zookeeper::info,
         choices: zookeeper::CHOICES,
-        quick_failover: &[],
+        quick_failover: zookeeper::QUICK_FAILOVER,
         server: Some((zookeeper::find, zookeeper::version)),
-        build: |options, _, chosen| {
+        build: |options, demands, chosen| {
             let target = zookeeper::ZooKeeperTarget::with_program(&options, chosen)?;
-            Ok(Arc::new(target))
+            Ok(Arc::new(target.for_demands(demands)))
         },
     },
     System {

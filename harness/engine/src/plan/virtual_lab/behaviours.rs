@@ -104,6 +104,8 @@ pub struct Behaviours {
     pub hides_jvm_counters: bool,
     /// A call that runs out of time between two nodes is recorded with the one that it asked last.
     pub names_asked_node: bool,
+    /// ZooKeeper's client doubles its pause each time that a server refuses its session.
+    pub backs_off_sessions: bool,
 
     /// The lab records the symptoms that are excused, the exits that its faults provoke, and all
     /// that it has adjusted.
@@ -163,6 +165,7 @@ impl Behaviours {
             awaits_final_reads: since_second,
             examines_stalls: since_third,
             fills_backlog_cheaply: since_third,
+            backs_off_sessions: since_third,
 
             // How threads are scheduled.
             holds_threads: since_second, // A thread can be paused at a breakpoint.
