@@ -32,7 +32,7 @@ pub(crate) fn report_to(file: PathBuf) {
     activities().own_file = Some(file);
 }
 
-/// Notes the phase of this process's run. `elapsed` counts from the run's start.
+/// Notes the phase of this process's run. `elapsed` is on the run's clock, which may be virtual.
 pub(crate) fn note(phase: Phase, elapsed: Duration) {
     let doing = match phase {
         Phase::Starting => "waits for its cluster to serve",
@@ -41,7 +41,10 @@ pub(crate) fn note(phase: Phase, elapsed: Duration) {
         Phase::FinalReads => "waits for its final reads",
         Phase::Done => "is being judged",
     };
-    let words = format!("a run began {} s ago, and {doing}", elapsed.as_secs());
+    let words = format!(
+        "a run is at {} s of its own time, and {doing}",
+        elapsed.as_secs()
+    );
     let mut activities = activities();
     if let Some(file) = &activities.own_file
         && activities.own_words != words
