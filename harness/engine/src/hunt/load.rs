@@ -89,7 +89,10 @@ fn allows_calm_rate(scenario: &Scenario, usual: &RunSpec) -> bool {
         || workload.is_transactional()
         || (scenario.draft.rate.is_some() && !usual.can_only_read());
 
-    pays_for_calls && !has_demands && !relies_on_rate && keys.calm_rate.is_none()
+    // The few calls around a fault would write and read only a small part of many keys.
+    let has_many_keys = usual.workload.keys > *CALM_RATE.end();
+
+    pays_for_calls && !has_demands && !relies_on_rate && !has_many_keys && keys.calm_rate.is_none()
 }
 
 impl Load {

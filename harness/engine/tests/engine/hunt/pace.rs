@@ -78,6 +78,7 @@ fn most_runs_have_a_calm_rate_unless_the_lab_or_the_scenario_needs_an_even_load(
         "require_availability = 0.5",
         "workload.name = 'lock'",
         "workload.name = 'txn'",
+        "workload.keys = 100",
         "workload.name = 'queue'\nrate = 100",
     ] {
         assert_eq!(calm_runs(scenario), 0, "{scenario}");
