@@ -603,12 +603,14 @@ impl RecordCollector<'_, '_> {
             record.move_error_and_extras_to(&mut end.event);
 
             // Some files log a read's answer as its `value`, so work out which field is which.
-            (call.event.value, end.event.value) = argument_and_answer(
+            let (argument, answer) = argument_and_answer(
                 &call.event.f,
                 record.value.take(),
                 record.result.take(),
                 self.reads_into_values,
             );
+            call.event.value = argument;
+            end.event.value = answer;
             // A completion's value is the result, so error messages should point at that column.
             end.columns.value = end.columns.result;
         }
