@@ -107,7 +107,8 @@ fn a_small_plan_of_real_programs_gets_as_short_with_far_fewer_tries() {
         tries
     };
 
-    let (real, simulated) = (shrink_in("process"), shrink_in("sim"));
+    let real = shrink_in("process");
+    let simulated = shrink_in("sim");
     assert!(3 * real < 2 * simulated, "{real} and {simulated}");
 }
 
