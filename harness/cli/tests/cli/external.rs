@@ -122,7 +122,18 @@ fn the_process_lab_refuses_the_scenario_of_an_external_cluster() {
 
 #[cfg(feature = "slow-tests")]
 mod slow {
+    use tokio::signal::unix::{SignalKind, signal};
+
     use super::*;
+
+    /// Lets SIGHUP reach the programs that the tests start, also if the tests run under `nohup`.
+    /// A child goes on ignoring an ignored signal, but does not inherit a handler.
+    fn stop_ignoring_hang_ups() {
+        let runtime = tokio::runtime::Runtime::new().expect("a runtime starts");
+        let _context = runtime.enter();
+        // Tokio keeps its handler when the listener is dropped.
+        drop(signal(SignalKind::hangup()).expect("SIGHUP gets a handler"));
+    }
 
     #[test]
     fn a_cluster_that_runs_is_broken_by_its_users_commands_and_goes_on_afterwards() {
@@ -162,6 +173,7 @@ mod slow {
             return;
         };
         let folder = folder.path();
+        stop_ignoring_hang_ups();
         let _cluster = Cluster::start(folder, &[]);
         let paused = || {
             ["n1", "n2", "n3"]
