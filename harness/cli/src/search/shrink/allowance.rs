@@ -79,9 +79,17 @@ impl ShrinkBudget {
         }
     }
 
+    /// How many tries were made, such as "3 tries".
+    pub(super) fn made_in_words(&self) -> String {
+        match self.made {
+            1 => "1 try".to_owned(),
+            made => format!("{made} tries"),
+        }
+    }
+
     /// How many tries were made, and why no more.
     pub(super) fn in_words(&self, caller: Caller) -> String {
-        let tries = format!("{} tries in {:.1} s", self.made, self.watch.seconds());
+        let tries = format!("{} in {:.1} s", self.made_in_words(), self.watch.seconds());
         let fruitless = self.made - self.made_at_gain;
         if !self.is_spent() {
             return match fruitless {

@@ -232,9 +232,9 @@ impl<'a> SimulatedTrials<'a> {
     /// Prints how far shrinking has come, if nothing was printed for a while.
     fn print_progress_if_due(&mut self, step: &str) {
         if self.silence.seconds() > PROGRESS_SECONDS {
-            let made = self.allowance.made;
+            let made = self.allowance.made_in_words();
             let size = &self.size;
-            console::progress(&format!("{made} tries: {size}; trying less: {step}"));
+            console::progress(&format!("{made}: {size}; trying less: {step}"));
             self.silence = Stopwatch::start();
         }
     }

@@ -21,7 +21,8 @@ pub(super) struct Symptom {
     pub(super) signature: String,
     /// The kind of the finding, unless the symptom is a wrong answer.
     pub(super) kind: Option<FindingKind>,
-    harm: Option<HarmKind>,
+    /// The kinds of harm that a smaller run may have. It is empty if the run's harm has no kind.
+    harms: Vec<HarmKind>,
     pub(super) original: Original,
 }
 
@@ -36,7 +37,7 @@ impl Symptom {
         Ok(Symptom {
             signature: signature.ok_or_else(|| Failure::usage(anyhow!(nothing)))?,
             kind: finding.map(|finding| finding.kind),
-            harm: report.harm(),
+            harms: possible_harms(&report),
             original: Original::new(run.plan(), finding),
         })
     }
@@ -53,8 +54,14 @@ impl Symptom {
             .iter()
             .any(|finding| finding.cause == self.signature);
         let has_signature = signature == Some(&self.signature) || (signature.is_some() && is_found);
-        let is_same = |harm: Option<_>| harm == self.harm || (harm.is_none() && is_found);
-        has_signature && (self.harm.is_none() || is_same(harm()))
+        if !has_signature || self.harms.is_empty() {
+            return has_signature;
+        }
+
+        match harm() {
+            Some(kind) => self.harms.contains(&kind),
+            None => is_found,
+        }
     }
 
     /// The plan with the run's calls as a fixed script. For a hang, crash or panic it keeps the
@@ -80,6 +87,17 @@ impl Symptom {
     /// How long after the first call the run has shown the symptom.
     pub(super) fn end_in(&self, run: &DecidedRun) -> Option<Duration> {
         time_to_show(run, &self.signature)
+    }
+}
+
+/// The kinds of harm that the run's finding can have. Writes that were missing after a restart
+/// count as stale reads only if later calls overwrote them, and a smaller plan may lack those.
+fn possible_harms(report: &Report<'_>) -> Vec<HarmKind> {
+    match report.harm() {
+        Some(HarmKind::Stale) if report.detail.misses_writes_after_restart => {
+            vec![HarmKind::Stale, HarmKind::Lost]
+        }
+        harm => Vec::from_iter(harm),
     }
 }
 

@@ -292,10 +292,11 @@ fn print_progress_if_due<P>(
     best: &Size,
 ) {
     if since_last_message.seconds() > PROGRESS_SECONDS {
-        let ShrinkBudget { made, watch, .. } = *lock(batch).allowance;
-        let now = watch.seconds();
+        let allowance = &lock(batch).allowance;
+        let now = allowance.watch.seconds();
+        let made = allowance.made_in_words();
         console::progress(&format!(
-            "{now:.0} s: {made} tries; the smallest so far has {best}"
+            "{now:.0} s: {made}; the smallest so far has {best}"
         ));
         *since_last_message = Stopwatch::start();
     }

@@ -63,3 +63,22 @@ fn the_law_holds_for_drawn_calls_and_a_fault_of_the_users_that_fails() {
     let plan = shrunk(at.path(), &format!("{KEYS}\n{lines}"));
     assert!(!plan.contains("[[injections]]"), "{plan}");
 }
+
+#[test]
+fn writes_that_were_missing_and_then_overwritten_may_shrink_to_lost_writes() {
+    let Some(at) = workplace() else { return };
+    let at = at.path();
+    let run = "run --target single:volatile --nodes 1 --lab virtual --nemesis kill-all --rate 30 \
+               --time 6s --seed";
+    let mut losses = 0;
+    for seed in 1..=8 {
+        let red = typed(at, &format!("{run} {seed}"));
+        if !red.stdout.contains("writes were missing") {
+            continue;
+        }
+        typed(at, "shrink runs/latest --jobs 1 --tries 1").exits_with(1);
+        let shrunk = typed(at, "explain runs/latest");
+        losses += usize::from(shrunk.stdout.contains("writes were lost"));
+    }
+    assert!(losses > 0, "no run shrank to one with lost writes");
+}
