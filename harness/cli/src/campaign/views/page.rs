@@ -308,6 +308,8 @@ fn faults_in_words(finding: &Group) -> Option<String> {
     // Use the strongest evidence that there is.
     Some(if faults.is_empty() {
         "It showed without any fault.".to_owned()
+    } else if run.is_partly_shrunk {
+        format!("It shows with {names}. Shrinking has not finished, so it may need fewer faults.")
     } else if run.shrunk_faults.is_some() {
         format!("It shows with only these faults: {names}.")
     } else if !suspects.is_empty() {
@@ -387,7 +389,12 @@ fn run_entry(found: &Found, out: &Path) -> RunEntry {
     entry.what.clone_from(&found.what);
     entry.command.clone_from(&found.command);
     entry.page = link(out, &found.folder);
-    entry.shrunk_page = found.shrunk.as_ref().and_then(|folder| link(out, folder));
+    // If nothing shrank, the result of shrinking is the run itself.
+    if let Some(shrunk) = &found.shrunk
+        && *shrunk != found.folder
+    {
+        entry.shrunk_page = link(out, shrunk);
+    }
     entry
 }
 
