@@ -106,11 +106,9 @@ fn parse_or_exit(words: &[OsString]) -> Arguments {
     };
     // The help and the version come as errors too.
     if error.use_stderr() {
-        let what = error
-            .kind()
-            .as_str()
-            .unwrap_or("the command line cannot be used");
-        error_object::print(words, what, &error.to_string(), Failure::USAGE_CODE);
+        let message = error.to_string();
+        let what = first_paragraph_in_one_line(&message);
+        error_object::print(words, &what, &message, Failure::USAGE_CODE);
     }
     if error.kind() == ErrorKind::DisplayHelp
         && words.iter().any(|word| word == "-h")
@@ -119,6 +117,13 @@ fn parse_or_exit(words: &[OsString]) -> Arguments {
         help.exit()
     }
     error.exit()
+}
+
+/// The start of an error of clap, which names the argument. Tips and the usage follow it.
+fn first_paragraph_in_one_line(message: &str) -> String {
+    let text = message.strip_prefix("error: ").unwrap_or(message);
+    let lines = text.lines().take_while(|line| !line.is_empty());
+    Vec::from_iter(lines.map(str::trim)).join(" ")
 }
 
 /// The user's command line, if this process only takes it into new namespaces.

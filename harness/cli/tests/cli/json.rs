@@ -96,6 +96,7 @@ fn an_error_is_one_object_and_hides_no_finding_of_another_shard() {
     ] {
         let object = object_of(at, &format!("{line} --json"));
         assert!(object["error"].as_str().unwrap().contains("absent"));
+        assert!(object["what"].as_str().unwrap().contains("absent"));
         assert!(typed(at, line).exits_with(2).stdout.is_empty());
         file(at, "failed.json", object.to_string());
     }
