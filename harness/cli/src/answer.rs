@@ -136,16 +136,7 @@ impl NextStep {
         if lab.nodes == NodeSource::Running || plan.script.is_some() {
             return Some(NextStep::on("confirm", folder));
         }
-        Some(NextStep::shrinking(plan, folder))
-    }
-
-    /// The command that shrinks the plan of a run.
-    fn shrinking(plan: &RunSpec, folder: &Path) -> Self {
-        if plan.lab_kind().row().repeatable {
-            NextStep::on("shrink", folder)
-        } else {
-            NextStep::on("shrink --plan", folder)
-        }
+        Some(NextStep::on(shrink_command(plan), folder))
     }
 
     /// The step after shrinking has left `plan` in `folder`: confirming it, or shrinking further.
@@ -154,10 +145,11 @@ impl NextStep {
         // of faults.
         let is_large = plan.injections.len() > 1 || !plan.keys().triggers.is_empty();
         match ending {
-            ShrinkEnding::CutShort if is_large => NextStep::shrinking(plan, folder),
+            ShrinkEnding::CutShort if is_large => NextStep::on(shrink_command(plan), folder),
             ShrinkEnding::TooBrief(within) if is_large => {
                 let longer = span::format((2 * within).max(WITHIN_MIN));
-                NextStep::on(&format!("shrink --plan --within {longer}"), folder)
+                let shrink = shrink_command(plan);
+                NextStep::on(&format!("{shrink} --within {longer}"), folder)
             }
             _ => NextStep::on("confirm", folder),
         }
@@ -180,6 +172,15 @@ impl NextStep {
             Some(task) => format!("next: {task}, and then {}\n", step.command()),
             None => format!("next: {}\n", step.command()),
         }
+    }
+}
+
+/// The words of the command that shrinks the plan of a run.
+fn shrink_command(plan: &RunSpec) -> &'static str {
+    if plan.lab_kind().row().repeatable {
+        "shrink"
+    } else {
+        "shrink --plan"
     }
 }
 

@@ -121,7 +121,7 @@ fn shrinking_starts_from_the_story_and_goes_on_until_tries_gain_nothing() {
 
     typed(at, "run --seed 1").exits_with(1);
     let late = typed(at, "shrink runs/latest --within 1ns").exits_with(1);
-    late.says(&["0 tries", "next: testimony shrink --plan --within"]);
+    late.says(&["0 tries", "next: testimony shrink --within"]);
 }
 
 #[cfg(feature = "slow-tests")]

@@ -13,8 +13,8 @@ use crate::words::table::LabelledRow;
 const UNEXPLORED: &str = "code between two system calls of a thread is not interleaved";
 const UNEXPLORED_WITH_BREAKPOINTS: &str =
     "code between two system calls of a thread is interleaved only at the plan's breakpoints";
-const HELD: &str = "threads were paused to provoke races; `testimony shrink` tells whether this \
-                    finding is a race";
+const HELD: &str = "breakpoints paused threads to provoke races; `testimony shrink` removes them \
+                    unless this finding is a race";
 
 /// Whether a run in the virtual lab is repeatable. It is the JSON field `virtual` of a verdict.
 #[derive(Debug, Serialize)]

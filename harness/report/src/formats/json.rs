@@ -114,7 +114,8 @@ pub fn of_history<'a>(
 /// The JSON fields of a verdict, in the order in which they are written.
 #[derive(Debug, Default, Serialize)]
 struct Judged<'a> {
-    /// The result for the history alone.
+    /// The result for the history alone: `linearizable`, `legal` for another property, `illegal` or
+    /// `undecided`.
     verdict: &'static str,
     /// The promise that was checked, if not linearizability.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -253,7 +253,7 @@ impl Review<'_> {
             .is_some_and(|reach| reach.facts.lacks_first_runs);
         if has_skipped_some {
             let option = self.caller().duration_option();
-            items.push(format!("the others need a longer {option}"));
+            items.push(format!("the other first runs need a longer {option}"));
         }
         Some(list_row("first runs", items, "; ")?.detail_if(!has_skipped_some))
     }

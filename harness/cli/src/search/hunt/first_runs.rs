@@ -70,6 +70,11 @@ impl Hunter {
 
         if is_failover_postponed {
             self.measure_failover(setup, runner, &mut cache)?;
+            // The line before the first seeds has named the default.
+            if let Some(failover) = cache.failover() {
+                let failover = span::format(failover);
+                console::progress(&format!("the failover was measured as {failover}"));
+            }
         }
         if needs_sample {
             self.take_sample(setup, runner, &mut cache)?;
