@@ -13,6 +13,10 @@ use super::openings::{OPENINGS, Opening};
 pub(super) const ROUND: u64 = 2 * DECK;
 /// On real servers, the seeds of a round have long runs from this one on.
 const FIRST_LONG: u64 = 32;
+/// No run is lengthened beyond this time, however few faults it has.
+pub(super) const TIME_MAX: Duration = Duration::from_secs(300);
+/// Triggers need about this many failovers to inject more than two faults.
+const FAILOVERS_MIN: u32 = 12;
 
 /// The events of nodes at which triggers inject further faults after the first one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,14 +210,16 @@ impl Length {
     /// does a node with a wrong state often become the leader.
     pub fn time(self, failover: Duration) -> Duration {
         let (failovers, least_seconds, most_seconds) = match self {
-            Length::Short => (12, 6, 60),
+            Length::Short => (FAILOVERS_MIN, 6, 60),
             Length::Medium => (36, 15, 120),
             Length::Long => (100, 30, 180),
         };
-        failover.saturating_mul(failovers).clamp(
+        let usual = failover.saturating_mul(failovers).clamp(
             Duration::from_secs(least_seconds),
             Duration::from_secs(most_seconds),
-        )
+        );
+        let needed = failover.saturating_mul(FAILOVERS_MIN).min(TIME_MAX);
+        usual.max(needed)
     }
 }
 

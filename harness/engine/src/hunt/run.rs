@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::deck::Dealer;
 use super::openings::{OPENINGS, Opening, Sizes, Timing, WITHOUT_TRIGGERS};
-use super::recipe::{CallMix, Length, RunRecipe, StrikeAt};
+use super::recipe::{CallMix, Length, RunRecipe, StrikeAt, TIME_MAX};
 use super::{Hunt, failover};
 use crate::chance::Chance;
 use crate::plan::{PlanError, Scenario};
@@ -19,9 +19,6 @@ const CALM_FAILOVERS: u32 = 24;
 const CALM_TIME: RangeInclusive<Duration> = Duration::from_secs(12)..=Duration::from_secs(60);
 /// A run of real servers is lengthened until its schedule has this many faults.
 const FAULTS_MIN: usize = 4;
-/// No run is lengthened beyond these times: one with an even load, and one with a `calm_rate`.
-const LENGTHENED_MAX: Duration = Duration::from_secs(120);
-const CALM_LENGTHENED_MAX: Duration = Duration::from_secs(300);
 /// A simulated majority gets this many failovers to serve. If only one of three nodes can win an
 /// election, that leaves a correct protocol a chance below 1 in 10^8 to lose all of them.
 const PATIENT_FAILOVERS: u32 = 50;
@@ -90,13 +87,9 @@ impl<'a> Run<'a> {
         has_faults && hunt.load.may_calm()
     }
 
-    /// The longest time to which the run may be lengthened, so that it has enough faults.
-    pub(super) fn lengthened_max(&self) -> Duration {
-        if !self.recipe.is_steady && self.may_calm() {
-            CALM_LENGTHENED_MAX
-        } else {
-            LENGTHENED_MAX
-        }
+    /// Whether the run lowers its rate between faults, so that each further second costs little.
+    pub(super) fn is_calm(&self) -> bool {
+        !self.recipe.is_steady && self.may_calm()
     }
 
     /// The dealt opening or its fallback, unless another opening takes the run over.
@@ -241,12 +234,11 @@ impl<'a> Run<'a> {
             return;
         }
 
-        let time_max = self.lengthened_max();
         while let Ok(plan) = scenario.clone().resolve(&self.hunt.target)
             && (1..FAULTS_MIN).contains(&plan.injections.len())
-            && plan.time < time_max
+            && plan.time < TIME_MAX
         {
-            scenario.draft.time = Some((plan.time * 3 / 2).min(time_max));
+            scenario.draft.time = Some((plan.time * 3 / 2).min(TIME_MAX));
         }
     }
 

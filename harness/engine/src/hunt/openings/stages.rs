@@ -11,7 +11,7 @@ use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::fault::{Fault, PlannedInjection, Selector};
 use crate::hunt::deck::Cards;
-use crate::hunt::recipe::CallMix;
+use crate::hunt::recipe::{CallMix, TIME_MAX};
 use crate::hunt::run::Run;
 use crate::hunt::schedule::end_of;
 use crate::plan::{Scenario, Until};
@@ -23,8 +23,11 @@ const STEP_GAP: u64 = 200;
 const STAGE_GAP: RangeInclusive<u64> = 500..=2_000;
 /// The time that must be left for another stage to begin.
 const STAGE_MAX: u64 = 12_000;
-/// The time in which three stages or more begin.
+/// The times in which two stages begin, and three or more.
+const TWO_STAGES: u64 = 2 * STAGE_MAX;
 const SEVERAL_STAGES: u64 = 36_000;
+/// A run with an even load pays for each second, so a third stage has to fit into this time.
+const STEADY_TIME_MAX: Duration = Duration::from_secs(120);
 /// The second fault comes late enough for another node to lead, if the partition has deposed the
 /// leader.
 const SECOND_AFTER: RangeInclusive<u64> = 1_500..=4_000;
@@ -198,8 +201,11 @@ impl Staging<'_> {
         if !run.hunt.has_lengths() {
             return run.time;
         }
-        let wanted = run.span(SEVERAL_STAGES).min(run.lengthened_max());
-        wanted.max(run.time)
+        let mut wanted = run.span(SEVERAL_STAGES);
+        if !run.is_calm() {
+            wanted = wanted.min(STEADY_TIME_MAX).max(run.span(TWO_STAGES));
+        }
+        wanted.min(TIME_MAX).max(run.time)
     }
 
     fn may_request(&self) -> bool {

@@ -103,6 +103,8 @@ fn no_schedule_ends_after_two_faults() {
         "",
         "hunt.failover = '3s'",
         "lab = 'process'\nnemesis = 'halves,kill-one'",
+        "lab = 'process'\nhunt.failover = '6s'",
+        "lab = 'process'\nhunt.failover = '10s'",
     ] {
         let hunt = virtual_hunt(scenario);
         for seed in 0..Hunt::ROUND {
@@ -110,6 +112,21 @@ fn no_schedule_ends_after_two_faults() {
             let is_thin = plan.keys().triggers.is_empty() && matches!(plan.injections.len(), 1 | 2);
             assert!(!is_thin, "{scenario}: {}", hunt.describe(seed));
         }
+    }
+}
+
+#[test]
+fn triggers_inject_more_than_two_faults_although_elections_are_slow() {
+    let hunt = virtual_hunt(
+        "lab = 'process'\nhunt.failover = '10s'\nrate = 10\nworkload.name = 'register'",
+    );
+    for seed in 0..20 {
+        let plan = plan(&hunt, seed);
+        if plan.keys().triggers.is_empty() {
+            continue;
+        }
+        let faults = run_plan(&plan).summary.all_injections().verified;
+        assert!(faults > 2, "{faults} in {}", hunt.describe(seed));
     }
 }
 
