@@ -46,6 +46,9 @@ pub(crate) const USUAL_DURATION: Duration = Duration::from_secs(600);
 /// The most runs in real time that go on at once. Their clusters mostly wait, but each needs
 /// memory.
 const REAL_TIME_JOBS_MAX: usize = 8;
+/// So many seeds at the start of a round have the runs that find most for their cost: the plain
+/// faults, a chain of cuts, and one fault again and again.
+const FIRST_FEW_SEEDS: u64 = 3;
 
 /// A hunt that is over, and whose files are written.
 pub(crate) struct FinishedHunt {
@@ -110,10 +113,28 @@ struct Hunter {
 }
 
 /// How many of a hunt's random tests, one for each seed, are run in one go.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum SeedShare {
     OnePerWorker,
+    /// The first few, but no further one once the hunt has taken so long.
+    FirstFew {
+        within: Duration,
+    },
     AllThatAreLeft,
+}
+
+impl SeedShare {
+    /// Whether a further seed may begin after these results.
+    fn has_more(self, results: &Results) -> bool {
+        match self {
+            SeedShare::OnePerWorker => false,
+            SeedShare::FirstFew { within } => {
+                let is_early = results.seconds < within.as_secs_f64();
+                results.runs() == 0 || (results.runs() < FIRST_FEW_SEEDS && is_early)
+            }
+            SeedShare::AllThatAreLeft => true,
+        }
+    }
 }
 
 impl Hunter {
@@ -231,7 +252,7 @@ impl Hunter {
         self.sweep.run(&make, &mut |results, run| {
             tell(setup, results, &run);
             self.examples.offer(results, run);
-            share == SeedShare::AllThatAreLeft && !self.examples.is_hopeless(results)
+            share.has_more(results) && !self.examples.is_hopeless(results)
         })
     }
 

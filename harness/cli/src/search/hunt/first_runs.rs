@@ -28,6 +28,8 @@ use crate::shell::stopwatch::Stopwatch;
 
 /// The measurements before a hunt's first seed may take one part in this many of its time.
 const BEFORE_SEEDS_PARTS: u32 = 5;
+/// After one part in this many of a hunt's time, no further seed goes before the sample.
+const BEFORE_SAMPLE_PARTS: u32 = 8;
 /// With the runs that measure the failover, the start of a hunt takes about this many times as
 /// long as its run without faults.
 const WITH_FAILOVER_FACTOR: f64 = 3.0;
@@ -63,12 +65,8 @@ impl Hunter {
         }
 
         // Random tests find more bugs than measurements do, so run a few before any slow one.
-        let has_slow_measurements = is_failover_postponed || needs_sample;
-        if self.may_run_seeds_early(setup) && has_slow_measurements {
-            self.run_seeds(setup, runner, SeedShare::OnePerWorker)?;
-        }
-
         if is_failover_postponed {
+            self.run_seeds(setup, runner, SeedShare::OnePerWorker)?;
             self.measure_failover(setup, runner, &mut cache)?;
             // The line before the first seeds has named the default.
             if let Some(failover) = cache.failover() {
@@ -77,6 +75,7 @@ impl Hunter {
             }
         }
         if needs_sample {
+            self.run_seeds_before_sample(setup, runner)?;
             self.take_sample(setup, runner, &mut cache)?;
         }
 
@@ -103,6 +102,22 @@ impl Hunter {
     fn may_run_seeds_early(&self, setup: &HuntSetup<'_>) -> bool {
         let has_faults = !setup.hunt.fault_kinds().is_empty();
         has_faults && self.sweep.seeds().count.is_none() && !setup.lab.is_simulated()
+    }
+
+    /// Runs the first few seeds, which often find a bug in less time than the sample takes. They
+    /// have to leave the sample its time.
+    fn run_seeds_before_sample(
+        &mut self,
+        setup: &HuntSetup<'_>,
+        runner: &HuntRuns<'_, '_>,
+    ) -> Result<(), Failure> {
+        let duration = self.sweep.stop.duration.unwrap_or(Duration::MAX);
+        let within = duration / BEFORE_SAMPLE_PARTS;
+        let share = SeedShare::FirstFew { within };
+        if !self.may_run_seeds_early(setup) || !share.has_more(self.sweep.results()) {
+            return Ok(());
+        }
+        self.run_seeds(setup, runner, share)
     }
 
     /// Whether measuring the failover now would probably keep the first seed waiting too long.

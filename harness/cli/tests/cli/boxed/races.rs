@@ -56,6 +56,24 @@ fn an_unlocked_addition_is_found_named_replayed_and_searched_for_after_a_rebuild
     typed(here, &format!("{fixed} --set MISTAKE=0")).exits_with(0);
 }
 
+#[test]
+fn three_seeds_go_before_the_sample_and_the_race_is_still_found() {
+    let Some(folder) = store() else { return };
+    let hunt = "hunt count.toml --lab virtual --set MISTAKE=1 --seed 0 --for 10m --jobs 1 \
+        --no-shrink --verbose";
+    let hunted = typed(folder.path(), hunt);
+    if hunted.stdout.contains("no debug registers") {
+        return skip_without("debug-registers", "no thread can be held");
+    }
+
+    let progress = hunted.exits_with(1).stderr;
+    let (before, after) = progress
+        .split_once("preparing the search for races")
+        .expect("a sample");
+    assert!(before.contains("seed 2 ("), "{progress}");
+    assert!(after.contains("seed 3 ("), "{progress}");
+}
+
 /// A second of additions to one counter, which often overlap.
 const COUNTING: &str = "lab = 'virtual'
     seed = 1
