@@ -291,15 +291,20 @@ fn print_progress_if_due<P>(
     batch: &Mutex<Batch<'_, P>>,
     best: &Size,
 ) {
-    if since_last_message.seconds() > PROGRESS_SECONDS {
-        let allowance = &lock(batch).allowance;
-        let now = allowance.watch.seconds();
-        let made = allowance.made_in_words();
-        console::progress(&format!(
-            "{now:.0} s: {made}; the smallest so far has {best}"
-        ));
-        *since_last_message = Stopwatch::start();
+    if since_last_message.seconds() <= PROGRESS_SECONDS {
+        return;
     }
+
+    // A blocked terminal must not keep the workers from their batch.
+    let locked = lock(batch);
+    let now = locked.allowance.watch.seconds();
+    let made = locked.allowance.made_in_words();
+    drop(locked);
+
+    console::progress(&format!(
+        "{now:.0} s: {made}; the smallest so far has {best}"
+    ));
+    *since_last_message = Stopwatch::start();
 }
 
 /// Locks the mutex, even if another thread has panicked.
