@@ -20,6 +20,9 @@ const OPERATIONS_MIN: u32 = 300;
 const RATE_DIVISOR_MAX: u32 = 20;
 /// The operations in a second between faults, unless the load is steady.
 const CALM_RATE: RangeInclusive<u32> = RATE_MIN..=16;
+/// The most keys of a run with a calm rate. A fault, its election and its heal get about twenty
+/// calls in all.
+const CALM_KEYS_MAX: u32 = 16;
 /// A dense run has up to this many times the usual rate, so that calls fall into brief windows.
 const DENSE_FACTOR: u32 = 3;
 /// Calls hang on the far side of a cut, and the near side needs clients too.
@@ -90,7 +93,7 @@ fn allows_calm_rate(scenario: &Scenario, usual: &RunSpec) -> bool {
         || (scenario.draft.rate.is_some() && !usual.can_only_read());
 
     // The few calls around a fault would write and read only a small part of many keys.
-    let has_many_keys = usual.workload.keys > *CALM_RATE.end();
+    let has_many_keys = usual.workload.keys > CALM_KEYS_MAX;
 
     pays_for_calls && !has_demands && !relies_on_rate && !has_many_keys && keys.calm_rate.is_none()
 }
