@@ -245,13 +245,15 @@ impl<'a> Chain<'a> {
         self.run.span(self.chance.log_uniform_in(thousandths))
     }
 
-    /// The percentage of its chances at which an episode begins. A brief run takes all of them,
-    /// since there may be few.
+    /// The percentage of its chances at which an episode begins. A run takes all of them if there
+    /// may be few: if it is brief, or has neither a leader's events nor many calls.
     fn episode_start_percent(&self) -> u32 {
         const PERCENT: u32 = 25;
         const BRIEF_RUN: Duration = Duration::from_secs(15);
 
-        if self.run.time < BRIEF_RUN {
+        let run = self.run;
+        let is_quiet = run.hunt.target.leaderless && !run.recipe.is_steady;
+        if run.time < BRIEF_RUN || is_quiet {
             100
         } else {
             PERCENT

@@ -131,6 +131,27 @@ fn triggers_inject_more_than_two_faults_although_elections_are_slow() {
 }
 
 #[test]
+fn a_calm_run_without_a_leader_takes_every_chance_to_begin_an_episode() {
+    let mut target = target();
+    target.labs = vec!["virtual".into()];
+    target.leaderless = true;
+    let draft = Draft::from_toml("nemesis = 'pause-one'").unwrap();
+    let hunt = Hunt::new(draft, target, Choices::new()).unwrap();
+
+    let mut percents = BTreeSet::new();
+    for seed in 0..Hunt::ROUND {
+        let plan = plan(&hunt, seed);
+        for trigger in &plan.keys().triggers {
+            let begins_episodes = trigger.awaits.is_some();
+            if begins_episodes && plan.keys().calm_rate.is_some() {
+                percents.insert(trigger.percent);
+            }
+        }
+    }
+    assert_eq!(percents, [100].into());
+}
+
+#[test]
 fn slow_elections_lengthen_the_long_cuts_but_not_the_run_without_faults() {
     let hunt = virtual_hunt("hunt.failover = '6s'\nnemesis = 'halves,isolate-leader'");
     let long_cuts: Vec<_> = (0..20)
