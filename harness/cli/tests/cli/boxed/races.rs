@@ -59,8 +59,8 @@ fn an_unlocked_addition_is_found_named_replayed_and_searched_for_after_a_rebuild
 #[test]
 fn three_seeds_go_before_the_sample_and_the_race_is_still_found() {
     let Some(folder) = store() else { return };
-    let hunt = "hunt count.toml --lab virtual --set MISTAKE=1 --seed 0 --for 10m --jobs 1 \
-        --no-shrink --verbose";
+    let hunt = "hunt count.toml --lab virtual --set MISTAKE=1 --nemesis pause-one --seed 0 \
+        --for 10m --jobs 1 --no-shrink --verbose";
     let hunted = typed(folder.path(), hunt);
     if hunted.stdout.contains("no debug registers") {
         return skip_without("debug-registers", "no thread can be held");
