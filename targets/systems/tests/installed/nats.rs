@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use serde_json::Value as Json;
-use testimony_core::{Ending, Model, Reach, Value};
+use testimony_core::{Answer, Ending, Model, Reach, Value};
 use testimony_engine::{AdminAction, NodeName};
 
 use crate::caller::Caller;
@@ -101,11 +101,23 @@ async fn a_queue_hands_out_each_message_once_and_says_when_it_is_empty() {
         ("n1", 2.into()),
         ("n2", Value::Null),
     ] {
-        let taken = worker.ok(node, "dequeue", None).await;
+        let taken = dequeue(&mut worker, node).await;
         assert_eq!(taken.value, Some(element));
     }
     let kept = kept_from_others(&nats).await;
     assert!(kept > DEADLINE.as_nanos(), "its taker may confirm it later");
+}
+
+/// Dequeues at `node`, and once more if that fails, which promises that nothing was removed.
+///
+/// A server that is slow for a moment does not answer: nats-server 2.9.10 drops a request for a
+/// message that expires before the message is ready (`nextWaiting` in server/consumer.go).
+async fn dequeue(worker: &mut Caller, node: &str) -> Answer {
+    match worker.call(node, "dequeue", None).await.ending {
+        Ending::Ok(answer) => answer,
+        Ending::Fail(_) => worker.ok(node, "dequeue", None).await,
+        other => panic!("dequeue at {node}: {other:?}"),
+    }
 }
 
 /// For how many nanoseconds a server keeps a message of the only queue from others.
