@@ -3,7 +3,7 @@
 use testimony_core::compact::{Action, Fate, Row};
 use testimony_core::{CompactHistory, Position, Value};
 
-use super::key::{KeyOperations, LossTally};
+use super::key::{FinalReads, KeyOperations, LossTally};
 
 pub(super) fn only_increments(history: &CompactHistory) -> bool {
     let mut adds = history
@@ -28,6 +28,7 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
 
 /// An operation that adds `amount` to a counter.
 struct CounterAdd<'a> {
+    number: u32,
     row: &'a Row,
     amount: i128,
 }
@@ -35,11 +36,12 @@ struct CounterAdd<'a> {
 /// Lists the adds whose argument is an integer.
 fn integer_adds<'a>(key: &KeyOperations<'a>) -> Vec<CounterAdd<'a>> {
     let mut adds = Vec::new();
-    for (_, row) in key.rows() {
+    for (number, row) in key.rows() {
         if row.action == Action::Add
             && let Some(amount) = key.history.values().integer(row.argument)
         {
             adds.push(CounterAdd {
+                number,
                 row,
                 amount: amount.into(),
             });
@@ -65,12 +67,31 @@ fn compare_with_final_reads(key: &KeyOperations<'_>, adds: &[CounterAdd<'_>]) ->
     let expected = ExpectedSum::at(reads.first_call, initial, adds);
     let mut tally = expected.compare(*values.iter().min()?, *values.iter().max()?);
 
-    // An amount that only early reads lack may have come back unread, so it is unchecked.
-    if !reads.can_show_loss {
-        tally.checked = tally.checked.saturating_sub(tally.lost);
-        tally.lost = 0;
-    }
+    // An amount that only early reads lack may have come back unread, and that of the latest adds
+    // may still be on its way. Either is unchecked.
+    let unchecked = if reads.can_show_loss {
+        tally.lost.min(amount_on_its_way(key, adds, &reads))
+    } else {
+        tally.lost
+    };
+    tally.checked = tally.checked.saturating_sub(unchecked);
+    tally.lost -= unchecked;
     Some(tally)
+}
+
+/// The sum of the increments that had returned before the final reads, but too shortly before them.
+fn amount_on_its_way(
+    key: &KeyOperations<'_>,
+    adds: &[CounterAdd<'_>],
+    reads: &FinalReads<'_>,
+) -> u64 {
+    let mut amount = 0;
+    for add in adds {
+        if add.row.returned < reads.first_call && reads.come_too_soon_after(add.number, key) {
+            amount += add.amount.max(0);
+        }
+    }
+    clamp_to_u64(amount)
 }
 
 /// The range `min..=max` in which the final reads of a counter must lie.
@@ -93,7 +114,7 @@ impl ExpectedSum {
             max: initial,
             ..ExpectedSum::default()
         };
-        for &CounterAdd { row, amount } in adds {
+        for &CounterAdd { row, amount, .. } in adds {
             // An add that returned before the reads is in all of them. Any other may or may not
             // be, and so moves only one bound.
             if row.returned < reads_start {

@@ -30,7 +30,7 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
                 tally.excused += 1;
                 tally.unknown += std::mem::take(uncounted_removes);
             }
-            None => tally.count_missing(number, &reads),
+            None => tally.count_missing(number, &reads, key),
         }
     }
     tally
@@ -97,7 +97,7 @@ pub(super) fn count_log(key: &KeyOperations<'_>) -> LossTally {
         tally.checked += 1;
         match copies.get_mut(&append.argument) {
             Some(left @ 1..) => *left -= 1,
-            _ => tally.count_missing(number, &reads),
+            _ => tally.count_missing(number, &reads, key),
         }
     }
     tally

@@ -3,7 +3,8 @@
 use testimony_core::compact::{Action, Fate, Row, ValueId};
 use testimony_core::{CompactHistory, Position, Promise, Value};
 
-use crate::promises::one_pass::final_reads::LastUpdates;
+use crate::promises::one_pass::final_reads::{LastUpdates, QUIET_MIN};
+use crate::promises::timed::{call_time, return_time};
 
 /// The context of a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default)]
@@ -126,6 +127,21 @@ impl<'a> FinalReads<'a> {
             rows: reads.iter().map(|(_, row)| *row).collect(),
         })
     }
+
+    /// Whether `update` may still have been on its way to the nodes that were read. A run makes
+    /// its final reads as soon as its last call has returned, and a follower is then a moment
+    /// behind. An update that a fault follows has had the time of that fault.
+    pub(super) fn come_too_soon_after(&self, update: u32, key: &KeyOperations<'_>) -> bool {
+        if !key.setting.has_final_reads || !key.follows_faults(update) {
+            return false;
+        }
+        let returned = return_time(key.history, update as usize);
+        let read = call_time(key.history, self.last as usize);
+        match (returned, read) {
+            (Some(returned), Some(read)) => read.saturating_sub(returned) < QUIET_MIN,
+            _ => false,
+        }
+    }
 }
 
 impl LossTally {
@@ -139,8 +155,13 @@ impl LossTally {
 
     /// Counts a checked update that the reads lack as lost, or as unchecked if they cannot show a
     /// loss. The first lost update becomes the example.
-    pub(super) fn count_missing(&mut self, update: u32, reads: &FinalReads<'_>) {
-        if !reads.can_show_loss {
+    pub(super) fn count_missing(
+        &mut self,
+        update: u32,
+        reads: &FinalReads<'_>,
+        key: &KeyOperations<'_>,
+    ) {
+        if !reads.can_show_loss || reads.come_too_soon_after(update, key) {
             self.checked -= 1;
             return;
         }

@@ -45,7 +45,7 @@ fn count_appends(key: &KeyOperations<'_>) -> LossTally {
         if let (Some(shown), Some(piece)) = (&shown, text(append.argument)) {
             tally.checked += 1;
             if !shown.iter().any(|whole| whole.contains(&*piece)) {
-                tally.count_missing(number, &reads);
+                tally.count_missing(number, &reads, key);
             }
         }
     }
@@ -81,7 +81,7 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
             tally.excused += 1;
             tally.unknown = final_writes.unknown_count;
         } else {
-            tally.count_missing(number, &reads);
+            tally.count_missing(number, &reads, key);
         }
     }
     tally

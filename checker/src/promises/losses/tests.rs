@@ -1,5 +1,7 @@
 //! The counts of examples, and of random histories against the checker.
 
+use std::time::Duration;
+
 use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -12,6 +14,11 @@ use crate::{Budget, Verdict, check_recorded};
 /// A history from lines such as `0 add 1`, `1 read -> [1]` and `2 remove 1 ?`. Each operation ends
 /// before the next one is called, unless its line starts with `&`.
 fn history(model: Model, script: &str) -> RecordedHistory {
+    paced_history(model, script, Duration::from_nanos(1))
+}
+
+/// As [`history`], with the time `step` between two events.
+fn paced_history(model: Model, script: &str, step: Duration) -> RecordedHistory {
     let mut file = "{\"testimony\":1}\n".to_owned();
     let mut ends = String::new();
     for line in script.split(';').map(str::trim) {
@@ -34,9 +41,9 @@ fn history(model: Model, script: &str) -> RecordedHistory {
             _ => format!("{{\"type\":\"ok\",{call},\"{field}\":{answer}}}\n"),
         };
     }
-    let timed = |(time, line): (usize, &str)| match time {
+    let timed = |(index, line): (usize, &str)| match index as u128 * step.as_nanos() {
         0 => format!("{line}\n"),
-        _ => format!("{{\"time\":{time},{}\n", &line[1..]),
+        time => format!("{{\"time\":{time},{}\n", &line[1..]),
     };
     let file: String = (file + &ends).lines().enumerate().map(timed).collect();
     let recording = read(file.as_bytes(), &ReadOptions::default()).unwrap();
@@ -119,6 +126,31 @@ fn reads_before_the_last_update_or_the_last_fault_show_no_loss() {
             ..Setting::default()
         };
         assert_eq!(losses(&history, healed_late).unwrap().lost, 0, "{model}");
+    }
+}
+
+#[test]
+fn a_run_has_not_lost_an_update_that_may_still_be_on_its_way() {
+    for (model, update, read) in [
+        (Model::Kv, "write 1", "read -> null"),
+        (Model::Set, "add 1", "read -> []"),
+        (Model::Log, "append 1", "read -> []"),
+        (Model::Counter, "add 1", "read -> 0"),
+    ] {
+        let script = format!("0 {update}; 1 {read}; 2 {read}");
+        let lost = |step: Duration, last_fault_event| {
+            let history = CompactHistory::of(model, &paced_history(model, &script, step));
+            let run = Setting {
+                has_final_reads: true,
+                last_fault_event,
+                ..Setting::default()
+            };
+            losses(&history, run).unwrap().lost
+        };
+        let moment = Duration::from_millis(2);
+        assert_eq!(lost(moment, None), 0, "{model}");
+        assert_eq!(lost(moment, Some(1)), 1, "{model}");
+        assert_eq!(lost(Duration::from_secs(1), None), 1, "{model}");
     }
 }
 

@@ -13,7 +13,7 @@ use crate::promises::timed::{call_time, return_time};
 
 /// The shortest wait between the last update or heal and the final reads, if the promise names
 /// none; in nanoseconds.
-const QUIET_MIN: u64 = 1_000_000_000;
+pub(crate) const QUIET_MIN: u64 = 1_000_000_000;
 
 const NO_READ_AFTER_UPDATES: &str = "no read completed after the last update. End the test with a \
                                      quiet time, and then read every key at every node";
