@@ -58,6 +58,8 @@ pub(crate) struct Real {
     pub(crate) election: Duration,
     /// How much longer than usual a heal takes.
     pub(crate) heal: Duration,
+    /// How much longer than usual every tenth call takes.
+    pub(crate) slow_call: Duration,
     /// How much longer than usual a read takes once the faults are over.
     pub(crate) last_read: Duration,
     /// A key whose calls all time out from this phase on.
@@ -300,7 +302,12 @@ impl<'a> Lab<'a> {
             ended: None,
         });
         let index = self.out.seen.len() - 1;
-        let latency = Duration::from_micros(500 + self.below(3_000));
+        let mut latency = Duration::from_micros(500 + self.below(3_000));
+        if let Some(real) = &self.options.real
+            && index.is_multiple_of(10)
+        {
+            latency += real.slow_call;
+        }
         self.later(latency, Happening::Apply(index, node.clone()));
     }
 

@@ -163,6 +163,24 @@ fn a_cluster_that_never_elects_is_waited_for_once() {
 }
 
 #[test]
+fn slow_answers_do_not_keep_a_fault_waiting_for_an_election_that_never_comes() {
+    let keys = "rate = 20\n[[injections]]\nat = '1s'\nduration = '1s'\nkind = 'kill-voter'\n\
+                fault = { do = 'ambush', nodes = ['n1', 'n2', 'n3'], turn = 'votes' }";
+    let plan = listed(keys, &[("3s", "1s", "'n2'")]);
+    let real = Real {
+        slow_call: SECOND / 5,
+        ..Real::default()
+    };
+
+    let outcome = run(&plan, real);
+
+    let all = outcome.summary.all_injections();
+    assert_eq!((all.skipped, all.healed), (1, 1));
+    let stretched_by = outcome.stretch.unwrap().stretched_by;
+    assert!(stretched_by < SECOND * 3, "{stretched_by:?}");
+}
+
+#[test]
 fn an_interrupt_after_the_planned_time_of_a_stretched_run_is_no_pass() {
     for seconds in [9, 16] {
         let options = Options {

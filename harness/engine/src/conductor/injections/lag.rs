@@ -25,7 +25,8 @@ pub(super) struct Lag {
     position: Nanos,
     /// Whether the schedule's clock is stopped until the lab verifies the start or end of a fault.
     is_stopped: bool,
-    /// Since when the schedule's clock has been stopped with no fault under way.
+    /// Since when the schedule's clock has been stopped with no fault under way. It moves on by the
+    /// time in which a restart waits for a silent node.
     idle_since: Nanos,
     /// How long an election may take.
     recovery: Duration,
@@ -95,18 +96,27 @@ impl Injections {
     /// Moves the schedule's clock towards `now`, and returns by how much more it fell behind. Call
     /// this before handling the signal of `now`, since the clock was stopped until then.
     pub(in crate::conductor) fn keep_time(&mut self, now: Nanos) -> Duration {
+        let awaits_node = self.holds_restart(now);
         let Some(lag) = &mut self.lag else {
             return Duration::ZERO;
         };
+
         let unhindered = now - lag.behind;
         let next_step = self.list.iter().filter_map(Injection::next_step).min();
         let position = next_step.map_or(unhindered, |step| step.min(unhindered));
         let position = position.max(lag.position);
-        let is_busy = self.is_held || self.list.iter().any(Injection::is_under_way);
+        let lost = unhindered.since(position);
+
+        // The wait for a silent node pauses the wait of a fault that cannot begin, and does not
+        // begin it again. Any slow answer causes one, so that fault would otherwise wait for ever.
+        let awaits_cluster = self.is_held && !awaits_node;
+        let is_busy = awaits_cluster || self.list.iter().any(Injection::is_under_way);
         if position > lag.position || is_busy {
             lag.idle_since = now;
+        } else if awaits_node {
+            lag.idle_since = lag.idle_since + lost;
         }
-        let lost = unhindered.since(position);
+
         lag.behind += lost;
         if self.is_held {
             lag.limit += lost;
