@@ -113,15 +113,28 @@ fn without(requirement: Requirement, mut plan: RunSpec) -> Option<RunSpec> {
 
 /// Whether a fixed system could pass this smaller plan: its run met every other condition for a
 /// pass, and made no probe calls that the plan leaves out.
-pub(super) fn could_pass(plan: &Plan, proofs: &Proofs, summary: &RunSummary) -> bool {
-    // Reject runs with unlisted probe calls, or the shrinker would remove every listed call and let
-    // the probes find the bug.
-    let lists_all_calls = plan.script.as_ref().is_some_and(|script| !script.probes);
-    let has_probed = matches!(
-        summary.recovery,
-        Recovery::Recovered { .. } | Recovery::NotRecovered { .. }
-    );
-    proofs.missed.is_empty() && !(lists_all_calls && has_probed)
+pub(super) fn could_pass(plan: &RunSpec, proofs: &Proofs, summary: &RunSummary) -> bool {
+    proofs.missed.is_empty() && !has_unlisted_probes(plan, summary)
+}
+
+/// Whether the run probed the nodes although its plan lists every call. If such a run counted, the
+/// shrinker would remove every listed call and let the probes find the bug.
+fn has_unlisted_probes(plan: &RunSpec, summary: &RunSummary) -> bool {
+    let Some(script) = &plan.script else {
+        return false;
+    };
+    if script.probes {
+        return false;
+    }
+
+    match summary.recovery {
+        Recovery::Recovered { .. } | Recovery::NotRecovered { .. } => true,
+        // A finding ends the probes before they have an outcome. They then show only in the number
+        // of calls, which also counts the final reads.
+        Recovery::NotAsked | Recovery::NotReached => {
+            !plan.has_final_reads() && summary.invoked() > script.calls.len() as u64
+        }
+    }
 }
 
 #[cfg(test)]
