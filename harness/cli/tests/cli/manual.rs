@@ -83,20 +83,23 @@ fn every_page_of_the_manual_is_in_the_binary() {
         .complains(&["no page", "your-system"]);
 }
 
-/// Every page of the releases 0.1.0 to 0.1.4.
+/// Every page of the releases 0.1.0 to 0.1.5.
 const RELEASED: &str = "\
     add-a-fault add-a-lab add-a-model add-a-system add-a-workload algorithms appendix \
-    async-protocol benchmarks bugs building campaigns ci clients clusters commands compose \
-    compose-rules consistency convergence costs etcd etcd-snapshot-rename exit-codes \
-    extend-a-hunt external faults findings fixing fixing-rules glossary histories history-format \
-    http hunt hunt-results hunting install isolation-levels json known-bugs labs limits maelstrom \
-    maelstrom-results nats netns omnipaxos-delta-snapshot omnipaxos-repeated-delta \
-    omnipaxos-withdrawn-promise openraft other-tools postgres postgres-commit-race power-loss \
+    async-protocol audit benchmarks bugs building campaigns checker ci clients clusters commands \
+    compose compose-rules concepts consistency convergence costs etcd etcd-snapshot-rename \
+    exit-codes extend-a-hunt external faults findings fixing fixing-rules glossary histories \
+    history-format http hunt hunt-results hunting install isolation-levels json known-bugs labs \
+    library-hunts limits maelstrom maelstrom-results nats netns nightly omnipaxos-delta-snapshot \
+    omnipaxos-repeated-delta omnipaxos-withdrawn-promise openraft openraft-commit-without-quorum \
+    openraft-forgotten-lease other-tools postgres postgres-commit-race power-loss \
     program-protocols promises properties protocols pysyncobj-journal-cleared \
-    pysyncobj-snapshot-commit rabbitmq-boot-hang raft-io-stale-read recording redis report runs \
-    scenario-keys services simulation staleness streams substitution systems timing transactions \
-    tutorial virtual virtual-results virtual-rules watches whose-bug workload-rules workloads \
-    your-model your-protocol your-system your-test zookeeper";
+    pysyncobj-snapshot-commit rabbitmq-boot-hang raft-io-changes-of-members raft-io-stale-read \
+    recording redis report results runs scenario-keys services simulation staleness streams \
+    substitution systems tikv-raft-batch-append tikv-raft-doubled-read timing transactions \
+    triggers tutorial tutorial-2 virtual virtual-results virtual-rules watches whose-bug \
+    workload-rules workloads your-faults your-model your-protocol your-system your-test \
+    your-workload zookeeper";
 
 #[test]
 fn the_names_of_pages_in_earlier_releases_still_work() {

@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     /// The latest revision of the last release. Only a release raises it.
-    const RELEASED: u32 = 2;
+    const RELEASED: u32 = 3;
 
     fn read(table: &str) -> Behaviours {
         Behaviours::of_virtual_lab(&toml::from_str(table).unwrap())
