@@ -117,7 +117,8 @@ where
     }
 
     fn entry(&self, index: u64) -> Option<ShownEntry> {
-        self.look(|node| node.entry(index))?
+        self.look(|node| node.entry(index))
+            .unwrap_or(Some(ShownEntry::UNKNOWN))
     }
 
     fn promise(packet: &Packet<N::Message>) -> Promise {

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use super::elections::{Elections, Voters, comma_separated};
-use super::shown::{Family, InspectableReplica, ShownEntry, StoredLog};
+use super::shown::{Family, InspectableReplica, ShownEntry, StoredLog, hint_if_stored};
 use super::verdicts::EnabledRules;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
 use crate::replica::node_id::NodeId;
-use crate::replica::{Breach, Role};
+use crate::replica::{Breach, Role, View};
 
 /// How many entries are compared again after a restart, which mostly damages the end of a log.
 /// Comparing all would make a run quadratic in its restarts.
@@ -33,6 +33,8 @@ pub(super) struct Commits {
     /// The nodes whose disks a fault has emptied. A protocol that survives that keeps them from
     /// voting for a while, which the audit cannot see.
     wiped: BTreeSet<NodeId>,
+    /// The leaders that could not show the entry which they must have.
+    unchecked_leaders: BTreeSet<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -68,6 +70,11 @@ impl Commits {
         !self.entries.is_empty()
     }
 
+    /// Whether the node has to be [checked as a leader](Self::check_leader) again.
+    pub(super) fn awaits_entry_of(&self, id: NodeId) -> bool {
+        self.unchecked_leaders.contains(&id)
+    }
+
     pub(super) fn restarted(&mut self, id: NodeId) {
         if let Some(compared_up_to) = self.compared_up_to.get_mut(&id) {
             *compared_up_to = compared_up_to.saturating_sub(COMPARED_AGAIN);
@@ -79,14 +86,16 @@ impl Commits {
         self.wiped.insert(id);
     }
 
-    /// Checks the log entries that `member` has committed since the last call. They must equal what
-    /// other nodes committed, survive any election, and be in the log of every later leader.
+    /// Checks the log entries that `member`, whose view is `state`, has committed since the last
+    /// call. They must equal what other nodes committed, survive any election, and be in the log of
+    /// every later leader.
     ///
     /// This runs when the node sends its messages and replies. Before that, nothing outside the
     /// node knows of the commit, so a crash may safely undo it.
     pub(super) fn check_node<R: InspectableReplica>(
         &mut self,
         member: &Member<R>,
+        state: View,
         cluster: &[Member<R>],
         elections: &mut Elections,
         rules: &EnabledRules,
@@ -95,7 +104,6 @@ impl Commits {
             // The member has crashed, so it has a disk but no running node.
             return Ok(());
         };
-        let state = node.view();
 
         // Compare with the other nodes, from where the last call for this member stopped.
         let Some(indexes) = self.take_unchecked_indexes(member, state.commit) else {
@@ -152,6 +160,10 @@ impl Commits {
     ) -> Result<(), Breach> {
         for index in indexes {
             match node.entry(index) {
+                Some(ShownEntry::UNKNOWN) => {
+                    self.compared_up_to.insert(id, index - 1);
+                    break;
+                }
                 Some(entry) => self.check_same_entry::<R>(id, index, entry, rules)?,
                 // A wrong commit index may lie any distance beyond the log.
                 None if index > self.highest_index + COMPACTION_MARGIN => break,
@@ -190,7 +202,7 @@ impl Commits {
             entry,
             committed_by: id,
         });
-        if first.entry.is_same_as(entry, R::FAMILY) {
+        if !first.entry.differs_from(entry, R::FAMILY) {
             return Ok(());
         }
         let what = format!(
@@ -203,10 +215,12 @@ impl Commits {
     /// Checks Raft's Leader Completeness property: if `member` is a leader, it must have the last
     /// log entry that was committed in an earlier term.
     pub(super) fn check_leader<R: InspectableReplica>(
-        &self,
+        &mut self,
         member: &Member<R>,
         rules: &EnabledRules,
     ) -> Result<(), Breach> {
+        self.unchecked_leaders.remove(&member.id);
+
         // The rule applies only to a running leader.
         let Some(node) = &member.node else {
             return Ok(());
@@ -225,18 +239,19 @@ impl Commits {
             return Ok(());
         };
 
-        let is_complete = match node.entry(index) {
-            // Equality depends on the protocol family, since only Raft also compares the terms.
-            Some(entry) => entry.is_same_as(committed.entry, R::FAMILY),
-            // The leader may have compacted the entry, or in Multi-Paxos fetch it later.
-            None => may_be_absent_from_log(member, state.commit, index),
+        let hint = match node.entry(index) {
+            Some(ShownEntry::UNKNOWN) => {
+                self.unchecked_leaders.insert(member.id);
+                return Ok(());
+            }
+            Some(entry) if entry.differs_from(committed.entry, R::FAMILY) => "",
+            None if !may_be_absent_from_log(member, state.commit, index) => {
+                hint_if_stored::<R>(&member.disk, index)
+            }
+            _ => return Ok(()),
         };
-        if is_complete {
-            return Ok(());
-        }
-
         let violation = format!(
-            "{} leads term {} without entry {index}, which {} has committed",
+            "{} leads term {} without entry {index}, which {} has committed{hint}",
             member.id, state.term, committed.committed_by
         );
         rules.fail_if_enabled(Rule::SafeCommits, violation)
@@ -349,7 +364,7 @@ impl Commits {
     fn agrees_with_commit<R: InspectableReplica>(&self, entry: ShownEntry, index: u64) -> bool {
         self.entries
             .get(&index)
-            .is_none_or(|committed| entry.is_same_as(committed.entry, R::FAMILY))
+            .is_none_or(|committed| !entry.differs_from(committed.entry, R::FAMILY))
     }
 }
 

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::shown::{Family, InspectableReplica, StoredLog};
 use super::verdicts::EnabledRules;
-use crate::replica::Breach;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
 use crate::replica::node_id::NodeId;
+use crate::replica::{Breach, Role};
 
 /// The votes and the leaders of all terms.
 #[derive(Clone, Debug, Default)]
@@ -15,11 +15,19 @@ pub(super) struct Elections {
     /// The nodes with which the cluster began.
     pub(super) first_voters: BTreeSet<NodeId>,
     /// Whether an operator has asked for other members.
-    pub(super) may_have_changed: bool,
+    may_have_changed: bool,
+    /// The voters of each node that did not lead when it was asked for other members, until the
+    /// outputs of that step leave.
+    voters_before_request: BTreeMap<NodeId, Voters>,
+    /// The terms and candidates whose disks may lack the log with which they campaigned.
+    unknown_logs: BTreeSet<(u64, NodeId)>,
     /// Whether a rule was left out, because the members changed and a node did not show them.
     pub(super) lacks_voters: bool,
     /// For each term, the candidate of each node whose vote has left it.
     votes: BTreeMap<u64, BTreeMap<NodeId, NodeId>>,
+    /// For each term and candidate, the voters whose disks a fault has emptied since. They may vote
+    /// again, and the candidate may still count their first votes.
+    forgotten_votes: BTreeMap<(u64, NodeId), BTreeSet<NodeId>>,
     /// Whether any node has voted for another. If not, the messages may not show their votes.
     pub(super) has_votes: bool,
     leaders: BTreeMap<u64, NodeId>,
@@ -91,11 +99,61 @@ impl Elections {
         earlier.filter(|earlier| *earlier != candidate)
     }
 
-    /// Forgets the votes of a node whose disk a fault has emptied.
+    /// Frees a node from its votes, because a fault has emptied its disk.
     pub(super) fn forget(&mut self, voter: NodeId) {
-        for votes in self.votes.values_mut() {
-            votes.remove(&voter);
+        for (term, votes) in &mut self.votes {
+            let Some(candidate) = votes.remove(&voter) else {
+                continue;
+            };
+            let forgotten = self.forgotten_votes.entry((*term, candidate)).or_default();
+            forgotten.insert(voter);
+            if candidate == voter {
+                self.unknown_logs.insert((*term, voter));
+            }
         }
+    }
+
+    /// Notes that a candidate asks for votes while some of its records are not durable.
+    pub(super) fn note_unsaved_log(&mut self, candidate: NodeId, term: u64) {
+        self.unknown_logs.insert((term, candidate));
+    }
+
+    /// Notes that a node is about to handle a request for other members. If it collects its inputs,
+    /// it may win an election and begin that change in one step.
+    pub(super) fn note_change_request<R: InspectableReplica>(&mut self, member: &Member<R>) {
+        if let Some(node) = &member.node
+            && node.view().role != Role::Leader
+            && let Some(voters) = self.voters_of(node)
+        {
+            self.voters_before_request.insert(member.id, voters);
+        }
+        self.may_have_changed = true;
+    }
+
+    pub(super) fn note_release(&mut self, id: NodeId) {
+        self.voters_before_request.remove(&id);
+    }
+
+    /// Forgets the terms that a crashed node has led without saving them and without any vote that
+    /// left a node. A sole voter leads at once, and no other node has seen that.
+    pub(super) fn note_crash(&mut self, id: NodeId, saved_term: u64) {
+        self.voters_before_request.remove(&id);
+        if !self.has_votes {
+            return;
+        }
+        let unsaved = self.leaders.range(saved_term.saturating_add(1)..);
+        let unseen: Vec<u64> = unsaved
+            .filter(|(term, leader)| **leader == id && !self.has_vote_for(id, **term))
+            .map(|(term, _)| *term)
+            .collect();
+        for term in unseen {
+            self.leaders.remove(&term);
+        }
+    }
+
+    fn has_vote_for(&self, candidate: NodeId, term: u64) -> bool {
+        let votes = self.votes.get(&term);
+        votes.is_some_and(|votes| votes.values().any(|choice| *choice == candidate))
     }
 
     /// Records that node `id` has become the leader of `term`, and checks that its election was
@@ -107,6 +165,7 @@ impl Elections {
         term: u64,
         rules: &EnabledRules,
     ) -> Result<(), Breach> {
+        let voters_before_request = self.voters_before_request.get(&id).cloned();
         if let Some(other_leader) = self.leaders.insert(term, id) {
             let violation = format!("{other_leader} and {id} lead term {term}");
             return rules.fail_if_enabled(Rule::ElectionSafety, violation);
@@ -121,7 +180,8 @@ impl Elections {
         };
 
         let supporters = self.nodes_that_voted_for(id, term);
-        if voters.is_quorum(&supporters.iter()) {
+        let mut counted = [&voters].into_iter().chain(&voters_before_request);
+        if counted.any(|voters| voters.is_quorum(&supporters.iter())) {
             return Ok(());
         }
 
@@ -136,6 +196,12 @@ impl Elections {
     /// The nodes that voted for `candidate` in `term`, which always include the candidate itself.
     fn nodes_that_voted_for(&self, candidate: NodeId, term: u64) -> BTreeSet<NodeId> {
         let mut supporters = BTreeSet::from([candidate]);
+        supporters.extend(
+            self.forgotten_votes
+                .get(&(term, candidate))
+                .into_iter()
+                .flatten(),
+        );
         for (voter, choice) in self.votes.get(&term).into_iter().flatten() {
             if *choice == candidate {
                 supporters.insert(*voter);
@@ -153,7 +219,7 @@ impl Elections {
         term: u64,
         rules: &EnabledRules,
     ) -> Result<(), Breach> {
-        if R::FAMILY != Family::Raft {
+        if R::FAMILY != Family::Raft || self.unknown_logs.contains(&(term, candidate.id)) {
             return Ok(());
         }
 

@@ -1,14 +1,14 @@
 //! Hands each event of a cluster to the rules that it concerns.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::commits::Commits;
 use super::elections::Elections;
 use super::promises::{OutgoingMessage, Promises};
 use super::reads::Reads;
+use super::saves::Saves;
 use super::shown::{InspectableReplica, Promise, ShowsLog};
 use super::verdicts::EnabledRules;
-use crate::machine::StateMachine;
 use crate::replica::auditing::{AuditEvent, Member};
 use crate::replica::guarantees::{Guarantees, Rule};
 use crate::replica::node_id::NodeId;
@@ -23,6 +23,7 @@ pub struct LogAudit {
     elections: Elections,
     commits: Commits,
     reads: Reads,
+    saves: BTreeMap<NodeId, Saves>,
 }
 
 impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
@@ -48,7 +49,11 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
             AuditEvent::Started { setup, guarantees } => {
                 self.check_start(setup, guarantees, member)?;
             }
-            AuditEvent::Input(input) => self.note_input(input),
+            AuditEvent::Arrived { ticket } => {
+                self.reads.arrived(ticket, self.commits.highest_index);
+            }
+            AuditEvent::Input(input) => self.note_input(member, input),
+            AuditEvent::ChangeMembers(_) => self.elections.note_change_request(member),
             AuditEvent::Stepped(outputs) => self.check_step(member, outputs)?,
             AuditEvent::Saved => self.check_disk(member, cluster)?,
 
@@ -59,7 +64,7 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
             }
 
             // A node has to keep its promises across a crash, but cannot without its disk.
-            AuditEvent::Crashed => {}
+            AuditEvent::Crashed => self.note_crash(member),
             AuditEvent::Wiped => self.forget_node(member.id),
         }
         Ok(())
@@ -69,6 +74,10 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
         let mut sets = node.voters();
         sets.retain(|set| !set.is_empty());
         sets
+    }
+
+    fn log_end(disk: &R::Disk) -> Option<u64> {
+        Some(R::stored(disk).last)
     }
 
     fn unchecked(&self) -> Vec<Rule> {
@@ -81,7 +90,6 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
 impl LogAudit {
     /// Whether the nodes have shown what the rule needs.
     fn has_seen(&self, rule: Rule) -> bool {
-        let has_commits = self.commits.highest_index > 0;
         match rule {
             Rule::DurablePromises | Rule::KeptPromises => {
                 self.elections.has_votes && self.promises.has_seen_acknowledgement
@@ -92,8 +100,8 @@ impl LogAudit {
                     && !self.elections.lacks_voters
             }
             Rule::Agreement => self.commits.has_entries(),
-            Rule::SafeCommits => has_commits && !self.elections.lacks_voters,
-            Rule::FreshReads => has_commits && self.reads.has_positions,
+            Rule::SafeCommits => self.commits.has_entries() && !self.elections.lacks_voters,
+            Rule::FreshReads => self.commits.highest_index > 0 && self.reads.has_positions,
         }
     }
 
@@ -109,23 +117,24 @@ impl LogAudit {
         }
         self.commits.restarted(member.id);
 
-        let Some(node) = &member.node else {
-            return Ok(());
-        };
-        let stored = R::stored(&member.disk);
         self.promises
-            .check_start(member.id, node, &stored, &self.elections, &self.verdicts)
+            .check_start(member, &self.elections, &self.verdicts)
     }
 
-    fn note_input<R: InspectableReplica>(&mut self, input: &Input<R>) {
+    fn note_input<R: InspectableReplica>(&mut self, member: &Member<R>, input: &Input<R>) {
         let Input::Request { ticket, request } = input else {
             return;
         };
+        self.reads
+            .handled(*ticket, request, self.commits.highest_index);
         match request {
-            Request::Query(query) if !R::Machine::may_lag(query) => {
-                self.reads.began(*ticket, self.commits.highest_index);
+            Request::Apply { .. } if R::SAVES_IN_BACKGROUND => {
+                let saves = self.saves.entry(member.id).or_default();
+                saves.note_update(*ticket);
             }
-            Request::AddNode(_) | Request::RemoveNode(_) => self.elections.may_have_changed = true,
+            Request::AddNode(_) | Request::RemoveNode(_) => {
+                self.elections.note_change_request(member);
+            }
             _ => {}
         }
     }
@@ -139,12 +148,16 @@ impl LogAudit {
             return Ok(());
         };
         let view = node.view();
+        self.saves.entry(member.id).or_default().stepped(outputs);
 
         if view.role == Role::Leader && self.elections.leader_of(view.term) != Some(member.id) {
             self.elections
                 .check_leader(member.id, node, view.term, &self.verdicts)?;
             self.commits.check_leader(member, &self.verdicts)?;
+        } else if self.commits.awaits_entry_of(member.id) {
+            self.commits.check_leader(member, &self.verdicts)?;
         }
+        self.promises.check_restored_log(member, &self.verdicts)?;
         self.reads
             .check_answers(member.id, view.applied, outputs, &self.verdicts)
     }
@@ -155,6 +168,7 @@ impl LogAudit {
         member: &Member<R>,
         cluster: &[Member<R>],
     ) -> Result<(), Breach> {
+        self.saves.entry(member.id).or_default().saved();
         self.promises
             .check_disk(member, &self.elections, &self.verdicts)?;
         self.commits.check_disk(member, cluster, &self.verdicts)
@@ -166,8 +180,28 @@ impl LogAudit {
         member: &Member<R>,
         cluster: &[Member<R>],
     ) -> Result<(), Breach> {
+        let Some(node) = &member.node else {
+            return Ok(());
+        };
+        let mut view = node.view();
+        self.elections.note_release(member.id);
+
+        // A node that saves in the background may count an entry before its own disk has it, and
+        // hold back all that depends on that. Such a commit counts once it is saved or answered.
+        let saves = self.saves.entry(member.id).or_default();
+        let has_answered = saves.release();
+        if R::SAVES_IN_BACKGROUND && !has_answered && !saves.is_disk_current() {
+            view.commit = view.commit.min(R::stored(&member.disk).last);
+        }
+
         self.commits
-            .check_node(member, cluster, &mut self.elections, &self.verdicts)
+            .check_node(member, view, cluster, &mut self.elections, &self.verdicts)
+    }
+
+    fn note_crash<R: InspectableReplica>(&mut self, member: &Member<R>) {
+        self.saves.remove(&member.id);
+        let saved_term = R::stored(&member.disk).current_term();
+        self.elections.note_crash(member.id, saved_term);
     }
 
     /// Forgets what a node has promised and shown, because a fault has emptied its disk.
@@ -185,8 +219,10 @@ impl LogAudit {
         cluster: &[Member<R>],
     ) -> Result<(), Breach> {
         let receiver = cluster.iter().find(|member| member.id == to);
+        let saves = self.saves.get(&sender.id);
         let outgoing = OutgoingMessage {
             sender,
+            is_disk_current: saves.is_none_or(Saves::is_disk_current),
             receiver_id: to,
             receiver,
             promise,
@@ -194,10 +230,16 @@ impl LogAudit {
         self.promises
             .check_sent(&outgoing, &mut self.elections, &self.verdicts)?;
 
-        if let (Promise::Vote { term }, Some(candidate)) = (promise, receiver) {
-            self.elections
-                .check_restriction(sender, candidate, term, &self.verdicts)?;
+        // An election compares the running logs, and a disk shows one only if no record waits.
+        match (promise, receiver) {
+            (Promise::Campaign { term }, _) if !outgoing.is_disk_current => {
+                self.elections.note_unsaved_log(sender.id, term);
+                Ok(())
+            }
+            (Promise::Vote { term }, Some(candidate)) if outgoing.is_disk_current => self
+                .elections
+                .check_restriction(sender, candidate, term, &self.verdicts),
+            _ => Ok(()),
         }
-        Ok(())
     }
 }

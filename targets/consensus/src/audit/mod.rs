@@ -8,6 +8,7 @@ mod elections;
 mod log_audit;
 mod promises;
 mod reads;
+mod saves;
 mod shown;
 #[cfg(test)]
 mod tests;

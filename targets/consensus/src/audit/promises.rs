@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::elections::Elections;
-use super::shown::{Family, InspectableReplica, Promise, ShownEntry, StoredLog, Vote};
+use super::shown::{
+    Family, InspectableReplica, Promise, ShownEntry, StoredLog, Vote, hint_if_stored,
+};
 use super::verdicts::EnabledRules;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
@@ -22,10 +24,13 @@ pub(super) struct Promises {
 struct NodePromises {
     /// The highest term that the node has promised, and its candidate in that term.
     vote: Vote,
-    /// The term of the node's latest vote for another, and where its log ended then.
+    /// The term of the node's latest vote for another, and where its log ended then, if its disk
+    /// showed that.
     last_vote_term: u64,
-    log_end_at_last_vote: u64,
+    log_end_at_last_vote: Option<u64>,
     last_ack: Option<Acknowledgement>,
+    /// Whether the node has restarted, and has yet to show the entry of `last_ack`.
+    owes_restored_entry: bool,
 }
 
 /// The last entry that a node has acknowledged to its latest leader.
@@ -40,6 +45,8 @@ struct Acknowledgement {
 /// A message with a promise, as it leaves.
 pub(super) struct OutgoingMessage<'a, R: InspectableReplica> {
     pub(super) sender: &'a Member<R>,
+    /// Whether the sender's disk has all records that the sender has asked to save.
+    pub(super) is_disk_current: bool,
     pub(super) receiver_id: NodeId,
     pub(super) receiver: Option<&'a Member<R>>,
     pub(super) promise: Promise,
@@ -83,7 +90,10 @@ impl Promises {
         // Two kinds of message also promise something about the sender's log.
         match outgoing.promise {
             // The sender must not accept entries past its log's present end from an older leader.
-            Promise::Vote { term } => sender_history.record_log_end_at_vote(term, on_disk.last),
+            Promise::Vote { term } => {
+                let log_end = outgoing.is_disk_current.then_some(on_disk.last);
+                sender_history.record_log_end_at_vote(term, log_end);
+            }
             // The sender claims to hold a log entry, so that entry must be on its disk too.
             Promise::Holds { term, index } => {
                 // The audit reports which rules it could check, so note that this case came up.
@@ -124,39 +134,67 @@ impl Promises {
     /// Checks that a restarted node remembers what it told other nodes before it went down: its
     /// vote, and the last log entry that it acknowledged.
     pub(super) fn check_start<R: InspectableReplica>(
-        &self,
-        id: NodeId,
-        node: &R,
-        stored: &StoredLog,
+        &mut self,
+        member: &Member<R>,
         elections: &Elections,
         rules: &EnabledRules,
     ) -> Result<(), Breach> {
         // There is nothing to compare unless the node exposes its vote and has promised something.
-        let Some(restored_vote) = node.vote() else {
+        let Some(restored_vote) = member.node.as_ref().and_then(R::vote) else {
             return Ok(());
         };
-        let Some(promises) = self.by_node.get(&id) else {
+        let Some(promises) = self.by_node.get_mut(&member.id) else {
             return Ok(());
         };
 
         // A node that forgets its vote could vote twice in one term. It may only replace its
         // candidate with the winner, which is looked up in `elections`.
         if !keeps_promised_vote::<R>(restored_vote, promises.vote, elections) {
-            let violation = describe_forgotten_vote(id, promises.vote, restored_vote);
+            let violation = describe_forgotten_vote(member.id, promises.vote, restored_vote);
             rules.fail_if_enabled(Rule::KeptPromises, violation)?;
         }
 
-        // An acknowledged entry must stay, because the leader may have counted it for a commit.
-        if let Some(ack) = promises.last_ack
-            && ack.was_lost_in_restart(node, stored, restored_vote.term)
-        {
-            let violation = format!(
-                "{id} has acknowledged entry {} in term {}, but restarts without it",
-                ack.index, ack.term
-            );
-            rules.fail_if_enabled(Rule::KeptPromises, violation)?;
+        // Only a node of Raft shows the entries that it does not know to be committed.
+        promises.owes_restored_entry = R::FAMILY == Family::Raft;
+        self.check_restored_log(member, rules)
+    }
+
+    /// Checks that a restarted node has the last entry that it acknowledged, because the leader may
+    /// have counted that for a commit. Does nothing once the node has shown it.
+    pub(super) fn check_restored_log<R: InspectableReplica>(
+        &mut self,
+        member: &Member<R>,
+        rules: &EnabledRules,
+    ) -> Result<(), Breach> {
+        let (Some(node), Some(promises)) = (&member.node, self.by_node.get_mut(&member.id)) else {
+            return Ok(());
+        };
+        if !std::mem::take(&mut promises.owes_restored_entry) {
+            return Ok(());
         }
-        Ok(())
+        let Some(Acknowledgement { term, index, .. }) = promises.last_ack else {
+            return Ok(());
+        };
+
+        // In a later term, a new leader may have replaced the entry.
+        let view = node.view();
+        let may_be_absent = node.vote().map_or(view.term, |vote| vote.term) != term
+            || view.commit >= index
+            || R::stored(&member.disk).has_compacted(index);
+        if may_be_absent {
+            return Ok(());
+        }
+
+        if let Some(entry) = node.entry(index) {
+            promises.owes_restored_entry = entry == ShownEntry::UNKNOWN;
+            return Ok(());
+        }
+        let violation = format!(
+            "{} has acknowledged entry {index} in term {term}, but restarts without it{}",
+            member.id,
+            hint_if_stored::<R>(&member.disk, index)
+        );
+        rules.fail_if_enabled(Rule::KeptPromises, violation)
     }
 }
 
@@ -210,7 +248,7 @@ impl NodePromises {
 
         // If the follower has moved on to a newer term, a new leader may have replaced the entry,
         // so the disk proves nothing. That leader's voters keep this message from committing it.
-        if stored.current_term() > term {
+        if latest_term(outgoing.sender, stored) > term {
             return Ok(());
         }
 
@@ -230,7 +268,7 @@ impl NodePromises {
     /// Whether the node appended a leader's entry after it had voted in a later term.
     fn was_accepted_after_newer_vote(&self, ack: &Acknowledgement) -> bool {
         let is_from_this_leader = ack.entry.is_some_and(|entry| entry.term == ack.term);
-        let was_appended_after_vote = ack.index > self.log_end_at_last_vote;
+        let was_appended_after_vote = self.log_end_at_last_vote.is_some_and(|end| ack.index > end);
         ack.term < self.last_vote_term && is_from_this_leader && was_appended_after_vote
     }
 
@@ -249,12 +287,9 @@ impl NodePromises {
             return Ok(());
         }
 
-        // The entry is gone. Only the leader of a later term may replace it, and the node need not
-        // have saved that term yet.
+        // The entry is gone. Only the leader of a later term may replace it.
         self.last_ack = None;
-        let running_term = member.node.as_ref().map_or(0, |node| node.view().term);
-        let latest_term = stored.vote.term.max(running_term);
-        if latest_term > ack.term {
+        if latest_term(member, stored) > ack.term {
             return Ok(());
         }
 
@@ -266,7 +301,7 @@ impl NodePromises {
     }
 
     /// Records where the node's log ends, if this is its first vote in a new term.
-    fn record_log_end_at_vote(&mut self, term: u64, log_end: u64) {
+    fn record_log_end_at_vote(&mut self, term: u64, log_end: Option<u64>) {
         if term > self.last_vote_term {
             self.last_vote_term = term;
             self.log_end_at_last_vote = log_end;
@@ -305,7 +340,7 @@ impl Acknowledgement {
             return self.describe_missing_entry(stored);
         };
         let leader_entry = entry_of_leader(leader, self.term, self.index)?;
-        if entry.is_same_as(leader_entry, R::FAMILY) {
+        if !entry.differs_from(leader_entry, R::FAMILY) {
             return None;
         }
         Some(format!(
@@ -325,18 +360,6 @@ impl Acknowledgement {
         }
     }
 
-    /// Whether a node that has restarted in `term` has certainly lost the acknowledged entry.
-    fn was_lost_in_restart<R: InspectableReplica>(
-        &self,
-        node: &R,
-        stored: &StoredLog,
-        term: u64,
-    ) -> bool {
-        // Only a node of Raft shows the entries that it does not know to be committed. In a later
-        // term, a new leader may have replaced the entry.
-        R::FAMILY == Family::Raft && term == self.term && !has_entry(node, stored, self.index)
-    }
-
     fn is_on_disk<R: InspectableReplica>(&self, disk: &R::Disk, stored: &StoredLog) -> bool {
         if stored.has_compacted(self.index) {
             return true;
@@ -345,7 +368,7 @@ impl Acknowledgement {
             return false;
         };
         self.entry
-            .is_none_or(|entry| entry.is_same_as(present, R::FAMILY))
+            .is_none_or(|entry| !entry.differs_from(present, R::FAMILY))
     }
 }
 
@@ -363,9 +386,10 @@ fn entry_of_leader<R: InspectableReplica>(
     node.entry(index)
 }
 
-/// Whether the node has the entry at `index` in its snapshot or its log, or has committed it.
-fn has_entry<R: InspectableReplica>(node: &R, stored: &StoredLog, index: u64) -> bool {
-    stored.has_compacted(index) || node.view().commit >= index || node.entry(index).is_some()
+/// The latest term that a member knows of, which it need not have saved yet.
+fn latest_term<R: InspectableReplica>(member: &Member<R>, stored: &StoredLog) -> u64 {
+    let running_term = member.node.as_ref().map_or(0, |node| node.view().term);
+    stored.current_term().max(running_term)
 }
 
 /// Records a vote, and checks that the voter has voted for no other candidate in `term`.

@@ -25,8 +25,9 @@ pub trait ShowsLog<D, M> {
     fn stored_entry(disk: &D, index: u64) -> Option<ShownEntry>;
 
     /// An entry in the log of the running node, whether it is durable or not. The audit asks only
-    /// for committed entries, and for those of a leader. `None` if it is missing, or a snapshot
-    /// has replaced it.
+    /// for committed entries, for those of a leader, and for one that a restarted node of Raft has
+    /// acknowledged. `None` if it is missing, or a snapshot has replaced it. A node that cannot
+    /// look at its log now answers with [`ShownEntry::UNKNOWN`].
     fn entry(&self, index: u64) -> Option<ShownEntry>;
 
     /// What a message promises to its receiver.
@@ -108,23 +109,34 @@ impl StoredLog {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShownEntry {
     pub(super) term: u64,
-    contents: u64,
+    contents: Option<u64>,
 }
 
 impl ShownEntry {
+    /// The answer of a node that cannot look at its log now, as while a task holds its lock. The
+    /// audit concludes nothing from it, and asks again after the node's next step.
+    pub const UNKNOWN: ShownEntry = ShownEntry {
+        term: 0,
+        contents: None,
+    };
+
     /// Different commands need different `contents`, such as their bytes or their ticket.
     pub fn new(term: u64, contents: &(impl Hash + ?Sized)) -> Self {
         let mut hasher = FxHasher::default();
         contents.hash(&mut hasher);
         ShownEntry {
             term,
-            contents: hasher.finish(),
+            contents: Some(hasher.finish()),
         }
     }
 
-    /// Only in Raft is the term a part of the entry. A Paxos accepts one entry in many terms.
-    pub(super) fn is_same_as(self, other: ShownEntry, family: Family) -> bool {
-        self.contents == other.contents && (family != Family::Raft || self.term == other.term)
+    /// Whether both entries are known, and are not the same. Only in Raft is the term a part of the
+    /// entry. A Paxos accepts one entry in many terms.
+    pub(super) fn differs_from(self, other: ShownEntry, family: Family) -> bool {
+        if self == ShownEntry::UNKNOWN || other == ShownEntry::UNKNOWN {
+            return false;
+        }
+        self.contents != other.contents || (family == Family::Raft && self.term != other.term)
     }
 }
 
@@ -162,3 +174,13 @@ pub enum Promise {
 pub(super) trait InspectableReplica: Replica + ShowsLog<Self::Disk, Self::Message> {}
 
 impl<R: Replica + ShowsLog<R::Disk, R::Message>> InspectableReplica for R {}
+
+/// The end of a message that says that a running node lacks the entry at `index`. If its disk has
+/// that entry, the adapter may have said "missing" where it meant "unknown".
+pub(super) fn hint_if_stored<R: InspectableReplica>(disk: &R::Disk, index: u64) -> &'static str {
+    if R::stored_entry(disk, index).is_none() {
+        return "";
+    }
+    ". Its disk has an entry there, so if `entry` cannot look at the log now, let it return \
+     `Some(ShownEntry::UNKNOWN)`"
+}

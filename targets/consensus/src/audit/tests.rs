@@ -34,6 +34,7 @@ struct Puppet {
     memory: Terms,
     view: View,
     voters: Vec<BTreeSet<NodeId>>,
+    is_locked: bool,
 }
 
 impl Replica for Puppet {
@@ -74,6 +75,9 @@ impl ShowsLog<Terms, Promise> for Puppet {
     }
 
     fn entry(&self, index: u64) -> Option<ShownEntry> {
+        if self.is_locked {
+            return Some(ShownEntry::UNKNOWN);
+        }
         Self::stored_entry(&self.memory, index)
     }
 
@@ -159,6 +163,16 @@ impl Script {
         node.memory = state.clone();
         self.member(id).disk = state;
         self.observe(id, &AuditEvent::Saved)
+    }
+
+    /// Has the node ask for a save, which is not durable yet.
+    fn begin_save(&mut self, id: u64) -> Result<(), Breach> {
+        self.observe(id, &AuditEvent::Stepped(&[Output::Save(Terms::default())]))
+    }
+
+    fn wipe(&mut self, id: u64) -> Result<(), Breach> {
+        self.member(id).disk = Terms::default();
+        self.observe(id, &AuditEvent::Wiped)
     }
 
     fn send(&mut self, from: u64, to: u64, message: Promise) -> Result<(), Breach> {
@@ -352,6 +366,105 @@ fn a_read_sees_what_was_committed_unless_the_rule_is_switched_off() {
         Rule::FreshReads,
     ];
     assert_eq!(unchecked, expected);
+}
+
+#[test]
+fn a_read_is_dated_by_its_arrival() {
+    let arrival = AuditEvent::Arrived { ticket: 7 };
+    let mut script = Script::after_a_commit(None);
+    script.commit(2, 1).unwrap();
+    script.observe(2, &arrival).unwrap();
+    script.save(2, terms(1, None, &[1, 1])).unwrap();
+    script.commit(1, 2).unwrap();
+    script.read(2).unwrap();
+
+    script.observe(2, &arrival).unwrap();
+    assert_breaks(script.read(2), Rule::FreshReads, "entry 2 was committed");
+}
+
+#[test]
+fn an_entry_that_a_node_cannot_show_is_asked_for_again() {
+    let mut script = Script::after_a_commit(None);
+    script.save(3, terms(2, Some(3), &[])).unwrap();
+    script.node(3).is_locked = true;
+    script.lead(3).unwrap();
+    script.node(3).is_locked = false;
+    assert_breaks(script.lead(3), Rule::SafeCommits, "without entry 1");
+
+    let mut script = Script::after_a_commit(None);
+    script.save(3, terms(1, None, &[0])).unwrap();
+    script.node(3).is_locked = true;
+    script.commit(3, 1).unwrap();
+    script.node(3).is_locked = false;
+    assert_breaks(script.commit(3, 1), Rule::Agreement, "n1 has committed");
+}
+
+#[test]
+fn a_vote_counts_although_a_fault_has_since_emptied_its_disk() {
+    let mut script = Script::new(3);
+    script.save(1, terms(1, Some(1), &[])).unwrap();
+    script.save(2, terms(1, Some(1), &[])).unwrap();
+    script.send(2, 1, Promise::Vote { term: 1 }).unwrap();
+    script.wipe(2).unwrap();
+    script.lead(1).unwrap();
+}
+
+#[test]
+fn a_log_is_not_judged_by_a_disk_that_lacks_some_of_its_records() {
+    let vote = Promise::Vote { term: 2 };
+    let mut script = Script::after_a_commit(None);
+    script.save(2, terms(2, Some(2), &[1])).unwrap();
+    script.begin_save(2).unwrap();
+    script.send(2, 1, Promise::Campaign { term: 2 }).unwrap();
+    script.save(1, terms(2, Some(2), &[1, 1])).unwrap();
+    script.send(1, 2, vote).unwrap();
+
+    // The entry was accepted before the vote, and becomes durable after it.
+    let mut script = Script::after_a_commit(None);
+    script.save(3, terms(2, Some(3), &[1, 1])).unwrap();
+    script.save(2, terms(2, Some(3), &[1])).unwrap();
+    script.begin_save(2).unwrap();
+    script.send(2, 3, vote).unwrap();
+    script.save(2, terms(2, Some(3), &[1, 1])).unwrap();
+    let late = Promise::Holds { term: 1, index: 2 };
+    script.send(2, 1, late).unwrap();
+}
+
+/// Three nodes, of which the second has voted in term 1. The first is the only voter now.
+fn with_a_sole_voter() -> Script {
+    let mut script = Script::new(3);
+    script.save(1, terms(1, Some(1), &[])).unwrap();
+    script.save(2, terms(1, Some(1), &[])).unwrap();
+    script.send(2, 1, Promise::Vote { term: 1 }).unwrap();
+    script.node(1).voters = vec![ids([1])];
+    script.node(1).view.term = 2;
+    script
+}
+
+#[test]
+fn a_node_may_win_an_election_and_add_a_voter_in_one_step() {
+    let mut script = with_a_sole_voter();
+    let request = Request::AddNode(NodeId(2));
+    let input = Input::Request { ticket: 1, request };
+    script.observe(1, &AuditEvent::Input(&input)).unwrap();
+    script.node(1).voters = vec![ids([1, 2])];
+    script.lead(1).unwrap();
+
+    script.observe(1, &AuditEvent::Released).unwrap();
+    script.node(1).view.term = 3;
+    assert_breaks(script.lead(1), Rule::ElectionSafety, "no majority");
+}
+
+#[test]
+fn a_term_that_a_crash_takes_back_before_any_node_has_seen_it_had_no_leader() {
+    let mut script = with_a_sole_voter();
+    script.lead(1).unwrap();
+    script.observe(1, &AuditEvent::Crashed).unwrap();
+
+    script.save(2, terms(2, Some(2), &[])).unwrap();
+    script.save(3, terms(2, Some(2), &[])).unwrap();
+    script.send(3, 2, Promise::Vote { term: 2 }).unwrap();
+    script.lead(2).unwrap();
 }
 
 /// Tries every candidate with every set of voters, as an election after a crash of all nodes could.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::guarantees::{Guarantees, Rule};
+use super::guarantees::{Guarantees, MemberChange, Rule};
 use super::node_id::NodeId;
 use super::{Input, Output, Replica, Setup};
 
@@ -52,6 +52,12 @@ pub trait Audit<R: Replica>: Default {
         vec![members]
     }
 
+    /// The index of the last entry on a disk, if the protocol shows that.
+    #[doc(hidden)]
+    fn log_end(_disk: &R::Disk) -> Option<u64> {
+        None
+    }
+
     /// The rules that were switched off, or for which the nodes have shown nothing.
     #[doc(hidden)]
     fn unchecked(&self) -> Vec<Rule> {
@@ -69,8 +75,15 @@ pub enum AuditEvent<'a, R: Replica> {
         /// What this run demands of the protocol.
         guarantees: &'a Guarantees,
     },
+    /// A client's request has reached the node. A node that is paused or busy handles it later.
+    Arrived {
+        /// The ticket of the request.
+        ticket: u64,
+    },
     /// The node is about to handle this input.
     Input(&'a Input<R>),
+    /// The node is about to handle this request of an operator.
+    ChangeMembers(MemberChange),
     /// The node has made a step with these outputs. A crash may still drop any of them.
     Stepped(&'a [Output<R>]),
     /// One more record is on the disk.
@@ -168,6 +181,10 @@ impl<R: Replica, A: Audit<R>, B: Audit<R>> Audit<R> for (A, B) {
         } else {
             B::quorum_sets(node)
         }
+    }
+
+    fn log_end(disk: &R::Disk) -> Option<u64> {
+        A::log_end(disk).or(B::log_end(disk))
     }
 
     fn unchecked(&self) -> Vec<Rule> {
