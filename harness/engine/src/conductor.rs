@@ -44,6 +44,7 @@ use crate::units::nanos::Nanos;
 use crate::workload::{CallSource, Workload};
 use calls::Calls;
 use final_reads::FinalReads;
+use final_reads::limits::ReadingTimes;
 use final_reads::readers::PastReads;
 use injections::Injections;
 use pace::Pace;
@@ -79,6 +80,8 @@ pub struct Conductor {
     focus: Option<Focus>,
     load: LoadLimit,
     lower_rate: LowerRate,
+    /// `sim.patience`, if the plan has one.
+    patience: Option<Duration>,
     /// The calls that the plan lists. `None` if the workload draws them at random.
     calls: Option<Calls>,
     /// Whether a program of the user's makes all calls, so that the conductor makes none.
@@ -103,6 +106,7 @@ pub struct Conductor {
     past_reads: Option<PastReads>,
     /// The final reads, once the workload's last calls have ended.
     final_reads: Option<FinalReads>,
+    reading: ReadingTimes,
     /// The time of the pending [`Command::WakeAt`], if there is one.
     next_wake_up: Option<Nanos>,
     interruptions: u32,
@@ -163,6 +167,7 @@ impl Conductor {
             focus: Focus::new(spec), // Slows down between faults.
             load: LoadLimit::new(spec),
             lower_rate: LowerRate::new(spec), // Relieves an overloaded cluster.
+            patience: settings.sim.patience,
 
             // The faults.
             injections: Injections::new(spec),
@@ -181,6 +186,7 @@ impl Conductor {
             // The final reads and the results.
             past_reads: may_add_final_reads.then(PastReads::default),
             final_reads: None,
+            reading: ReadingTimes::default(),
             monitor: monitor.clone(),
             summary: tally::blank(spec),
         }
@@ -459,7 +465,7 @@ impl Conductor {
                     reads.end(index, outcome, self.now, &self.workload);
                 }
                 if completed {
-                    self.prolong_reading();
+                    self.note_final_read();
                 }
             }
         }
@@ -515,26 +521,7 @@ impl Conductor {
         self.now >= self.deadline
     }
 
-    /// Advances the last phase. It waits for the workload's last calls, so that the final reads see
-    /// their effects, and then for those reads.
-    fn advance_final_reads(&mut self) -> Vec<Command> {
-        let Some(reads) = &self.final_reads else {
-            if !self.processes.any_open() || self.is_late() {
-                self.final_reads = Some(self.plan_final_reads());
-                self.begin_reading();
-            }
-            return Vec::new();
-        };
-        let given_up = self.deadline + self.plan.call_timeout + CALL_GRACE;
-        let ended = self.is_late() && (!self.processes.any_open() || self.now >= given_up);
-        if !reads.all_completed() && !ended {
-            return Vec::new();
-        }
-        self.summary.finished = true;
-        self.finish()
-    }
-
-    fn plan_final_reads(&self) -> FinalReads {
+    fn plan_final_reads(&self, begin: Nanos) -> FinalReads {
         let mut chance = Chance::new(self.plan.seed, "final reads");
         let is_everywhere = self.plan.quiet_time().is_some();
         let reads = FinalReads::new(
@@ -542,16 +529,9 @@ impl Conductor {
             &self.remaining(),
             (!is_everywhere).then_some(self.plan.workload.final_reads),
             &mut chance,
-            self.reads_begin(),
+            begin,
         );
         self.insist_on_answers(reads.taking_turns(self.real_time.is_some()))
-    }
-
-    /// When the final reads begin, if the workload's last call has just ended. The recording's
-    /// times may be a little ahead of the conductor's, and have to show the whole quiet time.
-    fn reads_begin(&self) -> Nanos {
-        let quiet = self.plan.quiet_time();
-        self.now + quiet.map_or(Duration::ZERO, |quiet| quiet + WAKE_MIN * 10)
     }
 
     fn finish(&mut self) -> Vec<Command> {

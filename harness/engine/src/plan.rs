@@ -206,7 +206,8 @@ impl Plan {
         self.workload.name.model()
     }
 
-    /// The longest that a run of this plan takes once the cluster serves.
+    /// The longest that a run of this plan takes once the cluster serves, unless it waits for a
+    /// slow node.
     pub fn time_max(&self) -> Duration {
         let healing = self.recovery * 2;
         let calls = self.call_timeout * 2 + CALL_GRACE * 2;

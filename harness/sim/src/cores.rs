@@ -89,6 +89,8 @@ pub(super) trait Cores {
     fn set_time(&self, now: Nanos);
     /// Starts a node's protocol from its disk.
     fn start(&self, place: usize, setup: &Setup) -> Result<(), StartError>;
+    /// Tells the audit that a client's request has reached a node.
+    fn arrive(&self, place: usize, ticket: u64);
     /// Gives an input to the node at `steps.place`.
     fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>);
     /// Tells the node at `steps.place` that no further input waits.
@@ -106,6 +108,8 @@ pub(super) trait Cores {
     fn unchecked(&self) -> Vec<Unchecked>;
     /// A node's role and progress; `None` while it is down.
     fn view(&self, place: usize) -> Option<View>;
+    /// The index of the last entry on a node's disk, if the protocol shows its log.
+    fn log_end(&self, place: usize) -> Option<u64>;
     /// The sets of which a node needs a majority each. There are none if it is down or shows none.
     fn quorum_sets(&self, place: usize) -> Vec<BTreeSet<NodeId>>;
     /// Compares the states or digests of the nodes that have applied equally many entries.

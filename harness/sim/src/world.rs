@@ -101,6 +101,8 @@ pub(super) struct World<'a> {
     availability: Served,
     node_log_lines: BTreeSet<String>,
     polls: u64,
+    /// How many of the events so far an operator's requests have caused.
+    operator_events: u64,
     started: bool,
     finished: bool,
     until_breach: bool,
@@ -260,6 +262,7 @@ impl<'a> World<'a> {
 
             // How far the run has got.
             polls: 0,
+            operator_events: 0,
             last_arrival: Nanos::ZERO,
             faults_began: None,
             started: false,
@@ -420,6 +423,7 @@ impl<'a> World<'a> {
         };
         self.measure(&status);
         self.confirm_members();
+        self.show_log_ends();
         if self.started {
             self.watch_progress();
             self.signals.push_back(Signal::Status(status));
@@ -633,6 +637,11 @@ impl<'a> World<'a> {
     /// The index of the node with this id. `None` if that node was replaced.
     pub(super) fn place_of(&self, id: NodeId) -> Option<usize> {
         self.nodes.iter().position(|node| node.setup.id == id)
+    }
+
+    /// The party that awaits the result of a request.
+    pub(super) fn asker(&self, ticket: u64) -> Option<Asker> {
+        self.requesters.get(usize::try_from(ticket).ok()?).copied()
     }
 
     /// Returns the number for a new request, by which its result finds the `asker`.

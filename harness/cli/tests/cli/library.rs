@@ -5,7 +5,9 @@ mod applications;
 mod async_nodes;
 mod failures;
 mod guarantees;
+mod habits;
 mod own_operations;
+mod slowness;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};

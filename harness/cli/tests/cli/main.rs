@@ -1,5 +1,6 @@
 //! The program, called as a person calls it: on files, and on real processes.
 
+mod accused;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod boxed;
 mod campaigns;

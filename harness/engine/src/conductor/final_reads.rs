@@ -3,6 +3,7 @@
 //! Most keys take one read. A queue is emptied, and some logs are read element by element. That
 //! takes one call for each value, and one more that finds the end.
 
+pub(super) mod limits;
 pub(super) mod readers;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,6 +4,7 @@ mod backlog;
 mod hold;
 mod lag;
 mod restarts;
+mod slow_heals;
 mod strikes;
 mod tempo;
 
@@ -43,7 +44,7 @@ struct Injection {
     verified: bool,
     heals: u32,
     /// How many attempts to heal the fault do not count as failed, because a node was still
-    /// starting.
+    /// starting or catching up.
     excused_heals: u32,
     /// Present if a trigger started this injection, so that the plan does not list it.
     struck: Option<Struck>,
@@ -102,8 +103,12 @@ pub(super) struct Injections {
     futile: BTreeSet<FaultKind>,
     /// The nodes that stay down, because they refuse to run on damaged data.
     pub(super) refusing: BTreeSet<NodeName>,
+    /// The injections that are healed at once, because a process that they stopped has ended.
+    pub(super) without_process: Vec<u64>,
     /// How long a restart may take before its attempts count as failed.
     pub(super) restart_patience: Duration,
+    /// Whether a node advances while a removed one is being added again.
+    pub(super) is_catching_up: bool,
     /// Set once the time of faults is over: nothing begins, everything is healed.
     closing: bool,
     /// The clock that postpones the schedule when a fault is late. `None` if the schedule keeps its
@@ -142,7 +147,9 @@ impl Injections {
             cut_off: 0,
             futile: BTreeSet::new(),
             refusing: BTreeSet::new(),
+            without_process: Vec::new(),
             restart_patience: Duration::ZERO,
+            is_catching_up: false,
             closing: false,
             lag: Lag::of_simulation(plan),
             stalled_since: None,
@@ -508,6 +515,7 @@ impl Injections {
     }
 
     fn heal_due(&mut self, index: usize, now: Nanos) -> Vec<Command> {
+        let ends_now = self.closing || self.without_process.contains(&self.list[index].planned.id);
         match self.list[index].state {
             State::Requested(until) if until <= now => {
                 let waited = crate::units::span::format(self.verify_timeout);
@@ -517,7 +525,7 @@ impl Injections {
                     now,
                 )
             }
-            State::Active(until) if until <= now || self.closing => vec![self.heal(index, now)],
+            State::Active(until) if until <= now || ends_now => vec![self.heal(index, now)],
             State::Healing(until) if until <= now => {
                 let waited = crate::units::span::format(self.verify_timeout);
                 let reason = format!("it was not seen undone within {waited}");
@@ -572,9 +580,12 @@ impl Injections {
     }
 
     fn not_healed(&mut self, index: usize, reason: &str, now: Nanos) {
-        self.excuse_slow_restart(index, now);
+        self.excuse_slow_heal(index, now);
         if self.list[index].failed_heals() < HEALS_MAX {
             self.list[index].state = State::Unhealed;
+        } else if self.is_catching_up {
+            let reason = format!("{reason}; a node was still catching up");
+            self.give_up(index, Trouble::HealFailed, &reason);
         } else {
             self.give_up(index, Trouble::HealFailed, reason);
         }

@@ -79,14 +79,19 @@ impl Conductor {
         match signal {
             Signal::Injected { injection } => self.monitor.injected(self.now, *injection),
             Signal::Healed { injection } => self.monitor.healed(self.now, *injection),
+            Signal::HealFailed { injection, .. } => self.monitor.heal_failed(self.now, *injection),
             Signal::Interrupted => self.monitor.interrupted(self.now),
             Signal::Status(status) => self.monitor.status(self.now, status),
             _ => {}
         }
+        self.injections.without_process = self.monitor.faults_without_process().collect();
         self.injections.allowed_restarts = self.monitor.allowed_restarts(self.now);
         self.injections.is_held =
             self.monitor.holds_faults(self.now) || self.injections.holds_restart(self.now);
         self.injections.restart_patience = self.monitor.restart_patience();
+        let limit = self.plan.verify_timeout;
+        self.injections.is_catching_up = self.injections.is_readmitting()
+            && self.monitor.is_advancing(&self.nodes, limit, self.now);
         // Only a real run ends its faults early. A simulation's recording must depend on its plan
         // alone.
         if self.real_time.is_some() && self.monitor.has_seen_enough() {

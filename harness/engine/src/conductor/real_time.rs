@@ -11,11 +11,6 @@ use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::plan::CALL_GRACE;
 use crate::recording::stretch::{Stretch, least_limit};
-use crate::units::nanos::Nanos;
-
-/// The final reads end after this many times their limit, even if they still make progress: a
-/// queue that delivers its elements again and again is never empty.
-const FINAL_READ_LIMITS: u32 = 10;
 
 /// The conductor's additional state in a run on real processes.
 #[derive(Clone, Debug)]
@@ -25,8 +20,6 @@ pub(super) struct RealTime {
     answered: Option<BTreeSet<Value>>,
     /// The nodes that have answered the lab since the last heal.
     present: BTreeSet<NodeName>,
-    /// When the final reads end at the latest.
-    reads_end: Nanos,
 }
 
 impl Conductor {
@@ -44,11 +37,11 @@ impl Conductor {
             self.injections.follow(tempo.clone(), limits.recovery);
         }
         self.monitor.in_real_time(first_start);
+        self.load.follows_time_outs = true;
         self.real_time = Some(RealTime {
             limits,
             answered: Some(BTreeSet::new()),
             present: BTreeSet::new(),
-            reads_end: Nanos::ZERO,
         });
         self = self.needing_an_answer();
         if self.planned_warm_up.is_some() {
@@ -125,20 +118,5 @@ impl Conductor {
             .as_ref()
             .and_then(|real_time| real_time.answered.as_ref());
         answered.is_none_or(|keys| keys.contains(key))
-    }
-
-    pub(super) fn begin_reading(&mut self) {
-        let begin = self.reads_begin();
-        self.deadline = begin + self.plan.final_reads;
-        if let Some(real_time) = &mut self.real_time {
-            real_time.reads_end = begin + self.plan.final_reads * FINAL_READ_LIMITS;
-        }
-    }
-
-    /// A final read has completed, so the limit for the others begins anew.
-    pub(super) fn prolong_reading(&mut self) {
-        if let Some(real_time) = &self.real_time {
-            self.deadline = real_time.reads_end.min(self.now + self.plan.final_reads);
-        }
     }
 }

@@ -1,5 +1,6 @@
 //! The healing phase: every fault is undone, and then every node that is left has to serve again.
 
+mod backlog;
 pub(super) mod load;
 pub(super) mod lower_rate;
 
@@ -116,6 +117,7 @@ impl Conductor {
         if silent_nodes.is_empty() && self.may_ask_longer() {
             self.deadline = self.now + ASKING_STEP;
         } else if let Some(extra_wait) = self.extra_wait_for(&silent_nodes) {
+            self.relieve_if_advancing(&silent_nodes);
             self.deadline = self.now + extra_wait;
         } else if silent_nodes.is_empty() {
             self.end_healing(Recovery::NotAsked);
@@ -127,7 +129,7 @@ impl Conductor {
 
     /// Begins the time for recovery once all faults are healed, or their heals are given up.
     fn await_heals(&mut self) {
-        if self.is_late() && self.injections.awaits_restart() {
+        if self.is_late() && self.injections.awaits_slow_heal() {
             self.deadline = self.now + self.healing_time();
         }
         if !self.injections.all_over() && !self.is_late() {
@@ -150,7 +152,9 @@ impl Conductor {
     /// Every node has served. The clients still go on while the last excuse has left nothing to
     /// judge, or while the cluster is far slower than it was.
     fn end_healing_if_judged(&mut self, after: Duration) {
-        let slowdown = self.load.slowdown();
+        // Under a fault that stays, no call is measured.
+        let is_measured = !self.monitor.is_under_fault();
+        let slowdown = is_measured.then(|| self.load.slowdown()).flatten();
         let is_too_soon = !self.monitor.too_soon(self.now).is_empty();
         if (slowdown.is_some() || is_too_soon)
             && self.monitor.is_patient_after_heal(self.now)

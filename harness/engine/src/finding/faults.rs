@@ -47,6 +47,9 @@ struct Open {
     asked_at: Nanos,
     is_verified: bool,
     healing_since: Option<Nanos>,
+    has_failed_to_heal: bool,
+    /// Whether a process that the fault keeps from running has ended.
+    has_lost_process: bool,
 }
 
 /// The measured times of a fault that was healed.
@@ -85,6 +88,8 @@ impl Faults {
             asked_at: now,
             is_verified: false,
             healing_since: None,
+            has_failed_to_heal: false,
+            has_lost_process: false,
         };
         self.open.insert(injection, open);
     }
@@ -101,6 +106,34 @@ impl Faults {
         let is_first = open.healing_since.is_none();
         open.healing_since.get_or_insert(now);
         is_first.then_some(&open.action)
+    }
+
+    /// An attempt to heal has failed. If no other heal has, returns when the attempts began.
+    pub(super) fn heal_failed(&mut self, injection: u64) -> Option<Nanos> {
+        let is_counted = self.has_failed_heal();
+        let open = self.open.get_mut(&injection)?;
+        open.has_failed_to_heal = true;
+        if is_counted { None } else { open.healing_since }
+    }
+
+    /// Whether a fault is in effect whose heal has failed, so that its effect is not known.
+    pub(super) fn has_failed_heal(&self) -> bool {
+        self.open.values().any(|open| open.has_failed_to_heal)
+    }
+
+    /// The node's process has ended by itself. A fault that stops that process does not reach the
+    /// next one.
+    pub(super) fn process_ended(&mut self, node: &NodeName) {
+        for open in self.open.values_mut() {
+            let stops = matches!(open.action, Action::Pause { .. } | Action::Starve { .. });
+            open.has_lost_process |= stops && open.action.lives().contains(node);
+        }
+    }
+
+    /// The injections that have lost a process which they kept from running.
+    pub(super) fn without_process(&self) -> impl Iterator<Item = u64> {
+        let lost = self.open.iter().filter(|(_, open)| open.has_lost_process);
+        lost.map(|(injection, _)| *injection)
     }
 
     /// Notes that the lab has verified the heal of an injection, and returns the measured times.

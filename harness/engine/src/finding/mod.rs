@@ -22,6 +22,8 @@ pub use exits::{Exit, Occasion, Shortage, in_sentences};
 pub use monitor::Monitor;
 pub(crate) use monitor::service::Restarts;
 pub use output::{Stream, printable, without_numbers};
+#[doc(hidden)]
+pub use patience::Waiting;
 pub use patience::{PATIENCE, Scheduling};
 #[doc(hidden)]
 pub use record::listed;

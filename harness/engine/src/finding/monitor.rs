@@ -6,6 +6,7 @@ mod ending;
 mod members;
 mod panics;
 pub(super) mod service;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,6 +20,7 @@ use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, Symptom};
 use super::replicas::{ReplicaState, Replicas};
 use super::rules::{FindingRules, PanicRule, Required};
+use super::stalls::advances::Advances;
 use super::stalls::functions::FunctionLapses;
 use super::stalls::lapses::Lapses;
 use super::stalls::outages::Downtime;
@@ -66,6 +68,7 @@ pub struct Monitor {
     interrupted_at: Option<Nanos>,
     panics: Panics,
     patience: Patience,
+    advances: Advances,
     /// When a fault last began or ended, or an update last completed, in the time of faults.
     last_event: Option<Nanos>,
     /// When an update last completed.
@@ -237,6 +240,7 @@ impl Monitor {
         self.leaders.end_claim(node);
         self.all_leaders.end_claim(node);
         self.lapses.forget(node);
+        self.advances.disturb();
     }
 
     fn compares_leaders(&self, now: Nanos) -> bool {
@@ -263,6 +267,11 @@ impl Monitor {
 
     /// Compares the states that the nodes have reported at about the same time.
     pub fn compare(&mut self, now: Nanos, mut states: BTreeMap<NodeName, ReplicaState>) {
+        let positions = states.iter();
+        let positions = positions.filter_map(|(node, state)| Some((node, state.index()?)));
+        self.advances
+            .replicas(&Vec::from_iter(positions), self.patience.begin(now));
+
         states.retain(|node, _| !self.faults.damaged.contains(node));
         let excuse = self.excuses.excuse(Excusable::Divergence, now);
         let replicas = match excuse {
@@ -335,6 +344,7 @@ impl Monitor {
     pub(crate) fn status(&mut self, now: Nanos, status: &ClusterStatus) {
         self.panics.status(status);
         self.service.status(status);
+        self.advances.status(status, self.patience.begin(now));
         let leader = status.leader();
         let was_led = std::mem::replace(&mut self.is_led, leader.is_some());
         let is_new = leader.is_some() && leader != self.leader.as_ref();
@@ -428,6 +438,18 @@ impl Monitor {
             self.forget_process(node);
         }
         self.disturb(now);
+    }
+
+    /// An attempt to heal has failed. No stall could be seen since it began.
+    pub(crate) fn heal_failed(&mut self, now: Nanos, injection: u64) {
+        if let Some(since) = self.faults.heal_failed(injection) {
+            self.count_failed_heal(now.since(since));
+        }
+    }
+
+    /// The injections that are over, because a process that they stopped has ended.
+    pub(crate) fn faults_without_process(&self) -> impl Iterator<Item = u64> {
+        self.faults.without_process()
     }
 
     pub(crate) fn healed(&mut self, now: Nanos, injection: u64) {

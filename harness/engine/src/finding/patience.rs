@@ -1,7 +1,9 @@
-//! How long a real cluster gets to recover, and how much of that time the machine has taken away.
+//! How long a cluster gets to recover, how much of that time the machine has taken away, and how
+//! much more a cluster gets that is only slow.
 
 use std::time::Duration;
 
+use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 
 /// The time limit for recovery is this many times the longest start, heal or failover of the run.
@@ -20,6 +22,20 @@ const AFTERMATH: Duration = Duration::from_secs(5);
 const SILENCE_MAX: Duration = Duration::from_millis(400);
 /// On a starved machine, a wait ends after twice its limit plus this time.
 const SLACK: Duration = Duration::from_secs(30);
+/// A wait for nodes that keep advancing ends after this many times its limit, plus [`SLACK`].
+const LIMITS_MAX: u32 = 10;
+
+/// How a wait for some nodes stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Waiting {
+    /// So much of the limit is left.
+    Within(Duration),
+    /// The limit is used up, but the nodes advance. They get so much time for their next advance.
+    Prolonged(Duration),
+    /// The wait is over. Without an excuse, the nodes are stuck.
+    Over(Option<Excuse>),
+}
 
 /// How the machine has treated a node since the lab last looked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,12 +115,63 @@ impl Patience {
 
     /// How long the wait has lasted, less the time in which the machine was starved.
     pub(super) fn waited(&self, wait: Wait, now: Nanos) -> Duration {
-        let lost = self.lost - wait.lost_before;
+        let lost = self.lost.saturating_sub(wait.lost_before);
         now.since(wait.since).saturating_sub(lost)
+    }
+
+    /// Decides whether a wait for `limit` goes on. `advance` is the wait since the awaited nodes
+    /// last advanced. They are stuck only if they have not done so for half of the limit.
+    pub(super) fn judge(
+        &self,
+        wait: Wait,
+        advance: Option<Wait>,
+        limit: Duration,
+        now: Nanos,
+    ) -> Waiting {
+        let left = limit.saturating_sub(self.waited(wait, now));
+        if !left.is_zero() {
+            if now >= wait.end(limit) {
+                return Waiting::Over(Some(Excuse::Starved));
+            }
+            return Waiting::Within(left);
+        }
+
+        let Some(left) = advance.and_then(|advance| self.left_to_advance(advance, limit, now))
+        else {
+            return Waiting::Over(None);
+        };
+        if now >= wait.end_if_advancing(limit) {
+            return Waiting::Over(Some(Excuse::Advancing));
+        }
+        Waiting::Prolonged(left)
+    }
+
+    /// For how much longer the nodes count as advancing, in a wait for `limit`.
+    pub(super) fn left_to_advance(
+        &self,
+        advance: Wait,
+        limit: Duration,
+        now: Nanos,
+    ) -> Option<Duration> {
+        let left = (limit / 2).saturating_sub(self.waited(advance, now));
+        (!left.is_zero()).then_some(left)
     }
 }
 
 impl Wait {
+    /// A wait that began at `since`, and counts all time, however starved the machine is.
+    pub(super) fn by_the_clock(since: Nanos) -> Self {
+        Wait {
+            since,
+            lost_before: Duration::MAX,
+        }
+    }
+
+    /// When a wait for `limit` ends, however the awaited nodes advance.
+    pub(super) fn end_if_advancing(self, limit: Duration) -> Nanos {
+        self.since + limit.saturating_mul(LIMITS_MAX) + SLACK
+    }
+
     /// When a wait for `limit` ends, however starved the machine is.
     pub(super) fn end(self, limit: Duration) -> Nanos {
         self.since + limit + limit + SLACK

@@ -303,7 +303,8 @@ impl Finding {
 
     /// The same finding with its excuse, if it has one.
     #[must_use]
-    pub(super) fn with_any(self, excuse: Option<Excuse>) -> Self {
+    #[doc(hidden)]
+    pub fn with_any(self, excuse: Option<Excuse>) -> Self {
         match excuse {
             Some(excuse) => self.with_excuse(excuse),
             None => self,

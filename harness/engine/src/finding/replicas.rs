@@ -59,6 +59,11 @@ impl ReplicaState {
         self.position.is_some()
     }
 
+    /// The position as a number, if it is one.
+    pub(super) fn index(&self) -> Option<u64> {
+        self.position.as_ref()?.parse().ok()
+    }
+
     /// Drops the position, for a server whose reported position may belong to another state.
     #[must_use]
     pub fn without_position(self) -> Self {
@@ -114,7 +119,8 @@ struct Mismatch {
 #[derive(Clone, Debug)]
 struct FinalStates {
     latest: States,
-    since_change: Wait,
+    /// For each node, the wait since its state last changed, or was first read.
+    since_change: BTreeMap<NodeName, Wait>,
     since_first: Wait,
 }
 
@@ -122,7 +128,7 @@ impl FinalStates {
     fn new(wait: Wait) -> Self {
         FinalStates {
             latest: States::new(),
-            since_change: wait,
+            since_change: BTreeMap::new(),
             since_first: wait,
         }
     }
@@ -132,9 +138,22 @@ impl FinalStates {
         for (node, state) in states {
             let before = self.latest.insert(node.clone(), state.clone());
             if before.is_none_or(|before| before.parts != state.parts) {
-                self.since_change = new_wait;
+                self.since_change.insert(node.clone(), new_wait);
             }
         }
+    }
+
+    /// The wait since any state last changed.
+    fn since_any_change(&self) -> Wait {
+        let latest = self.since_change.values().max_by_key(|wait| wait.since);
+        latest.copied().unwrap_or(self.since_first)
+    }
+
+    /// Whether some replicas have changed lately while others have not. A replica that catches up
+    /// does so with one that stands still, whereas a digest that includes the time changes on all.
+    fn is_any_catching_up(&self, patience: &Patience, limit: Duration, now: Nanos) -> bool {
+        let is_recent = |change: &Wait| patience.waited(*change, now) < limit;
+        self.since_change.values().any(is_recent) && !self.since_change.values().all(is_recent)
     }
 
     /// The time since the first poll.
@@ -202,11 +221,13 @@ impl Replicas {
     ///
     /// `guarantees` says how closely each node must match the others. Replicas that differ fail
     /// once they have not changed for `limit`, from which the other timeouts are derived too.
+    /// `advance` is the wait since the position of any node last advanced.
     pub(super) fn settle(
         &mut self,
         now: Nanos,
         guarantees: &BTreeMap<NodeName, Convergence>,
         answers: &States,
+        advance: Option<Wait>,
         pausing_clock: &Patience,
         limit: Duration,
     ) -> Settling {
@@ -218,7 +239,7 @@ impl Replicas {
 
         // Both timers pause while the machine is overloaded, so a fixed deadline backs them up.
         let time_since_first_poll = pausing_clock.waited(seen.since_first, now);
-        let time_without_change = pausing_clock.waited(seen.since_change, now);
+        let time_without_change = pausing_clock.waited(seen.since_any_change(), now);
         let total_time = seen.elapsed(now);
         let is_past_deadline = now >= seen.deadline(limit);
 
@@ -244,8 +265,20 @@ impl Replicas {
             return Settling::Equal;
         }
 
-        // A replica that still changes may be catching up, so only a lasting difference is a bug.
-        // This poll must confirm it, because a node that fell silent may have caught up since.
+        // A replica may catch up through entries that change no value.
+        let is_advancing = advance
+            .is_some_and(|advance| pausing_clock.left_to_advance(advance, limit, now).is_some());
+        if is_advancing || seen.is_any_catching_up(pausing_clock, limit, now) {
+            if now >= seen.since_first.end_if_advancing(limit) {
+                return Settling::Failed(
+                    comparison.inconclusive_difference(now, Excuse::Advancing),
+                );
+            }
+            return Settling::Pending(total_time);
+        }
+
+        // Only a lasting difference is a bug. This poll must confirm it, because a node that fell
+        // silent may have caught up since.
         if time_without_change >= limit && comparison.is_difference_confirmed_by(answers) {
             let cause = if self.compares_status_fields {
                 "status"
@@ -256,7 +289,7 @@ impl Replicas {
         }
 
         if is_past_deadline {
-            return Settling::Failed(comparison.inconclusive_difference(now));
+            return Settling::Failed(comparison.inconclusive_difference(now, Excuse::Restless));
         }
         Settling::Pending(total_time)
     }
@@ -311,8 +344,8 @@ impl<'a> StateComparison<'a> {
     }
 
     /// Builds the excused finding for replicas that might still have converged.
-    fn inconclusive_difference(&self, now: Nanos) -> Finding {
-        divergence_finding(now, self.all, "at the end of the run").with_excuse(Excuse::Restless)
+    fn inconclusive_difference(&self, now: Nanos, excuse: Excuse) -> Finding {
+        divergence_finding(now, self.all, "at the end of the run").with_excuse(excuse)
     }
 }
 

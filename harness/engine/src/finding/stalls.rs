@@ -1,5 +1,6 @@
 //! Decides whether nodes have stalled: after the last heal, or as a majority during a fault.
 
+pub(super) mod advances;
 pub(super) mod functions;
 pub(super) mod lapses;
 pub(super) mod outages;

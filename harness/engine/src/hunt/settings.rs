@@ -79,6 +79,17 @@ impl Hunt {
         all
     }
 
+    /// The keys of the clients' load in which this plan differs from the scenario's usual one.
+    #[doc(hidden)]
+    pub fn drawn_load(&self, plan: &RunSpec) -> BTreeMap<String, String> {
+        let usual = load_in(&self.usual);
+        let drawn = load_in(plan).into_iter().zip(usual);
+        drawn
+            .filter(|(drawn, usual)| drawn != usual)
+            .map(|((name, value), _)| (name.to_owned(), value))
+            .collect()
+    }
+
     /// Draws each declared setting and variable with a chance of so many `percent`.
     pub(super) fn choose_settings(&self, scenario: &mut Scenario, percent: u32, seed: u64) {
         let draft = &mut scenario.draft;
@@ -114,6 +125,23 @@ impl Run<'_> {
         };
         draw_keys(scenario, &room, &mut self.chance("hunt lab"));
     }
+}
+
+/// Each key of the clients' load that a hunt may draw, with its value in this plan.
+fn load_in(plan: &RunSpec) -> [(&'static str, String); 6] {
+    let workload = &plan.workload;
+    let weights = workload.mix.weights();
+    let made = weights.iter().filter(|(_, weight)| *weight > 0);
+    let mix = Vec::from_iter(made.map(|(f, weight)| format!("{} = {weight}", f.name())));
+    let calm_rate = plan.keys().calm_rate.map(|rate| rate.to_string());
+    [
+        ("clients", plan.clients.to_string()),
+        ("rate", plan.rate.to_string()),
+        ("calm_rate", calm_rate.unwrap_or_default()),
+        ("workload.name", workload.name.to_string()),
+        ("workload.keys", workload.keys.to_string()),
+        ("workload.mix", format!("{{ {} }}", mix.join(", "))),
+    ]
 }
 
 fn may_skew_clocks(draft: &Draft) -> bool {

@@ -83,6 +83,8 @@ pub enum Excuse {
     Overloaded,
     /// A service that the nodes need did not answer.
     SilentService,
+    /// The nodes were still working off a backlog when the wait for them ended.
+    Advancing,
 }
 
 /// What an excuse holds responsible. That decides what a hunt does with the run.
@@ -207,7 +209,7 @@ impl Excuse {
             | Excuse::AfterDamage
             | Excuse::Overloaded
             | Excuse::SilentService => scope(Test, &[Silence]),
-            Excuse::NoMember => scope(Test, &[Silence, Divergence]),
+            Excuse::NoMember | Excuse::Advancing => scope(Test, &[Silence, Divergence]),
             Excuse::NeverWorked | Excuse::UnderFault => scope(Test, &[UserProgramFailure]),
         }
     }
@@ -333,6 +335,10 @@ impl fmt::Display for Excuse {
             Excuse::SilentService => {
                 "A service did not answer either, or has no `ready` that could show it. So the \
                  nodes may not be at fault: check its output."
+            }
+            Excuse::Advancing => {
+                "The nodes were still catching up when the run stopped waiting, so they may only be \
+                 slow: lower `rate`."
             }
             Excuse::NeverWorked => {
                 "No line of its output matches `completed`, so it may never have worked."

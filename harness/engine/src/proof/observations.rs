@@ -26,6 +26,9 @@ pub struct Observations {
     pub spaced_out: u64,
     /// For how long an excuse or a node's exit stopped the timer of `require_progress`.
     pub progress_unwatched: Nanos,
+    /// For how long a fault was in effect whose heal had failed, so that no majority was known.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub under_failed_heal: Nanos,
     /// Whether a service failed to answer while the run waited for its nodes.
     pub has_silent_service: bool,
     /// What the run could not look at.
@@ -76,7 +79,7 @@ pub struct CalmCalls {
     pub last_error: String,
 }
 
-/// Says that calls timed out under no fault, so that the run made fewer at once.
+/// Says that the cluster fell behind, so that the run made fewer calls at once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[doc(hidden)]
@@ -84,6 +87,10 @@ pub struct LoweredLoad {
     pub since: Nanos,
     /// How many calls could be under way at the end of the run.
     pub calls_at_once: u32,
+}
+
+fn is_zero(time: &Nanos) -> bool {
+    *time == Nanos::ZERO
 }
 
 impl Observations {

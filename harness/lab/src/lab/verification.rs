@@ -24,6 +24,12 @@ where
     }
 }
 
+/// The result of a failed heal of a fault that kept a node's process from running. Such a fault
+/// ends with its process, so it is healed once that is gone. The monitor judges the exit.
+pub(crate) fn over_if_ended(error: String, is_running: bool) -> Result<(), String> {
+    if is_running { Err(error) } else { Ok(()) }
+}
+
 /// Returns a function that formats an error, with the node or link `place` as a prefix.
 pub(crate) fn prefix_error<E: Display>(place: impl Display) -> impl FnOnce(E) -> String {
     move |error| format!("{place}: {error}")

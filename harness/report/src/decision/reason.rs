@@ -97,7 +97,7 @@ impl fmt::Display for Reason {
                 phrase::counted(*completed, "operation")
             ),
             Reason::ProgressUnwatched => f.write_str(
-                "Excuses and exits left less than a tenth of the time to judge \
+                "Excuses, exits and failed heals left less than a tenth of the time to judge \
                  `require_progress`: lengthen `nemesis.gap`.",
             ),
             Reason::FailedCalls { function, calls } => write!(

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use testimony_engine::Nanos;
 use testimony_engine::finding::{Excusable, Finding, excused_times};
 use testimony_engine::proof::{Excuse, Proof};
 
@@ -49,14 +48,19 @@ fn find_mostly_excused_symptom<'a>(
 
 /// Whether progress was checked for less than a tenth of the time under faults.
 fn was_progress_check_mostly_suspended(evidence: &Evidence<'_>) -> bool {
-    let time_suspended = evidence
-        .observations()
-        .map_or(Nanos::ZERO, |seen| seen.progress_unwatched);
+    let Some(seen) = evidence.observations() else {
+        return false;
+    };
+    let mut time_suspended = Duration::from(seen.progress_unwatched);
+    if evidence.plan.keys().require_progress.is_some() {
+        time_suspended += Duration::from(seen.under_failed_heal);
+    }
+
     let time_under_faults = evidence
         .summary
         .worked
         .saturating_sub(evidence.plan.warm_up);
-    leaves_too_little(time_suspended.into(), time_under_faults)
+    leaves_too_little(time_suspended, time_under_faults)
 }
 
 fn is_mostly_excused(finding: &Finding, evidence: &Evidence<'_>) -> bool {

@@ -118,8 +118,12 @@ impl<R: Replica> TypedCores<R> {
         } = inside;
         let place = steps.place;
         self.announce_input(steps.id, &input);
-        if let TypedInput::Step(input) = &input {
-            auditor.observe(&AuditEvent::Input(input), place, members);
+        match &input {
+            TypedInput::Step(input) => auditor.observe(&AuditEvent::Input(input), place, members),
+            TypedInput::ChangeMembers(_, change) => {
+                auditor.observe(&AuditEvent::ChangeMembers(*change), place, members);
+            }
+            TypedInput::Reconnected(_) | TypedInput::Saved(_) => {}
         }
 
         let Some(core) = &mut members[place].node else {
@@ -318,6 +322,10 @@ impl<R: Replica> Cores for TypedCores<R> {
         }
     }
 
+    fn arrive(&self, place: usize, ticket: u64) {
+        self.observe(place, &AuditEvent::Arrived { ticket });
+    }
+
     fn release(&self, place: usize) {
         self.observe(place, &AuditEvent::Released);
     }
@@ -344,6 +352,10 @@ impl<R: Replica> Cores for TypedCores<R> {
 
     fn unchecked(&self) -> Vec<Unchecked> {
         self.inside.borrow().auditor.unchecked()
+    }
+
+    fn log_end(&self, place: usize) -> Option<u64> {
+        R::Audit::log_end(&self.inside.borrow().members[place].disk)
     }
 
     fn quorum_sets(&self, place: usize) -> Vec<BTreeSet<NodeId>> {

@@ -62,6 +62,14 @@ struct Lag {
     stuck_for: Duration,
 }
 
+/// A wait that has used up its time. It is a stall unless the awaited nodes advance.
+pub(crate) struct Overdue {
+    pub(crate) stall: Finding,
+    pub(crate) awaited: Vec<NodeName>,
+    pub(crate) since: Nanos,
+    pub(crate) limit: Duration,
+}
+
 /// What the simulator knows besides the situation.
 pub(crate) struct Demands {
     /// Whether no fault but a cut, a kill or a pause is at work, nor its late messages.
@@ -152,13 +160,13 @@ impl Liveness {
     }
 
     /// Checks that the cluster makes progress despite the injected faults, and returns the first
-    /// stall that it finds. Called periodically during a simulation.
+    /// wait that is overdue. Called periodically during a simulation.
     pub(crate) fn judge(
         &mut self,
         now: Nanos,
         cluster: &Situation,
         demands: &Demands,
-    ) -> Option<Finding> {
+    ) -> Option<Overdue> {
         let elapsed = now.since(self.last_checked_at);
         self.last_checked_at = now;
 
@@ -193,7 +201,7 @@ impl Liveness {
         situation: &Situation,
         followers: &[usize],
         demands: &Demands,
-    ) -> Option<Finding> {
+    ) -> Option<Overdue> {
         if !demands.can_judge_stalls || !self.updates.was_served_recently(now) {
             return None;
         }
@@ -260,7 +268,7 @@ impl Liveness {
         now: Nanos,
         majority: Option<&Majority>,
         demands: &Demands,
-    ) -> Option<Finding> {
+    ) -> Option<Overdue> {
         let is_check_enabled = demands.can_judge_stalls && demands.is_fault_phase;
         let watched = if is_check_enabled { majority } else { None };
         let Some(majority) = watched else {
@@ -291,7 +299,7 @@ impl Liveness {
         majority: &Majority,
         service: Service,
         failure: &str,
-    ) -> Finding {
+    ) -> Overdue {
         let nodes: Vec<NodeName> = majority
             .nodes
             .iter()
@@ -305,7 +313,13 @@ impl Liveness {
             service.attempts,
             self.why_progress_was_expected(majority)
         );
-        Finding::new(FindingKind::Stall, now, nodes, text).showing(Symptom::NoProgress)
+        let stall = Finding::new(FindingKind::Stall, now, nodes.clone(), text);
+        Overdue {
+            stall: stall.showing(Symptom::NoProgress),
+            awaited: nodes,
+            since: service.waiting_since,
+            limit: self.patience,
+        }
     }
 
     /// The sentence that tells the user why no fault excuses the majority's stall.
@@ -335,7 +349,7 @@ impl Liveness {
         elapsed: Duration,
         situation: &Situation,
         followers: &[usize],
-    ) -> Option<Finding> {
+    ) -> Option<Overdue> {
         let leader = situation.leader()?;
         let leader_applied = situation.view(leader).applied;
 
@@ -363,7 +377,7 @@ impl Liveness {
         situation: &Situation,
         follower: usize,
         leader: usize,
-    ) -> Finding {
+    ) -> Overdue {
         let node = self.names[follower].clone();
         let applied = situation.view(follower).applied;
         let leader_applied = situation.view(leader).applied;
@@ -373,7 +387,13 @@ impl Liveness {
             span::format(self.patience),
             self.names[leader]
         );
-        Finding::new(FindingKind::Stall, now, vec![node], text).showing(Symptom::Behind)
+        let stall = Finding::new(FindingKind::Stall, now, vec![node.clone()], text);
+        Overdue {
+            stall: stall.showing(Symptom::Behind),
+            awaited: vec![node],
+            since: now - self.lags[follower].stuck_for,
+            limit: self.patience,
+        }
     }
 
     /// Reports a stall if the leader takes too long over a request to add or to remove a node.
@@ -383,26 +403,30 @@ impl Liveness {
         now: Nanos,
         elapsed: Duration,
         demands: &Demands,
-    ) -> Option<Finding> {
+    ) -> Option<Overdue> {
         // A protocol may refuse every change, so one is demanded only after a removal has worked.
         if !self.has_removed_member {
             return None;
         }
 
-        // A change needs no election, so it gets only half of the usual time.
-        let limit = self.patience / 2;
+        let limit = self.limit_of_change();
         if let Some(node) = demands.adding {
             self.addition_wait += elapsed;
             if self.addition_wait >= limit {
-                return Some(self.report_stuck_change(now, "add", node, limit));
+                return Some(self.report_stuck_change(now, "add", node, self.addition_wait));
             }
         } else if let Some(node) = demands.removing {
             self.removal_wait += elapsed;
             if self.removal_wait >= limit {
-                return Some(self.report_stuck_change(now, "remove", node, limit));
+                return Some(self.report_stuck_change(now, "remove", node, self.removal_wait));
             }
         }
         None
+    }
+
+    /// A change of the members needs no election, so it gets only half of the usual time.
+    fn limit_of_change(&self) -> Duration {
+        self.patience / 2
     }
 
     /// Builds the report on a membership change that took too long. `verb` is "add" or "remove".
@@ -411,15 +435,23 @@ impl Liveness {
         now: Nanos,
         verb: &str,
         node_index: usize,
-        limit: Duration,
-    ) -> Finding {
+        waited: Duration,
+    ) -> Overdue {
+        let limit = self.limit_of_change();
         let node = self.names[node_index].clone();
         let text = format!(
             "All nodes ran and reached each other, and updates completed, but the leader did not \
              {verb} {node} within {}.",
             span::format(limit)
         );
-        Finding::new(FindingKind::Stall, now, vec![node], text).showing(Symptom::MembersStuck)
+        let stall = Finding::new(FindingKind::Stall, now, vec![node], text);
+        Overdue {
+            stall: stall.showing(Symptom::MembersStuck),
+            // A careful leader changes its members only once the others have caught up too.
+            awaited: self.names.clone(),
+            since: now - waited,
+            limit,
+        }
     }
 }
 

@@ -22,6 +22,8 @@ const ADMIN_TIMEOUT: Duration = Duration::from_millis(500);
 /// For how long an operator follows redirects, and asks for a swap in place of two changes, in a
 /// run that demands such changes.
 const FIRST_TRIES: Duration = Duration::from_secs(1);
+/// The most events of one request: the attempt, the node's waking, the answer and the time-out.
+const EVENTS_OF_REQUEST: u64 = 4;
 /// The first id of the admin tasks that confirm each node's membership at the end of a run. No
 /// injection has an id this high.
 const FIRST_CONFIRMATION_ID: u64 = 1 << 63;
@@ -169,10 +171,7 @@ impl World<'_> {
     }
 
     pub(super) fn is_of_an_operator(&self, ticket: u64) -> bool {
-        let asker = usize::try_from(ticket)
-            .ok()
-            .and_then(|ticket| self.requesters.get(ticket));
-        matches!(asker, Some(Asker::Injection(_)))
+        matches!(self.asker(ticket), Some(Asker::Injection(_)))
     }
 
     /// Sends the request of an admin task, or fails the task if its deadline has passed.
@@ -212,6 +211,7 @@ impl World<'_> {
         change: Option<MemberChange>,
     ) {
         let ticket = self.ticket(Asker::Injection(injection));
+        self.operator_events += EVENTS_OF_REQUEST;
         let node = &mut self.nodes[task.node_to_ask];
         if !node.is_up() {
             return self.send_result(task.node_to_ask, ticket, Heard::Refused);

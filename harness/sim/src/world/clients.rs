@@ -134,10 +134,7 @@ impl World<'_> {
         sent: Nanos,
         arrived: bool,
     ) {
-        let asker = self
-            .requesters
-            .get(usize::try_from(ticket).unwrap_or(usize::MAX));
-        let Some(Asker::Process(process)) = asker.copied() else {
+        let Some(Asker::Process(process)) = self.asker(ticket) else {
             return;
         };
         let name = self.names[place].as_str();

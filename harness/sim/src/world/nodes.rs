@@ -141,6 +141,7 @@ impl<'a> World<'a> {
             return self.send_result(place, ticket, Heard::Refused);
         }
         self.nodes[place].unanswered_tickets.insert(ticket);
+        self.cores.arrive(place, ticket);
         if let Some(liveness) = &mut self.liveness {
             liveness.asked(self.now, place, &request);
         }
@@ -455,6 +456,11 @@ impl<'a> World<'a> {
         if let Some(liveness) = &mut self.liveness {
             liveness.answered(self.now, &reply);
         }
+        let is_update = matches!(reply, Reply::Applied(_) | Reply::Session(_));
+        if is_update && self.asker(ticket) == Some(Asker::Answered) {
+            let monitor = self.conductor.monitor();
+            monitor.answered_late(self.now, &self.names[place]);
+        }
         let node = &mut self.nodes[place];
         node.unanswered_tickets.remove(&ticket);
         let lies = node.lies && self.false_message_rng.percent(LIES);
@@ -469,9 +475,8 @@ impl<'a> World<'a> {
 
     /// Schedules the arrival of a request's result at its caller, after the network's latency.
     pub(crate) fn send_result(&mut self, from: usize, ticket: u64, heard: Heard) {
-        let asker = usize::try_from(ticket).map(|ticket| self.requesters.get(ticket).copied());
-        let latency = match asker {
-            Ok(Some(Asker::Process(process))) => self.latency(process, from),
+        let latency = match self.asker(ticket) {
+            Some(Asker::Process(process)) => self.latency(process, from),
             _ => ADMIN_LATENCY,
         };
         let at = self.now + latency;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use testimony_engine::Action;
+use testimony_engine::finding::Waiting;
 
 use super::World;
 use super::admin::AdminRequest;
@@ -23,6 +24,15 @@ impl World<'_> {
         }
     }
 
+    /// Tells the monitor where the nodes' logs end, if the protocol shows them.
+    pub(super) fn show_log_ends(&mut self) {
+        for (place, name) in self.names.iter().enumerate() {
+            if let Some(index) = self.cores.log_end(place) {
+                self.conductor.monitor().log_ends_at(name, index);
+            }
+        }
+    }
+
     /// Judges whether the cluster gives what its protocol guarantees under the present faults.
     pub(super) fn watch_progress(&mut self) {
         if self.liveness.is_none() {
@@ -37,14 +47,21 @@ impl World<'_> {
         let Some(liveness) = &mut self.liveness else {
             return;
         };
-        let stall = liveness.judge(self.now, &situation, &demands);
+        let overdue = liveness.judge(self.now, &situation, &demands);
         let may_judge = self.conductor.monitor().judges_stalls(self.now);
         self.conductor
             .await_majority(may_judge && liveness.should_prolong_faults());
 
-        if let Some(stall) = stall {
-            self.conductor.monitor().report(stall);
-            self.stop_watching_progress();
+        let Some(overdue) = overdue else {
+            return;
+        };
+        let conductor = &mut self.conductor;
+        match conductor.judge_overdue(self.now, &overdue.awaited, overdue.since, overdue.limit) {
+            Waiting::Within(_) | Waiting::Prolonged(_) => conductor.await_majority(true),
+            Waiting::Over(excuse) => {
+                conductor.monitor().report(overdue.stall.with_any(excuse));
+                self.stop_watching_progress();
+            }
         }
     }
 

@@ -35,8 +35,7 @@ impl World<'_> {
     /// Copies the replicas' states if this answer goes to the client that the breakpoint names.
     pub(super) fn before_answer(&mut self, place: usize, ticket: u64) {
         if let Some(Breakpoint::Answer(process, [called, _])) = self.breakpoint
-            && let Ok(ticket) = usize::try_from(ticket)
-            && self.requesters.get(ticket) == Some(&Asker::Process(process))
+            && self.asker(ticket) == Some(Asker::Process(process))
             && self.now >= called
         {
             self.copy_states(self.now, Some(place));

@@ -13,6 +13,9 @@ const MESSAGES_MAX: u64 = 100_000;
 /// The limit while a replica catches up. A leader may send its whole window again for each append
 /// that is overtaken, which ends by itself. Messages that multiply soon pass this limit too.
 const CATCHING_UP_MESSAGES_MAX: u64 = 300_000;
+/// A run that waits for a backlog may last about this many times as long as planned, and so gets as
+/// many times its events.
+const PROLONGED_FACTOR: u64 = 10;
 const FLOWS_NAMED: usize = 3;
 
 /// The messages of one kind on one link.
@@ -79,10 +82,16 @@ impl World<'_> {
             let interval = span::format(POLL_EVERY);
             format!("a storm of messages: the nodes sent over {limit} within {interval}")
         } else {
-            let most = self
-                .settings
-                .events
-                .filter(|most| self.costs.events > *most)?;
+            // Triggers may leave hundreds of operators asking again and again, which is no loop of
+            // the protocol.
+            let events = self.costs.events.saturating_sub(self.operator_events);
+            let mut most = self.settings.events?;
+            if self.conductor.has_lowered_load() {
+                most = most.saturating_mul(PROLONGED_FACTOR);
+            }
+            if events <= most {
+                return None;
+            }
             SimError::Endless(most).to_string()
         };
 

@@ -93,7 +93,7 @@ pub(crate) struct Found {
     /// The run's lab, if that is not the campaign's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lab: Option<String>,
-    /// The settings in which a hunt made the run differ from the scenario.
+    /// The settings and the load in which a hunt made the run differ from the scenario.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) drawn: BTreeMap<String, String>,
     /// How many operations completed.

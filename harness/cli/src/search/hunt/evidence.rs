@@ -29,6 +29,7 @@ pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> 
     let settings = setup.hunt.settings_in(plan);
     let mut unusual = settings.clone();
     unusual.retain(|name, value| setup.usual_settings.get(name) != Some(value));
+    unusual.extend(setup.hunt.drawn_load(plan));
     let mut log = LogKinds::default();
     let read = read_logs(run, plan, &mut |line| log.add(line));
     log.is_incomplete |= read.is_err();

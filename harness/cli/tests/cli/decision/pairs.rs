@@ -114,6 +114,17 @@ fn an_expected_exit_covers_only_itself() {
 }
 
 #[test]
+fn a_pause_ends_with_its_process_and_hides_no_later_stall() {
+    let Some(at) = workplace() else { return };
+    let lines = fault("0s", "1500ms", "pause-one", "pause")
+        + "findings.expected_exits = [{ code = 3 }]\nrequire_progress = '2s'";
+    let command = "run --lab virtual --seed 1 --time 10s --set SYMPTOM=lease";
+    call(at.path(), &lines, command)
+        .exits_with(1)
+        .says(&["completed no update within 2s"]);
+}
+
+#[test]
 fn an_excuse_covers_only_its_kinds() {
     expect_codes(&excused_kill("'crash', 'log'", "2s"), [0, 0, 0, 0, 1, 1]);
 }

@@ -13,6 +13,7 @@ began = f"{data}/began"
 started_at = time.time()
 is_restart = os.path.exists(began)
 has_disk_error = False
+renewed_at = started_at
 
 
 def save(path, text):
@@ -61,7 +62,20 @@ def write(key, value):
     return 200
 
 
+def keep_lease():
+    """Ends the first process before its first answer after a pause. The next one hangs for a while."""
+    global renewed_at, symptom
+    if is_restart and time.time() > started_at + 2:
+        symptom = "none"
+        time.sleep(4)
+    elif not is_restart and time.time() > renewed_at + 1:
+        os._exit(3)
+    renewed_at = time.time()
+
+
 def answer(route, *words):
+    if symptom == "lease":
+        keep_lease()
     if route == "status":
         return 200, ""
     if is_due():

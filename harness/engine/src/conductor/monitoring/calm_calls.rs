@@ -62,16 +62,6 @@ impl Conductor {
         }
     }
 
-    fn fit_load(&mut self, call: &MeasuredCall) {
-        if self.real_time.is_none() || !self.behaviours.examines_stalls {
-            return;
-        }
-        self.load.note(self.now, call);
-        self.processes.calls_at_once = self.load.calls_at_once();
-        self.monitor.set_overloaded(self.load.is_overloaded());
-        self.monitor.observations().lowered_load = self.load.lowered();
-    }
-
     fn count_calm_call(&mut self, function: &Function, ending: &Ending) {
         let all = &mut self.monitor.observations().calm_calls;
         let calls = match all.get_mut(function.name()) {

@@ -1,9 +1,12 @@
-//! Fits the load to a real cluster whose calls time out although no fault is in effect.
+//! Fits the load to a cluster whose calls time out although no fault is in effect.
 //!
 //! A slow server may still work on the calls that their clients have given up. Each time-out then
 //! adds another call to its queue, and it would never serve again although nothing is wrong with
 //! it. So the run makes one call at a time, and then as many at once as the server answers in time.
 //! A server that hangs stays silent under any load.
+//!
+//! A simulation keeps its planned load until a stall is near, so that a plan whose cluster serves
+//! gives the same bytes in every release.
 
 use std::time::Duration;
 
@@ -36,6 +39,8 @@ pub(in crate::conductor) struct Slowdown {
 pub(in crate::conductor) struct LoadLimit {
     /// `require_recovery` is a demand under the scenario's own load.
     may_lower: bool,
+    /// Whether time-outs lower the load. In a simulation they do once it has been lowered.
+    pub(in crate::conductor) follows_time_outs: bool,
     call_timeout: Duration,
     /// How long all calls may time out before the load falls without any other sign.
     outage_max: Duration,
@@ -121,16 +126,30 @@ impl LoadLimit {
         let since = *self.timing_out_since.get_or_insert(now);
         let is_overdue = now.since(since) >= self.outage_max;
         let has_never_served = self.quickest.is_none();
-        if !self.may_lower || !(self.is_strained || is_overdue || has_never_served) {
+        if !self.follows_time_outs || !(self.is_strained || is_overdue || has_never_served) {
             return;
         }
+        self.lower(now);
+        // Even one call after another would not let a slow server work off its queue.
+        if self.may_lower && self.is_strained {
+            self.resumes_at = now + self.call_timeout;
+        }
+    }
+
+    /// Lets the clients make one call at a time, until their answers come in time again.
+    pub(in crate::conductor) fn lower(&mut self, now: Nanos) {
+        if !self.may_lower {
+            return;
+        }
+        self.follows_time_outs = true;
         self.lowered_at.get_or_insert(now);
         self.calls_at_once = 1;
         self.quickest = None;
-        // Even one call after another would not let a slow server work off its queue.
-        if self.is_strained {
-            self.resumes_at = now + self.call_timeout;
-        }
+    }
+
+    /// For how long all calls that no fault has disturbed have timed out.
+    pub(in crate::conductor) fn timed_out_for(&self, now: Nanos) -> Duration {
+        now.since(self.timing_out_since.unwrap_or(now))
     }
 
     fn is_lowered(&self) -> bool {
@@ -178,6 +197,7 @@ mod tests {
     fn unlimited() -> LoadLimit {
         LoadLimit {
             may_lower: true,
+            follows_time_outs: true,
             call_timeout: TIMEOUT,
             outage_max: TIMEOUT * 15,
             clients: 10,

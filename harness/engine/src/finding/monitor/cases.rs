@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::cluster::node::{Link, NodeName};
-use crate::cluster::status::ClusterStatus;
+use crate::cluster::status::{ClusterStatus, NodeStatus};
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
 use crate::fault::declared::DeclaredFaults;
@@ -25,7 +25,7 @@ fn monitor(lines: &[(&str, &str)]) -> Monitor {
         Some(*value)
     };
     let required = Required {
-        recovery: None,
+        recovery: setting("recovery").map(|seconds| SECOND * seconds.parse().unwrap()),
         progress: setting("progress").map(|seconds| SECOND * seconds.parse().unwrap()),
     };
     let rules = toml::from_str(setting("rules").unwrap_or("")).unwrap();
@@ -109,7 +109,30 @@ fn fail_updates(monitor: &mut Monitor, first: u64, words: &str) {
         monitor.called(now, true);
         monitor.refused(now, now, &node, &node, "timeout");
         monitor.status(now, &status);
+        show_positions(monitor, now, words);
     }
+}
+
+/// Shows the nodes' positions if the words of an event ask for that. The others are at entry 10,000
+/// and go on, while n2 `keeps up`, `advances` from entry 0 on, or does so `for 100 s`.
+fn show_positions(monitor: &mut Monitor, now: Nanos, words: &str) {
+    let seconds = Duration::from(now).as_secs();
+    let behind = match words {
+        _ if words.contains("advances for 100 s") => seconds.min(100),
+        _ if words.contains("advances") => seconds,
+        _ if words.contains("keeps up") => 10_000 + seconds,
+        _ => return,
+    };
+    let mut status = ClusterStatus::default();
+    for (node, applied) in nodes().into_iter().zip([10_000 + seconds, behind, 10_000]) {
+        let answer = NodeStatus {
+            alive: true,
+            applied: Some(applied),
+            ..NodeStatus::default()
+        };
+        status.nodes.insert(node, answer);
+    }
+    monitor.status(now, &status);
 }
 
 fn apply_node_event(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &str) {
@@ -133,15 +156,18 @@ fn apply_node_event(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &
             monitor.exited_with(now, node, Some(exit), shortage);
         }
         ("is", "a member") => monitor.member_answered(now, node, true),
-        ("is", "behind") => stay_behind(monitor, now, node),
-        ("is", "silent") => stay_silent(monitor, now, node, Scheduling::Unhindered),
-        ("is", "silent and starved") => stay_silent(monitor, now, node, Scheduling::Starved),
-        ("is", "silent and absent") => stay_silent(monitor, now, node, Scheduling::Absent),
+        ("is", words) if words.starts_with("behind") => stay_behind(monitor, now, node, words),
+        ("is", words) if words.starts_with("silent") => stay_silent(monitor, now, node, words),
         _ => panic!("cases.txt has the unknown event `{event}`"),
     }
 }
 
-fn stay_silent(monitor: &mut Monitor, mut now: Nanos, node: &NodeName, how: Scheduling) {
+fn stay_silent(monitor: &mut Monitor, mut now: Nanos, node: &NodeName, words: &str) {
+    let how = match words {
+        "silent and starved" => Scheduling::Starved,
+        "silent and absent" => Scheduling::Absent,
+        _ => Scheduling::Unhindered,
+    };
     let silence = Silence {
         nodes: vec![node.clone()],
         unanswering: Vec::new(),
@@ -153,13 +179,14 @@ fn stay_silent(monitor: &mut Monitor, mut now: Nanos, node: &NodeName, how: Sche
     loop {
         now = now + SECOND;
         monitor.scheduled(SECOND, &[(node.clone(), how)].into());
+        show_positions(monitor, now, words);
         if monitor.not_recovered(now, &silence).is_none() {
             return;
         }
     }
 }
 
-fn stay_behind(monitor: &mut Monitor, mut now: Nanos, behind: &NodeName) {
+fn stay_behind(monitor: &mut Monitor, mut now: Nanos, behind: &NodeName, words: &str) {
     let mut promises = BTreeMap::new();
     let mut states = BTreeMap::new();
     for node in nodes() {
@@ -170,6 +197,14 @@ fn stay_behind(monitor: &mut Monitor, mut now: Nanos, behind: &NodeName) {
     monitor.await_recovery(now);
     while !monitor.settle(now, promises.clone(), states.clone()) {
         now = now + SECOND;
+        show_positions(monitor, now, words);
+        for (node, state) in &mut states {
+            if words.ends_with("all digests change")
+                || (words.ends_with("changes") && node == behind)
+            {
+                *state = ReplicaState::of_digest(format!("{node} at {now}"), None);
+            }
+        }
     }
 }
 
@@ -242,4 +277,36 @@ fn a_simulated_recovery_begins_when_the_delayed_messages_have_arrived() {
     let findings = monitor.findings();
     assert_eq!(in_brief(&findings), "stall");
     assert!(findings[0].text.contains("within 6s"), "{findings:?}");
+}
+
+#[test]
+fn a_pause_is_over_when_its_process_ends() {
+    let mut monitor = monitor(&[]);
+    apply_event(
+        &mut monitor,
+        2,
+        r#"inject 1 {"do": "pause", "nodes": ["n2"]}"#,
+    );
+    apply_event(&mut monitor, 2, "isolate 2 n2");
+    apply_event(&mut monitor, 3, "n1 exits 1");
+    assert_eq!(monitor.faults_without_process().count(), 0);
+
+    apply_event(&mut monitor, 3, "n2 exits 1");
+    assert_eq!(Vec::from_iter(monitor.faults_without_process()), [1]);
+}
+
+#[test]
+fn the_time_from_the_first_attempt_of_a_failed_heal_to_its_success_is_unwatched() {
+    let at = Nanos::from_secs;
+    let mut monitor = monitor(&[]);
+    apply_event(&mut monitor, 2, "isolate 1 n2");
+    monitor.healing(at(3), 1);
+    for second in [4, 5] {
+        monitor.tick(at(second));
+        monitor.heal_failed(at(second), 1);
+    }
+    monitor.tick(at(9));
+    monitor.healed(at(9), 1);
+    monitor.tick(at(20));
+    assert_eq!(monitor.observations().under_failed_heal, at(6));
 }

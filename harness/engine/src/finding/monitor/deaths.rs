@@ -45,6 +45,7 @@ impl Monitor {
         }
 
         self.ended.push(record);
+        self.faults.process_ended(node);
         self.forget_process(node);
         self.await_return(now, node);
         is_expected

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{Monitor, Notice};
 use crate::cluster::node::NodeName;
 use crate::finding::excuses::Excusable;
+use crate::finding::patience::{Wait, Waiting};
 use crate::finding::record::{Finding, FindingKind, Symptom, listed, rounded};
 use crate::finding::replicas::{Convergence, ReplicaState, Settling};
 use crate::finding::stalls::Silence;
@@ -98,6 +99,7 @@ impl Monitor {
         states: &BTreeMap<NodeName, ReplicaState>,
     ) -> bool {
         let limit = self.limit();
+        let advance = self.advances.latest(&self.nodes);
         // The lab compares either the status fields that the nodes must agree on, or their data.
         let (comparison, proof) = match &mut self.statuses {
             Some(statuses) => (statuses, Proof::Agreement),
@@ -105,7 +107,7 @@ impl Monitor {
         };
         comparison.is_repeat = self.rules.recurred.contains(&proof);
 
-        match comparison.settle(now, nodes, states, &self.patience, limit) {
+        match comparison.settle(now, nodes, states, advance, &self.patience, limit) {
             Settling::Pending(waited) => {
                 self.keep_waiting_for_replicas(waited, limit);
                 return false;
@@ -166,7 +168,7 @@ impl Monitor {
         if was_awaited {
             let limit = span::format(self.limit_after_heal());
             text += &format!(" within {limit} of the last heal.");
-            excuse = excuse.or(self.starved_recovery_excuse(now));
+            excuse = excuse.or(self.recovery_excuse(now));
         } else {
             text += " after the last heal.";
             excuse = excuse.or(Some(Excuse::NotAwaited));
@@ -189,14 +191,18 @@ impl Monitor {
         }
     }
 
-    /// Blames the machine if it was too busy to give the cluster its whole time for recovery.
-    fn starved_recovery_excuse(&self, now: Nanos) -> Option<Excuse> {
-        let waited = self.patience.waited(self.recovery.unwrap_or_default(), now);
-        if waited < self.limit_after_heal() {
-            Some(Excuse::Starved)
-        } else {
-            None
+    /// Why the wait for the cluster's recovery has ended without showing that it is stuck.
+    fn recovery_excuse(&self, now: Nanos) -> Option<Excuse> {
+        match self.judge_cluster_recovery(now) {
+            Waiting::Within(_) => Some(Excuse::Starved),
+            Waiting::Prolonged(_) => Some(Excuse::Advancing),
+            Waiting::Over(excuse) => excuse,
         }
+    }
+
+    fn judge_cluster_recovery(&self, now: Nanos) -> Waiting {
+        let wait = self.recovery.unwrap_or_default();
+        self.judge_recovery(wait, &self.nodes, self.limit_after_heal(), now)
     }
 
     /// Records that a check which the run needs in order to pass has succeeded.
@@ -229,13 +235,11 @@ impl Monitor {
         self.patience.limit(self.rules.patience)
     }
 
-    /// Whether the time limit for recovery is still running. It counts from the last heal, and
-    /// leaves out the time in which the machine was starved.
+    /// Whether the cluster still has time to recover. That counts from the last heal, leaves out
+    /// the time in which the machine was starved, and goes on while a node advances.
     #[doc(hidden)]
     pub fn is_patient_after_heal(&self, now: Nanos) -> bool {
-        let wait = self.recovery.unwrap_or_default();
-        let limit = self.limit_after_heal();
-        self.patience.waited(wait, now) < limit && now < wait.end(limit)
+        !matches!(self.judge_cluster_recovery(now), Waiting::Over(_))
     }
 
     /// When the time of faults was over and all of them were healed, if that has happened.
@@ -341,7 +345,10 @@ impl Monitor {
             rounded(takes),
             rounded(before.max(Duration::from_millis(1)))
         );
-        let excuse = if self.rules.stall {
+        let is_advancing = self.recovery_excuse(now) == Some(Excuse::Advancing);
+        let excuse = if self.rules.stall && is_advancing {
+            Excuse::Advancing
+        } else if self.rules.stall {
             Excuse::LowerLoad
         } else {
             Excuse::SwitchedOff
@@ -432,37 +439,27 @@ impl Monitor {
         // The countdown pauses while the machine is overloaded, except after a panic: a node with
         // a dead thread often spins, and so causes the load itself.
         let panic_report = self.reportable_panic_among(&nodes);
-        let time_left = self.recovery_time_left(now, limit, panic_report.as_ref());
-        let has_time_left = !time_left.is_zero();
+        let mut wait = self.recovery.unwrap_or_default();
+        if panic_report.is_some() {
+            wait = Wait::by_the_clock(wait.since);
+        }
 
-        if has_time_left {
+        let excuse_of_wait = match self.judge_recovery(wait, &nodes, limit, now) {
+            Waiting::Over(None) => None,
             // The user cut the wait short. The nodes might still have recovered, so report nothing.
-            if silence.is_interrupted {
-                return None;
-            }
-
-            // The countdown could pause forever, so a hard deadline bounds the wait.
-            let recovery_timer = self.recovery.unwrap_or_default();
-            let hard_deadline = recovery_timer.end(limit);
-            if now < hard_deadline {
+            _ if silence.is_interrupted => return None,
+            Waiting::Over(excuse) => excuse,
+            Waiting::Within(left) | Waiting::Prolonged(left) => {
                 self.tell_user_of_wait(&nodes, limit);
-                return Some(time_left.min(RECOVERY_POLL_INTERVAL));
+                return Some(left.min(RECOVERY_POLL_INTERVAL));
             }
-        }
-
-        // The wait is over. A panic explains the silence, so it is reported instead.
-        if let Some(panic_report) = panic_report {
-            self.report(panic_report);
-            return None;
-        }
-
-        // If time is left, the hard deadline came first, so blame the overloaded machine.
-        let excuse = if has_time_left {
-            Some(Excuse::Starved)
-        } else {
-            excuse
         };
-        self.report_silence(now, nodes, limit, excuse, silence);
+
+        // A panic explains why a node is stuck, so it is reported instead.
+        match panic_report {
+            Some(panic_report) if excuse_of_wait.is_none() => self.report(panic_report),
+            _ => self.report_silence(now, nodes, limit, excuse_of_wait.or(excuse), silence),
+        }
         None
     }
 
@@ -472,17 +469,6 @@ impl Monitor {
             return None;
         }
         self.panics.crash_among(nodes)
-    }
-
-    /// Returns how much of `limit` is left. Time in which the machine was overloaded counts only
-    /// after a panic, since a node with a dead thread often spins, and so causes that load itself.
-    fn recovery_time_left(&self, now: Nanos, limit: Duration, panic: Option<&Finding>) -> Duration {
-        let wait = self.recovery.unwrap_or_default();
-        let waited = match panic {
-            Some(_) => now.since(wait.since),
-            None => self.patience.waited(wait, now),
-        };
-        limit.saturating_sub(waited)
     }
 
     /// Tells the user which nodes the run is waiting for, unless there is a notice already.

@@ -9,7 +9,7 @@ use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::fault::action::Action;
 use crate::finding::excuses::Excusable;
-use crate::finding::patience::Wait;
+use crate::finding::patience::{Wait, Waiting};
 use crate::finding::record::{Finding, FindingKind, Symptom, listed};
 use crate::finding::stalls::lapses::{FaultEffects, Threshold};
 use crate::finding::stalls::outages::{Downtime, FROZEN_FOR};
@@ -55,13 +55,24 @@ impl Monitor {
         self.ticked_at = self.ticked_at.max(now);
 
         let is_paused = self.excuses.cover(Excusable::Stall, now) || !self.exited.is_empty();
-        if is_paused {
-            if self.required.progress.is_some() && self.recovery.is_none() {
-                let unwatched = &mut self.end.observations.progress_unwatched;
-                *unwatched = *unwatched + elapsed;
-            }
-        } else if self.watches_lapses() && self.service.has_any_served() {
+        if self.faults.has_failed_heal() {
+            self.count_failed_heal(elapsed);
+        } else if is_paused && self.required.progress.is_some() && self.recovery.is_none() {
+            let unwatched = &mut self.end.observations.progress_unwatched;
+            *unwatched = *unwatched + elapsed;
+        }
+
+        if !is_paused && self.watches_lapses() && self.service.has_any_served() {
             self.advance_lapse_timers(now, elapsed);
+        }
+    }
+
+    /// Counts time under a fault whose heal has failed. The monitor knows no majority then, and so
+    /// sees no stall of one.
+    pub(super) fn count_failed_heal(&mut self, time: Duration) {
+        if self.recovery.is_none() {
+            let unwatched = &mut self.end.observations.under_failed_heal;
+            *unwatched = *unwatched + time;
         }
     }
 
@@ -174,11 +185,19 @@ impl Monitor {
         status: &ClusterStatus,
     ) {
         let limit = self.limit();
-        let has_stalled = self.patience.waited(wait, now) >= limit
-            && self.lapses.failed_updates(&node) >= ATTEMPTS_MIN;
+        let is_alone = self.long_outage(now).is_none();
+        let awaited = if is_alone {
+            std::slice::from_ref(&node)
+        } else {
+            &self.nodes
+        };
+        let Waiting::Over(excuse) = self.judge_wait(wait, awaited, limit, now) else {
+            return;
+        };
+
         // The silence of the whole cluster has a finding of its own.
-        let has_stalled_alone = has_stalled && self.long_outage(now).is_none();
-        let is_wait_over = has_stalled_alone || now >= wait.end(limit);
+        let has_stalled = excuse.is_none() && self.lapses.failed_updates(&node) >= ATTEMPTS_MIN;
+        let is_wait_over = (has_stalled && is_alone) || now >= wait.end(limit);
         if !is_wait_over || self.is_decided() {
             return;
         }
@@ -187,7 +206,7 @@ impl Monitor {
             let is_no_node_answering = status.nodes.values().all(|answer| !answer.alive);
             self.service.lab_excuse(is_no_node_answering)
         } else {
-            Some(Excuse::Starved)
+            excuse.or(Some(Excuse::Starved))
         };
         self.report(stalled_node_finding(now, node, wait.since, limit).with_any(excuse));
     }
@@ -365,7 +384,8 @@ impl Monitor {
             return;
         };
         let finding = if self.holds_faults(now) {
-            let finding = outage.judge_without_fault(now, self.limit(), &self.patience);
+            let advance = self.advances.latest(&self.nodes);
+            let finding = outage.judge_without_fault(now, self.limit(), advance, &self.patience);
             let are_all_mute = status.nodes.values().all(|node| !node.alive);
             match self.service.lab_excuse(are_all_mute) {
                 Some(excuse) => finding.map(|finding| finding.with_excuse(excuse)),
@@ -417,6 +437,7 @@ impl Monitor {
         self.last_event = Some(now);
         self.faults.last_change = Some(now);
         self.service.disturb();
+        self.advances.disturb();
         self.expect_election();
         self.outage = None;
         self.expect_progress(now);

@@ -6,9 +6,8 @@ use std::time::Duration;
 use super::{ATTEMPTS_MIN, ran_together};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
-use crate::finding::patience::{Patience, Wait};
+use crate::finding::patience::{Patience, Wait, Waiting};
 use crate::finding::record::{Finding, FindingKind, Symptom};
-use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -54,16 +53,19 @@ impl Downtime {
         now.since(self.elected_at.unwrap_or(self.wait.since)) >= HOLD_AFTER
     }
 
-    /// The stall of a cluster under no fault, once it has used up its `limit`.
+    /// The stall of a cluster under no fault, once it has used up its `limit`. `advance` is the
+    /// wait since any node last advanced.
     pub(in crate::finding) fn judge_without_fault(
         &self,
         now: Nanos,
         limit: Duration,
+        advance: Option<Wait>,
         patience: &Patience,
     ) -> Option<Finding> {
-        let is_used_up = patience.waited(self.wait, now) >= limit;
-        let is_given_up = now >= self.wait.end(limit);
-        if self.failed_updates < ATTEMPTS_MIN || !(is_used_up || is_given_up) {
+        let Waiting::Over(excuse) = patience.judge(self.wait, advance, limit, now) else {
+            return None;
+        };
+        if self.failed_updates < ATTEMPTS_MIN {
             return None;
         }
         let text = format!(
@@ -72,12 +74,7 @@ impl Downtime {
             span::format(limit)
         );
         let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
-        let finding = finding.showing(Symptom::Outage);
-        if is_used_up {
-            Some(finding)
-        } else {
-            Some(finding.with_excuse(Excuse::Starved))
-        }
+        Some(finding.showing(Symptom::Outage).with_any(excuse))
     }
 
     /// The stall of a `majority` that a fault on other nodes has frozen. A node that answers with

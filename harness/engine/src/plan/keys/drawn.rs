@@ -99,7 +99,13 @@ pub(super) const SHUFFLE_AFTER_PAUSE: DrawnKey = DrawnKey {
             scenario.keys.sim.shuffle_after_pause = true;
         }
     },
-    value: |_, _| None,
+    value: |usual, plan| {
+        let shuffles = plan.keys.sim.shuffle_after_pause;
+        usual
+            .lab_kind()
+            .is_simulated()
+            .then(|| shuffles.to_string())
+    },
 };
 
 pub(super) const DISK: DrawnKey = DrawnKey {
@@ -121,7 +127,14 @@ pub(super) const BUSY: DrawnKey = DrawnKey {
             scenario.keys.sim.busy.get_or_insert(busy);
         }
     },
-    value: |_, _| None,
+    // One unit lets a hunt compare the times as numbers.
+    value: |usual, plan| {
+        let micros = plan.keys.sim.busy.unwrap_or_default().as_micros();
+        usual
+            .lab_kind()
+            .is_simulated()
+            .then(|| format!("{micros}us"))
+    },
 };
 
 /// Draws the size of large values, if the run has any. An external cluster would keep them after

@@ -237,9 +237,9 @@ pub(super) const SIM: &[KeyRow] = keys! {
         overlay: replace!(sim.shuffle_after_pause),
         drawn: Some(drawn::SHUFFLE_AFTER_PAUSE),
     }
-    /// after this many events a run is ended. Its history is judged, and without a finding it is
-    /// broken. A hunt reports a loop of messages if a repeat reaches four times the limit, and a
-    /// run without faults does not reach it
+    /// after this many events, not counting an operator's requests, a run is ended. Its history is
+    /// judged, and without a finding it is broken. A hunt reports a loop of messages if a repeat
+    /// reaches four times the limit, and a run without faults does not reach it
     "sim.events": Integer = "1000000", default "none; a hunt sets it" {
         overlay: replace!(sim.events),
     }

@@ -12,7 +12,7 @@ use super::container::Shutdown;
 use super::sidecars::Sidecars;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
 use crate::lab::packet_faults::{self, PacketLinks};
-use crate::lab::verification::{Seen, all, prefix_error};
+use crate::lab::verification::{Seen, all, over_if_ended, prefix_error};
 use crate::link::LinkFault;
 
 /// The message for a user whose nodes talk only to other services.
@@ -132,17 +132,21 @@ impl Injection for ContainerPause {
         }))
     }
 
-    /// Verified when the engine shows every container as running, and a node answers again.
+    /// Verified when the engine shows every container as running, and a node answers again or has
+    /// ended.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         let ContainerPause { cluster, nodes } = &*self;
         Box::pin(all(nodes, move |node| async move {
             let container = cluster.container(node)?;
             let resumed = Arc::clone(&container).set_paused(false).await;
-            resumed.map_err(prefix_error(node))?;
+            let mut resumed = resumed.map_err(prefix_error(node));
             if container.node.is_none() {
-                return Ok(());
+                return resumed;
             }
-            cluster.answers(node).await
+            if resumed.is_ok() {
+                resumed = cluster.answers(node).await;
+            }
+            resumed.or_else(|error| over_if_ended(error, container.life().process.is_some()))
         }))
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::cluster::MaelstromLab;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
-use crate::lab::verification::{Seen, all, prefix_error};
+use crate::lab::verification::{Seen, all, over_if_ended, prefix_error};
 use crate::link::{Effect, LinkFault, Shape};
 
 /// How often a node is asked whether it is back.
@@ -114,11 +114,9 @@ impl Injection for StdioPause {
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         let cluster = &*self.cluster;
         Box::pin(all(&self.nodes, move |name| async move {
-            cluster
-                .node(name)?
-                .resume()
-                .await
-                .map_err(prefix_error(name))
+            let node = cluster.node(name)?;
+            let resumed = node.resume().await.map_err(prefix_error(name));
+            resumed.or_else(|error| over_if_ended(error, node.is_running()))
         }))
     }
 }

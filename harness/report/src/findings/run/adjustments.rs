@@ -13,8 +13,8 @@ pub(super) fn remarks(seen: &Observations) -> Vec<LabelledRow> {
     let mut remarks = Vec::new();
     if let Some(load) = seen.lowered_load {
         let text = format!(
-            "calls timed out under no fault, so the run lowered its load at {}, and ended with {} \
-             at a time; lower `rate`, or raise `call_timeout`",
+            "the cluster fell behind, so the run lowered its load at {}, and ended with {} at a \
+             time; lower `rate`, or raise `call_timeout`",
             load.since,
             counted(load.calls_at_once.into(), "call")
         );
@@ -27,11 +27,22 @@ pub(super) fn remarks(seen: &Observations) -> Vec<LabelledRow> {
             format!("the run left out {faults}, to keep time between its excuses"),
         ));
     }
+
+    let mut unwatched = Vec::new();
     if seen.progress_unwatched > Nanos::ZERO {
         let seconds = Duration::from(seen.progress_unwatched).as_secs_f64();
-        let text =
-            format!("excuses and exits stopped the timer of `require_progress` for {seconds:.1} s");
-        remarks.push(LabelledRow::new("unwatched", text));
+        unwatched.push(format!(
+            "excuses and exits stopped the timer of `require_progress` for {seconds:.1} s"
+        ));
+    }
+    if seen.under_failed_heal > Nanos::ZERO {
+        let seconds = Duration::from(seen.under_failed_heal).as_secs_f64();
+        unwatched.push(format!(
+            "a heal failed, and for {seconds:.1} s under its fault a stall could go unnoticed"
+        ));
+    }
+    if !unwatched.is_empty() {
+        remarks.push(LabelledRow::new("unwatched", unwatched.join("; ")));
     }
     remarks
 }

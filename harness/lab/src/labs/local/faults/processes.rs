@@ -10,7 +10,7 @@ use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::{sleep, timeout};
 
 use crate::lab::injection::Injection;
-use crate::lab::verification::{Seen, all, prefix_error};
+use crate::lab::verification::{Seen, all, over_if_ended, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 
 /// How often a node is asked whether it is back.
@@ -127,20 +127,20 @@ impl NodeGroup {
         all(&self.nodes, |node| self.local.restart(node)).await
     }
 
-    /// Verified when the kernel shows every node as running, and it answers again.
+    /// Verified when the kernel shows every node as running, and it answers again or has ended.
     pub(super) async fn resume(&self) -> Seen {
         all(&self.nodes, |node| async move {
             if let Some(service) = self.local.service(node) {
                 return service.resume(node).await.map_err(prefix_error(node));
             }
             let node_lock = self.local.lock_node(node).await;
-            self.local
-                .nodes
-                .resume(node)
-                .await
-                .map_err(prefix_error(node))?;
+            let resumed = self.local.nodes.resume(node).await;
             drop(node_lock);
-            self.local.answers(node).await
+            let resumed = match resumed {
+                Ok(()) => self.local.answers(node).await,
+                Err(error) => Err(prefix_error(node)(error)),
+            };
+            resumed.or_else(|error| over_if_ended(error, self.local.nodes.is_running(node)))
         })
         .await
     }

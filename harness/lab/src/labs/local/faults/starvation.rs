@@ -79,10 +79,6 @@ impl Injection for Starvation {
         Box::pin(async {
             // A task may stop its node again until it has ended.
             self.tasks.shutdown().await;
-            let NodeGroup { local, nodes } = &self.group;
-            if let Some(node) = nodes.iter().find(|node| !local.nodes.is_running(node)) {
-                return Err(format!("{node} ended by itself"));
-            }
             self.group.resume().await
         })
     }

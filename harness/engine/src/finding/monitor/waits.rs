@@ -1,0 +1,80 @@
+//! Decides when a wait for the nodes is over. Slow is not stuck: no limit of ours makes a finding
+//! while the awaited nodes advance.
+
+use std::time::Duration;
+
+use super::Monitor;
+use crate::cluster::node::NodeName;
+use crate::finding::patience::{Wait, Waiting};
+use crate::units::nanos::Nanos;
+
+/// What only the simulator sees.
+impl Monitor {
+    /// Notes where the log on a node's disk ends. A follower may have to fetch a long log before
+    /// any of it can be committed.
+    #[doc(hidden)]
+    pub fn log_ends_at(&mut self, node: &NodeName, index: u64) {
+        self.advances.log_ends.insert(node.clone(), index);
+    }
+
+    /// Notes that a node has completed an update whose client had stopped waiting.
+    #[doc(hidden)]
+    pub fn answered_late(&mut self, now: Nanos, node: &NodeName) {
+        self.advances.note(node, self.patience.begin(now));
+    }
+}
+
+impl Monitor {
+    /// Decides a wait for `nodes` in which all time counts.
+    pub(crate) fn judge_wait_since(
+        &self,
+        since: Nanos,
+        nodes: &[NodeName],
+        limit: Duration,
+        now: Nanos,
+    ) -> Waiting {
+        self.judge_wait(Wait::by_the_clock(since), nodes, limit, now)
+    }
+
+    pub(super) fn judge_wait(
+        &self,
+        wait: Wait,
+        nodes: &[NodeName],
+        limit: Duration,
+        now: Nanos,
+    ) -> Waiting {
+        self.patience
+            .judge(wait, self.advances.latest(nodes), limit, now)
+    }
+
+    /// Decides a wait for `nodes` that began with the last heal. `require_recovery` is the system's
+    /// own promise, so no advance prolongs it.
+    pub(super) fn judge_recovery(
+        &self,
+        wait: Wait,
+        nodes: &[NodeName],
+        limit: Duration,
+        now: Nanos,
+    ) -> Waiting {
+        match self.required.recovery {
+            Some(_) => self.patience.judge(wait, None, limit, now),
+            None => self.judge_wait(wait, nodes, limit, now),
+        }
+    }
+
+    /// Whether one of `nodes` has advanced lately, as a wait for `limit` counts that.
+    pub(crate) fn is_advancing(&self, nodes: &[NodeName], limit: Duration, now: Nanos) -> bool {
+        let advance = self.advances.latest(nodes);
+        advance.is_some_and(|advance| self.patience.left_to_advance(advance, limit, now).is_some())
+    }
+
+    /// The nodes that lack what the cluster had a second ago.
+    pub(crate) fn far_behind(&self) -> Vec<NodeName> {
+        self.advances.far_behind()
+    }
+
+    /// Whether the nodes show positions, by which a backlog can be seen.
+    pub(crate) fn sees_positions(&self) -> bool {
+        self.advances.has_positions
+    }
+}
