@@ -15,6 +15,7 @@ use crate::rules::{layers, public, reexports, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
 
+mod gate;
 mod launcher;
 mod measure;
 mod region;
@@ -37,6 +38,12 @@ enum Task {
     /// Everything that a change must pass: format, lints, layers, tidiness, and all tests, also the
     /// slow ones. Changes no source file.
     Verify,
+    /// Hunt with fixed seeds, and fail if a correct protocol is accused, a planted bug is missed,
+    /// or the README's first steps do not pass.
+    ///
+    /// It takes about five minutes on two cores. TESTIMONY names the program; without it, a release
+    /// is built.
+    Gate,
     /// Format, and apply clippy's fixes.
     Fix,
     /// Fail if a crate or a module imports one that is not below it.
@@ -147,6 +154,7 @@ fn run(task: &Task) -> Result<ExitCode> {
     let done = match task {
         // Check or fix the source code.
         Task::Verify => verify::run(),
+        Task::Gate => gate::run(),
         Task::Fix => fix(),
         Task::Layers => layers::check(),
         Task::Tidy => tidy::check(),

@@ -58,7 +58,7 @@ impl Campaigns {
     }
 }
 
-pub(super) fn targets(program: &Path) -> Result<Vec<Value>> {
+pub(crate) fn targets(program: &Path) -> Result<Vec<Value>> {
     let all = testimony(program, &["targets", "--json"])?;
     let all = all
         .as_array()
@@ -96,6 +96,6 @@ fn testimony(program: &Path, words: &[&str]) -> Result<Value> {
     answer.json()
 }
 
-pub(super) fn text(object: &Value, name: &str) -> String {
+pub(crate) fn text(object: &Value, name: &str) -> String {
     object[name].as_str().unwrap_or_default().to_owned()
 }

@@ -22,14 +22,15 @@ use crate::region;
 use crate::toolbox;
 
 const FILE: &str = "targets/consensus/docs/bugs.md";
-const CORRECT: [&str; 7] = [
-    "raft",
-    "multi-paxos",
-    "paxos",
-    "paxos-register",
-    "quorum",
-    "two-phase-commit",
-    "single",
+/// The bundled protocols that keep their promises under every fault.
+pub(crate) const CORRECT: [CorrectProtocol; 7] = [
+    CorrectProtocol::new("raft", 40_000, 2_000, 3),
+    CorrectProtocol::new("multi-paxos", 10_000, 1_500, 3),
+    CorrectProtocol::new("paxos", 2_000, 600, 1),
+    CorrectProtocol::new("paxos-register", 2_000, 600, 0),
+    CorrectProtocol::new("quorum", 2_000, 600, 0),
+    CorrectProtocol::new("two-phase-commit", 2_000, 600, 3),
+    CorrectProtocol::new("single", 2_000, 600, 1),
 ];
 /// The table's columns for a protocol without bugs, each with the fields of a hunt's JSON that it
 /// sums.
@@ -51,6 +52,27 @@ const SEEDS_APART: u64 = 1_000_000;
 const REAL_RUNS: u64 = 120;
 /// The limits of time assume this many free cores.
 const CORES: f64 = 2.0;
+
+pub(crate) struct CorrectProtocol {
+    pub(crate) name: &'static str,
+    /// How many runs the table of the documentation counts.
+    runs: u64,
+    /// How many seeds the gate hunts, from 0 on.
+    pub(crate) gate_seeds: u64,
+    /// How many of those runs may test too little. So many did in release 0.1.5.
+    pub(crate) broken_max: u64,
+}
+
+impl CorrectProtocol {
+    const fn new(name: &'static str, runs: u64, gate_seeds: u64, broken_max: u64) -> Self {
+        CorrectProtocol {
+            name,
+            runs,
+            gate_seeds,
+            broken_max,
+        }
+    }
+}
 
 /// How the planted bugs are hunted for one column of the table.
 struct Column {
@@ -95,9 +117,10 @@ pub(crate) struct Hunts {
     /// Only the correct protocols with these names, or the real servers in these labs.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Seeds of each correct protocol.
-    #[arg(long, default_value_t = 2_000)]
-    seeds: u64,
+    /// Seeds of each correct protocol. The default is 40,000 for Raft, 10,000 for Multi-Paxos, and
+    /// 2,000 for each other.
+    #[arg(long)]
+    seeds: Option<u64>,
     /// A list of bugs that were patched into the program which TESTIMONY names. Each line has a
     /// value of `UNSEEN_BUG` and a target.
     #[arg(long, value_name = "FILE", required_if_eq("part", "unseen"))]
@@ -133,7 +156,7 @@ enum Part {
 /// row.
 enum Measurement {
     Bug(&'static Column, String),
-    Correct(&'static str),
+    Correct(&'static CorrectProtocol),
     RealCorrect {
         target: &'static str,
         lab: &'static str,
@@ -172,7 +195,6 @@ impl Hunts {
     fn measurements(&self, program: &Path) -> Result<Vec<Measurement>> {
         let is_named =
             |name: &&str| self.only.is_empty() || self.only.iter().any(|chosen| chosen == name);
-        let named = |names: &'static [&'static str]| names.iter().copied().filter(is_named);
         let mut all = Vec::new();
         for part in Part::value_variants()
             .iter()
@@ -181,7 +203,10 @@ impl Hunts {
             match part {
                 Part::Simulated => all.extend(self.bugs(program, &SIMULATED)?),
                 Part::Real => all.extend(self.bugs(program, &REAL)?),
-                Part::Correct => all.extend(named(&CORRECT).map(Measurement::Correct)),
+                Part::Correct => {
+                    let chosen = CORRECT.iter().filter(|protocol| is_named(&protocol.name));
+                    all.extend(chosen.map(Measurement::Correct));
+                }
                 Part::RealCorrect => {
                     let servers = [("raft", REAL_TIME_LAB), ("raft", REAL.lab)];
                     let chosen = servers
@@ -216,8 +241,15 @@ impl Hunts {
     fn measure(&self, program: &Path, measurement: &Measurement) -> Result<()> {
         match measurement {
             Measurement::Bug(column, bug) => self.bug(program, column, bug),
-            Measurement::Correct(target) => {
-                self.hunt_correct_target(program, target, SIMULATED.lab, self.seeds, SIMULATED.runs)
+            Measurement::Correct(protocol) => {
+                let runs = self.seeds.unwrap_or(protocol.runs);
+                self.hunt_correct_target(
+                    program,
+                    protocol.name,
+                    SIMULATED.lab,
+                    runs,
+                    SIMULATED.runs,
+                )
             }
             Measurement::RealCorrect { target, lab } => {
                 self.hunt_correct_target(program, target, lab, REAL_RUNS, REAL.runs)
@@ -256,10 +288,10 @@ impl Hunts {
         let mut totals = self.read_totals(&row)?;
 
         while totals[RUNS_MADE] < runs {
-            // Seeds count from 0, so the number of runs made is also the next seed.
+            // The seeds begin far beyond those of the gate, and follow each other.
             let runs_made = totals[RUNS_MADE];
             let count = batch_size.min(runs - runs_made);
-            let summary = hunt_batch(program, target, lab, runs_made, count)?;
+            let summary = hunt_batch(program, target, lab, SEEDS_APART + runs_made, count)?;
 
             // Save after each batch, so that an interruption loses only one.
             add_and_save_totals(&row, &mut totals, &summary)?;
