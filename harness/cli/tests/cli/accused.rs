@@ -19,6 +19,11 @@ fn a_leader_may_count_the_vote_of_a_node_that_was_replaced() {
 }
 
 #[test]
+fn a_commit_of_multi_paxos_is_not_judged_by_the_voters_of_an_outdated_leader() {
+    run(include_str!("accused/leader-of-former-members.toml")).exits_with(0);
+}
+
+#[test]
 fn a_cluster_with_a_backlog_gets_less_load_until_it_has_recovered() {
     run(include_str!("accused/backlog-after-the-heal.toml"))
         .exits_with(0)

@@ -260,16 +260,22 @@ impl Faults {
         })
     }
 
+    /// Whether a fault is in effect, or a disk is damaged, so that it is not known which nodes can
+    /// serve.
+    pub(super) fn has_unknown_effect(&self) -> bool {
+        let is_known = |action: &Action| {
+            let has_exact_targets = links(action).is_some() || !action.lives().is_empty();
+            // No majority can be required to serve without its service.
+            has_exact_targets && !self.declared.hits_service(action)
+        };
+        !self.open.values().all(|open| is_known(&open.action)) || !self.damaged.is_empty()
+    }
+
     /// More than half of the nodes, which run and all reach each other. `None` also while a fault
     /// begins or ends, and under a fault whose effect on the nodes is not known exactly.
     pub(super) fn connected_majority(&self, nodes: &[NodeName]) -> Option<Vec<NodeName>> {
-        let is_exact = |open: &Open| {
-            let is_known = links(&open.action).is_some() || !open.action.lives().is_empty();
-            // No majority can be required to serve without its service.
-            let is_known = is_known && !self.declared.hits_service(&open.action);
-            is_known && open.is_verified && open.healing_since.is_none()
-        };
-        if !self.open.values().all(is_exact) || !self.damaged.is_empty() {
+        let is_steady = |open: &Open| open.is_verified && open.healing_since.is_none();
+        if !self.open.values().all(is_steady) || self.has_unknown_effect() {
             return None;
         }
         // The greedy search may miss a majority. That can hide a stall, but never invents one.

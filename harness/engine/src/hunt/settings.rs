@@ -128,16 +128,18 @@ impl Run<'_> {
 }
 
 /// Each key of the clients' load that a hunt may draw, with its value in this plan.
-fn load_in(plan: &RunSpec) -> [(&'static str, String); 6] {
+fn load_in(plan: &RunSpec) -> [(&'static str, String); 7] {
     let workload = &plan.workload;
     let weights = workload.mix.weights();
     let made = weights.iter().filter(|(_, weight)| *weight > 0);
     let mix = Vec::from_iter(made.map(|(f, weight)| format!("{} = {weight}", f.name())));
     let calm_rate = plan.keys().calm_rate.map(|rate| rate.to_string());
+    let updates_until = plan.keys().updates_until.map(crate::span::format);
     [
         ("clients", plan.clients.to_string()),
         ("rate", plan.rate.to_string()),
         ("calm_rate", calm_rate.unwrap_or_default()),
+        ("updates_until", updates_until.unwrap_or_default()),
         ("workload.name", workload.name.to_string()),
         ("workload.keys", workload.keys.to_string()),
         ("workload.mix", format!("{{ {} }}", mix.join(", "))),

@@ -29,6 +29,10 @@ pub struct Observations {
     /// For how long a fault was in effect whose heal had failed, so that no majority was known.
     #[serde(skip_serializing_if = "is_zero")]
     pub under_failed_heal: Nanos,
+    /// For how long `require_progress` did not apply, because a fault's effect on the nodes was not
+    /// known.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub under_unknown_effect: Nanos,
     /// Whether a service failed to answer while the run waited for its nodes.
     pub has_silent_service: bool,
     /// What the run could not look at.

@@ -98,7 +98,7 @@ impl fmt::Display for Reason {
             ),
             Reason::ProgressUnwatched => f.write_str(
                 "Excuses, exits and failed heals left less than a tenth of the time to judge \
-                 `require_progress`: lengthen `nemesis.gap`.",
+                 `require_progress`. If no heal has failed, lengthen `nemesis.gap`.",
             ),
             Reason::FailedCalls { function, calls } => write!(
                 f,

@@ -456,10 +456,12 @@ impl<'a> World<'a> {
         if let Some(liveness) = &mut self.liveness {
             liveness.answered(self.now, &reply);
         }
-        let is_update = matches!(reply, Reply::Applied(_) | Reply::Session(_));
-        if is_update && self.asker(ticket) == Some(Asker::Answered) {
-            let monitor = self.conductor.monitor();
-            monitor.answered_late(self.now, &self.names[place]);
+        let is_served = matches!(
+            reply,
+            Reply::Applied(_) | Reply::Answer(_) | Reply::Session(_)
+        );
+        if is_served && self.asker(ticket) == Some(Asker::Answered) {
+            self.conductor.monitor().answered_late(self.now);
         }
         let node = &mut self.nodes[place];
         node.unanswered_tickets.remove(&ticket);

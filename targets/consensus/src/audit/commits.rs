@@ -407,14 +407,19 @@ fn current_voters<R: InspectableReplica>(
     cluster: &[Member<R>],
     elections: &mut Elections,
 ) -> Option<Voters> {
-    if role == Role::Peer {
+    let is_multi_paxos = R::FAMILY == Family::MultiPaxos;
+    if role == Role::Peer || (role == Role::Leader && is_multi_paxos) {
         return elections.voters_of(node);
     }
 
     // An entry is safe among the voters that committed it, and after any one change of them. A
     // follower may be several changes behind, so only the latest leader knows such voters.
     let leader = running_leader(cluster, elections)?;
-    elections.voters_of(leader)
+    let voters = elections.voters_of(leader)?;
+
+    // In Multi-Paxos, former members can elect a leader, which learns of the changes only then.
+    let may_be_outdated = is_multi_paxos && leader.voters() != node.voters();
+    (!may_be_outdated).then_some(voters)
 }
 
 /// The leader of the highest term so far, if it still leads.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::shown::{Family, InspectableReplica, StoredLog};
+use super::shown::{Family, InspectableReplica, StoredLog, Vote};
 use super::verdicts::EnabledRules;
 use crate::replica::auditing::Member;
 use crate::replica::guarantees::Rule;
@@ -21,6 +21,8 @@ pub(super) struct Elections {
     voters_before_request: BTreeMap<NodeId, Voters>,
     /// The terms and candidates whose disks may lack the log with which they campaigned.
     unknown_logs: BTreeSet<(u64, NodeId)>,
+    /// The terms and candidates that have asked for votes, and whose disks still lack their own.
+    unsaved_own_votes: BTreeSet<(u64, NodeId)>,
     /// Whether a rule was left out, because the members changed and a node did not show them.
     pub(super) lacks_voters: bool,
     /// For each term, the candidate of each node whose vote has left it.
@@ -118,6 +120,21 @@ impl Elections {
         self.unknown_logs.insert((term, candidate));
     }
 
+    /// Notes that a candidate asks for votes while it is saving its own.
+    pub(super) fn note_unsaved_own_vote(&mut self, candidate: NodeId, term: u64) {
+        self.unsaved_own_votes.insert((term, candidate));
+    }
+
+    /// Notes the own votes that a save has made durable.
+    pub(super) fn note_save<R: InspectableReplica>(&mut self, member: &Member<R>) {
+        let mut unsaved = std::mem::take(&mut self.unsaved_own_votes);
+        unsaved.retain(|&(term, id)| {
+            let own = Vote::new(term, Some(id));
+            id != member.id || !keeps_promised_vote::<R>(R::stored(&member.disk).vote, own, self)
+        });
+        self.unsaved_own_votes = unsaved;
+    }
+
     /// Notes that a node is about to handle a request for other members. If it collects its inputs,
     /// it may win an election and begin that change in one step.
     pub(super) fn note_change_request<R: InspectableReplica>(&mut self, member: &Member<R>) {
@@ -138,6 +155,13 @@ impl Elections {
     /// left a node. A sole voter leads at once, and no other node has seen that.
     pub(super) fn note_crash(&mut self, id: NodeId, saved_term: u64) {
         self.voters_before_request.remove(&id);
+
+        // The node has not counted an own vote that it loses now, so it may give that to another.
+        let lost = self.unsaved_own_votes.extract_if(.., |vote| vote.1 == id);
+        for (term, _) in lost {
+            self.votes.entry(term).or_default().remove(&id);
+        }
+
         if !self.has_votes {
             return;
         }
@@ -179,18 +203,26 @@ impl Elections {
             return Ok(());
         };
 
-        let supporters = self.nodes_that_voted_for(id, term);
-        let mut counted = [&voters].into_iter().chain(&voters_before_request);
-        if counted.any(|voters| voters.is_quorum(&supporters.iter())) {
-            return Ok(());
+        let is_majority = |nodes: &BTreeSet<NodeId>| {
+            let mut counted = [&voters].into_iter().chain(&voters_before_request);
+            counted.any(|voters| voters.is_quorum(&nodes.iter()))
+        };
+        let mut supporters = self.nodes_that_voted_for(id, term);
+        if !is_majority(&supporters) {
+            let violation = format!(
+                "{id} leads term {term} with the votes of {}, which is no majority of {}",
+                comma_separated(&supporters),
+                voters.describe_members()
+            );
+            return rules.fail_if_enabled(Rule::ElectionSafety, violation);
         }
 
-        let violation = format!(
-            "{id} leads term {term} with the votes of {}, which is no majority of {}",
-            comma_separated(&supporters),
-            voters.describe_members()
-        );
-        rules.fail_if_enabled(Rule::ElectionSafety, violation)
+        supporters.remove(&id);
+        if self.unsaved_own_votes.contains(&(term, id)) && !is_majority(&supporters) {
+            let violation = format!("{id} leads term {term} by its own vote, which its disk lacks");
+            return rules.fail_if_enabled(Rule::DurablePromises, violation);
+        }
+        Ok(())
     }
 
     /// The nodes that voted for `candidate` in `term`, which always include the candidate itself.
@@ -249,6 +281,26 @@ impl Elections {
             describe_last_entry(&candidate_state)
         );
         rules.fail_if_enabled(Rule::ElectionSafety, violation)
+    }
+}
+
+/// Whether a node with the `present` vote keeps the `promised` one.
+pub(super) fn keeps_promised_vote<R: InspectableReplica>(
+    present: Vote,
+    promised: Vote,
+    elections: &Elections,
+) -> bool {
+    if present.term != promised.term {
+        return present.term > promised.term;
+    }
+    match present.candidate {
+        _ if promised.candidate.is_none() => true,
+        None => R::FAMILY != Family::Raft,
+        // Some implementations record the winner in place of their own candidate, which is safe.
+        Some(_) => {
+            present.candidate == promised.candidate
+                || present.candidate == elections.leader_of(present.term)
+        }
     }
 }
 

@@ -55,7 +55,10 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
             AuditEvent::Input(input) => self.note_input(member, input),
             AuditEvent::ChangeMembers(_) => self.elections.note_change_request(member),
             AuditEvent::Stepped(outputs) => self.check_step(member, outputs)?,
-            AuditEvent::Saved => self.check_disk(member, cluster)?,
+            AuditEvent::Saved => {
+                self.elections.note_save(member);
+                self.check_disk(member, cluster)?;
+            }
 
             // A crash can take commits and promises back until the node's outputs leave.
             AuditEvent::Released => self.check_commits(member, cluster)?,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::elections::Elections;
+use super::elections::{Elections, keeps_promised_vote};
 use super::shown::{
     Family, InspectableReplica, Promise, ShownEntry, StoredLog, Vote, hint_if_stored,
 };
@@ -78,7 +78,17 @@ impl Promises {
         }
 
         // To survive a crash, the disk must name the same candidate, or the election's winner.
-        if !keeps_promised_vote::<R>(on_disk.vote, promised, elections) {
+        let is_saved = keeps_promised_vote::<R>(on_disk.vote, promised, elections);
+
+        // A candidate may ask for votes while it saves its own, if it does not count that before.
+        if let Promise::Campaign { term } = outgoing.promise
+            && !is_saved
+            && !outgoing.is_disk_current
+        {
+            elections.note_unsaved_own_vote(sender, term);
+            return Ok(());
+        }
+        if !is_saved {
             let violation = outgoing.describe_unsaved_vote(promised, on_disk.vote);
             rules.fail_if_enabled(Rule::DurablePromises, violation)?;
         }
@@ -405,26 +415,6 @@ fn record_and_check_vote(
     };
     let what = format!("{voter} votes for {candidate} in term {term}, and before for {other}");
     rules.fail_if_enabled(Rule::KeptPromises, what)
-}
-
-/// Whether a node with the `present` vote keeps the `promised` one.
-fn keeps_promised_vote<R: InspectableReplica>(
-    present: Vote,
-    promised: Vote,
-    elections: &Elections,
-) -> bool {
-    if present.term != promised.term {
-        return present.term > promised.term;
-    }
-    match present.candidate {
-        _ if promised.candidate.is_none() => true,
-        None => R::FAMILY != Family::Raft,
-        // Some implementations record the winner in place of their own candidate, which is safe.
-        Some(_) => {
-            present.candidate == promised.candidate
-                || present.candidate == elections.leader_of(present.term)
-        }
-    }
 }
 
 fn describe_vote(vote: Vote) -> String {

@@ -409,6 +409,39 @@ fn a_vote_counts_although_a_fault_has_since_emptied_its_disk() {
     script.lead(1).unwrap();
 }
 
+/// n1 asks for votes in term 1 while it is saving its own, and gets that of n2.
+fn with_an_early_campaign() -> Script {
+    let mut script = Script::new(3);
+    script.node(1).view.term = 1;
+    script.begin_save(1).unwrap();
+    script.send(1, 2, Promise::Campaign { term: 1 }).unwrap();
+    script.save(2, terms(1, Some(1), &[])).unwrap();
+    script.send(2, 1, Promise::Vote { term: 1 }).unwrap();
+    script
+}
+
+#[test]
+fn a_candidate_may_ask_for_votes_while_it_saves_its_own_but_may_not_count_that_yet() {
+    let mut patient = with_an_early_campaign();
+    patient.save(1, terms(1, Some(1), &[])).unwrap();
+    patient.lead(1).unwrap();
+
+    let hasty = with_an_early_campaign().lead(1);
+    assert_breaks(hasty, Rule::DurablePromises, "by its own vote");
+
+    let without_a_save = Script::new(3).send(1, 2, Promise::Campaign { term: 1 });
+    assert_breaks(without_a_save, Rule::DurablePromises, "its vote for n1");
+}
+
+#[test]
+fn a_candidate_that_crashes_before_its_own_vote_is_saved_may_vote_for_another() {
+    let mut script = with_an_early_campaign();
+    script.observe(1, &AuditEvent::Crashed).unwrap();
+    script.restart(1, Terms::default()).unwrap();
+    script.save(1, terms(1, Some(3), &[])).unwrap();
+    script.send(1, 3, Promise::Vote { term: 1 }).unwrap();
+}
+
 #[test]
 fn a_log_is_not_judged_by_a_disk_that_lacks_some_of_its_records() {
     let vote = Promise::Vote { term: 2 };

@@ -175,8 +175,8 @@ fn a_learner_that_gets_nothing_or_keeps_up_without_its_promotion_has_stalled() {
 }
 
 #[test]
-fn a_server_with_a_queue_gets_less_load_whether_it_shows_its_position_or_not() {
-    for keys in ["", "mode = 'no-position'"] {
+fn a_server_with_a_queue_gets_less_load_whatever_waits_in_it_and_whether_it_shows_its_position() {
+    for keys in ["", "mode = 'no-position'", "updates_until = '300ms'"] {
         let (outcome, text) = match simulated(FLOOD, keys) {
             Ok(report) => (Some(report.outcome()), report.to_string()),
             Err(error) => (error.report().map(Report::outcome), error.to_string()),

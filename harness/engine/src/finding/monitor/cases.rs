@@ -310,3 +310,17 @@ fn the_time_from_the_first_attempt_of_a_failed_heal_to_its_success_is_unwatched(
     monitor.tick(at(20));
     assert_eq!(monitor.observations().under_failed_heal, at(6));
 }
+
+#[test]
+fn the_time_in_which_required_progress_does_not_apply_is_counted() {
+    let at = Nanos::from_secs;
+    let mut monitor = monitor(&[("progress", "3")]);
+    apply_event(&mut monitor, 1, "isolate 1 n2");
+    monitor.tick(at(2));
+    let own = r#"inject 2 {"do": "command", "name": "flag", "node": "n1"}"#;
+    apply_event(&mut monitor, 2, own);
+    monitor.tick(at(16));
+    apply_event(&mut monitor, 16, "heal 2");
+    monitor.tick(at(20));
+    assert_eq!(monitor.observations().under_unknown_effect, at(14));
+}

@@ -55,10 +55,14 @@ impl Monitor {
         self.ticked_at = self.ticked_at.max(now);
 
         let is_paused = self.excuses.cover(Excusable::Stall, now) || !self.exited.is_empty();
+        let requires_progress = self.required.progress.is_some() && self.recovery.is_none();
         if self.faults.has_failed_heal() {
             self.count_failed_heal(elapsed);
-        } else if is_paused && self.required.progress.is_some() && self.recovery.is_none() {
+        } else if requires_progress && is_paused {
             let unwatched = &mut self.end.observations.progress_unwatched;
+            *unwatched = *unwatched + elapsed;
+        } else if requires_progress && self.faults.has_unknown_effect() {
+            let unwatched = &mut self.end.observations.under_unknown_effect;
             *unwatched = *unwatched + elapsed;
         }
 

@@ -17,10 +17,13 @@ impl Monitor {
         self.advances.log_ends.insert(node.clone(), index);
     }
 
-    /// Notes that a node has completed an update whose client had stopped waiting.
+    /// Notes that the cluster has completed a call whose client had stopped waiting. That is an
+    /// advance of all nodes, since their calls may wait in the queue of one.
     #[doc(hidden)]
-    pub fn answered_late(&mut self, now: Nanos, node: &NodeName) {
-        self.advances.note(node, self.patience.begin(now));
+    pub fn answered_late(&mut self, now: Nanos) {
+        for node in &self.nodes {
+            self.advances.note(node, self.patience.begin(now));
+        }
     }
 }
 

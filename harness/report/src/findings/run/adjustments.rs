@@ -35,6 +35,13 @@ pub(super) fn remarks(seen: &Observations) -> Vec<LabelledRow> {
             "excuses and exits stopped the timer of `require_progress` for {seconds:.1} s"
         ));
     }
+    if seen.under_unknown_effect > Nanos::ZERO {
+        let seconds = Duration::from(seen.under_unknown_effect).as_secs_f64();
+        unwatched.push(format!(
+            "`require_progress` did not apply for {seconds:.1} s, under faults that may keep any \
+             node from serving"
+        ));
+    }
     if seen.under_failed_heal > Nanos::ZERO {
         let seconds = Duration::from(seen.under_failed_heal).as_secs_f64();
         unwatched.push(format!(
