@@ -82,6 +82,7 @@ impl Promises {
 
         // A candidate may ask for votes while it saves its own, if it does not count that before.
         if let Promise::Campaign { term } = outgoing.promise
+            && R::SAVES_IN_BACKGROUND
             && !is_saved
             && !outgoing.is_disk_current
         {

@@ -44,6 +44,7 @@ impl Replica for Puppet {
     type Disk = Terms;
     type Audit = LogAudit;
     const SESSIONS: bool = false;
+    const SAVES_IN_BACKGROUND: bool = true;
 
     fn guarantees(setup: &Setup) -> Guarantees {
         match setup.mode {
