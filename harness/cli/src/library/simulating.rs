@@ -47,7 +47,9 @@ const USUAL_RUNS: u64 = 256;
 const RUNS_MIN: u64 = 64;
 const MORE_RUNS: &str = "give a longer `.duration(..)`, set `opt-level = 2` under \
                          `[profile.test]`, or ask for fewer `.runs(..)`";
-const SHRINKING: Duration = Duration::from_secs(30);
+/// The simulated events after which shrinking stops. A limit on time would give a busy machine
+/// another result.
+const SHRINKING_EVENTS: u64 = 20_000_000;
 /// The time under faults of the run that shows whether a protocol is deterministic.
 const TRIAL_TIME: Duration = Duration::from_secs(10);
 /// How often a regression is run. One seed is not enough, since any change of the code changes its
@@ -55,7 +57,7 @@ const TRIAL_TIME: Duration = Duration::from_secs(10);
 const REGRESSION_RUNS: u64 = 50;
 
 /// Searches for bugs with many different runs, as `testimony hunt` does, after the plans in
-/// `testimony-regressions/`. The first finding is shrunk for up to 30 s.
+/// `testimony-regressions/`. The first finding is shrunk, to the same plan on every machine.
 ///
 /// `TESTIMONY_SEED=N` runs only that seed, and `TESTIMONY_REPLAY=FOLDER` only that run, whose
 /// messages and records `TESTIMONY_TRACE=1` prints.
@@ -80,7 +82,8 @@ pub fn simulate<R: Replica<Machine: Testable>>(options: &Options) -> Result<Repo
     })
 }
 
-/// Shrinks the red run in a [folder](Report::folder), for the options' duration at most.
+/// Shrinks the red run in a [folder](Report::folder), with as much work as [`hunt`] spends on it.
+/// If the options have a duration, that is the limit instead.
 ///
 /// # Errors
 /// If the run still fails. The error then holds the report of the smallest plan.
@@ -122,7 +125,8 @@ fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Rep
 
     console::progress(&format!("shrinking {}", red.display()));
     let shrunk = search::shrink::shrink(&ShrinkOptions {
-        within: Some(options.duration.unwrap_or(SHRINKING)),
+        within: options.duration,
+        events_max: options.duration.is_none().then_some(SHRINKING_EVENTS),
         simulator: protocol.simulator,
         ..ShrinkOptions::of(red, &out, &protocol.limits())
     })?;
@@ -184,7 +188,7 @@ impl TestEnvironment {
             }),
             keep_going: test.keeps_going,
             shrinking: match variety {
-                Variety::Drawn if test.shrinks => Shrinking::WithOwnBudget(SHRINKING),
+                Variety::Drawn if test.shrinks => Shrinking::WithinEvents(SHRINKING_EVENTS),
                 Variety::Drawn | Variety::Seeds => Shrinking::Never,
             },
             no_regressions: variable(SEED).is_some(),

@@ -45,6 +45,9 @@ pub(crate) struct ShrinkOptions {
     pub(crate) tries: u64,
     /// The time limit. Its default depends on the lab.
     pub(crate) within: Option<Duration>,
+    /// A limit on the events of all simulated tries. It replaces the default time limit, so that a
+    /// busy machine arrives at the same plan.
+    pub(crate) events_max: Option<u64>,
     /// The time that the calling command, such as a hunt, has left for shrinking.
     pub(crate) time_left: Option<Duration>,
     pub(crate) jobs: Option<u16>,
@@ -60,6 +63,7 @@ impl ShrinkOptions {
             input: run.to_owned(),
             tries: SHRINK_TRIES,
             within: None,
+            events_max: None,
             time_left: None,
             jobs: None,
             out: out.to_owned(),
@@ -70,9 +74,12 @@ impl ShrinkOptions {
 
     /// Starts the clock. `usual` is the lab's default for the time limit.
     fn start_budget(&self, usual: Duration) -> ShrinkBudget {
+        let usual = self.events_max.map_or(usual, |_| Duration::MAX);
         let within = self.within.unwrap_or(usual);
         let within = self.time_left.map_or(within, |left| left.min(within));
-        ShrinkBudget::new(self.tries, within)
+        let mut budget = ShrinkBudget::new(self.tries, within);
+        budget.events_max = self.events_max.unwrap_or(u64::MAX);
+        budget
     }
 }
 

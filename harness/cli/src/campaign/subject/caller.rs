@@ -51,7 +51,7 @@ impl Caller {
     pub(crate) fn how_to_shrink_longer(self) -> &'static str {
         match self {
             Caller::Command => "shrink --tries, --within",
-            Caller::RustTest => "`testimony::shrink` with a longer `.duration(..)`",
+            Caller::RustTest => "`testimony::shrink` with a long `.duration(..)`",
         }
     }
 }

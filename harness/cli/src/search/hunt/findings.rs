@@ -110,9 +110,8 @@ impl Hunter {
             ..ShrinkOptions::of(folder.as_ref(), &options.storage.out, options.limits)
         };
 
-        if let Shrinking::WithOwnBudget(own_budget) = options.shrinking {
-            // This budget replaces the default time limit for shrinking.
-            shrink_options.within = Some(own_budget);
+        if let Shrinking::WithinEvents(events) = options.shrinking {
+            shrink_options.events_max = Some(events);
             console::progress(&format!("shrinking {folder}"));
         } else {
             // The default limit stays, capped by the time that the search for bugs has left over.
@@ -208,7 +207,7 @@ fn mark_latest_and_check_determinism(
 fn should_shrink(options: &HuntOptions<'_>, finding: &FirstFinding) -> bool {
     let is_wanted = match options.shrinking {
         Shrinking::Never => false,
-        Shrinking::WithOwnBudget(_) => !finding.is_regression,
+        Shrinking::WithinEvents(_) => !finding.is_regression,
         Shrinking::InTimeLeft => true,
     };
     is_wanted && !finding.is_erratic && interrupts::count() == 0

@@ -78,8 +78,9 @@ pub(crate) enum Shrinking {
     Never,
     /// In what is left of the hunt's time.
     InTimeLeft,
-    /// In a time of its own, unless the finding is that of a regression, which is small already.
-    WithOwnBudget(Duration),
+    /// Within this many simulated events, unless the finding is that of a regression, which is
+    /// small already.
+    WithinEvents(u64),
 }
 
 /// A scenario in the lab that was chosen for it.

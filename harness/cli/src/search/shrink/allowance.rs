@@ -7,7 +7,7 @@ use crate::campaign::subject::caller::Caller;
 use crate::shell::interrupts;
 use crate::shell::stopwatch::Stopwatch;
 
-/// How many tries are left.
+/// How many tries, how much time and how much simulated work are left.
 pub(super) struct ShrinkBudget {
     left: u64,
     pub(super) made: u64,
@@ -19,6 +19,9 @@ pub(super) struct ShrinkBudget {
     pub(super) patience: u64,
     pub(super) seconds_max: f64,
     pub(super) watch: Stopwatch,
+    /// The simulator's events in all tries so far, and the limit on them.
+    events: u64,
+    pub(super) events_max: u64,
 }
 
 impl ShrinkBudget {
@@ -31,6 +34,8 @@ impl ShrinkBudget {
             patience: u64::MAX,
             seconds_max: within.as_secs_f64(),
             watch: Stopwatch::start(),
+            events: 0,
+            events_max: u64::MAX,
         }
     }
 
@@ -50,6 +55,11 @@ impl ShrinkBudget {
         true
     }
 
+    /// Counts the `events` that the simulator has handled in a try.
+    pub(super) fn note_events(&mut self, events: u64) {
+        self.events = self.events.saturating_add(events);
+    }
+
     pub(super) fn note_gain(&mut self) {
         self.made_at_gain = self.made;
     }
@@ -61,7 +71,12 @@ impl ShrinkBudget {
 
     /// Whether a limit or an interrupt has ended all stages.
     pub(super) fn is_spent(&self) -> bool {
-        self.left == 0 || self.watch.seconds() > self.seconds_max
+        self.left == 0 || self.watch.seconds() > self.seconds_max || self.events > self.events_max
+    }
+
+    /// Whether a third of the time or of the events is used up.
+    pub(super) fn is_a_third_spent(&self) -> bool {
+        self.watch.seconds() >= self.seconds_max / 3.0 || self.events >= self.events_max / 3
     }
 
     pub(super) fn give_up(&mut self) {
@@ -128,6 +143,18 @@ mod tests {
         assert_eq!(allowance.ending(), ShrinkEnding::Finished);
         let words = allowance.in_words(Caller::Command);
         assert!(words.ends_with("the last 8 gained nothing"), "{words}");
+    }
+
+    #[test]
+    fn a_limit_on_events_ends_shrinking_at_the_same_try_however_long_that_takes() {
+        let mut allowance = ShrinkBudget::new(100, Duration::MAX);
+        allowance.events_max = 900;
+        while allowance.take() {
+            allowance.note_events(100);
+            assert_eq!(allowance.is_a_third_spent(), allowance.made >= 3);
+        }
+        assert_eq!(allowance.made, 10);
+        assert_eq!(allowance.ending(), ShrinkEnding::CutShort);
     }
 
     #[test]

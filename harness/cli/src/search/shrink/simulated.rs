@@ -138,7 +138,7 @@ impl<'a> SimulatedTrials<'a> {
     }
 
     /// Searches random excerpts of `plan` for one that shows the finding with fewer faults than
-    /// `best`, and returns it with its operations listed. It uses at most a third of the time.
+    /// `best`, and returns it with its operations listed. It uses at most a third of the budget.
     fn find_excerpt(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
         let mut chance = Chance::new(plan.seed, "excerpts");
         let mut missed = 0;
@@ -146,7 +146,7 @@ impl<'a> SimulatedTrials<'a> {
         while best.injections.len() > FOLLOWED
             && missed < MISSES_MAX
             && !self.allowance.is_stage_over()
-            && self.allowance.watch.seconds() < self.allowance.seconds_max / 3.0
+            && !self.allowance.is_a_third_spent()
         {
             missed += 1;
             let listed = excerpt(plan, best.time, &mut chance).and_then(|part| {
@@ -216,6 +216,7 @@ impl<'a> SimulatedTrials<'a> {
         self.print_progress_if_due(step);
 
         let run = self.simulator.run(plan, self.simulator_options()).ok()?;
+        self.allowance.note_events(run.simulated.costs.events);
         let verdict = simulation::judge(plan, run.clone(), &self.limits.for_verdict());
 
         // A smaller plan is of no use if even a fixed system would fail it.
