@@ -1,13 +1,13 @@
 //! The virtual lab: a plan gives the same run on any machine. Skipped where the box cannot run.
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod against_linux;
-mod lean;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod races;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod stop_at;
-#[cfg(feature = "slow-tests")]
+mod stored_plans;
+#[cfg(slow_tests)]
 mod supervisor;
 
 use std::collections::BTreeMap;
@@ -151,6 +151,7 @@ fn a_run_under_faults_gives_the_same_bytes_for_another_user_in_other_surrounding
     assert_same_bytes(&run, &there.path().join("runs/latest"));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn workers_that_share_a_port_but_no_data_are_found_and_a_difference_from_linux_is_named() {
     let Some(folder) = racy_project() else { return };
@@ -173,6 +174,7 @@ fn workers_that_share_a_port_but_no_data_are_found_and_a_difference_from_linux_i
     assert_eq!(differences.as_array().map(Vec::len), Some(1));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
     let Some(folder) = workplace() else { return };
@@ -208,6 +210,7 @@ fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
     wait_for("the end of the box", || inside() == 0);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_bundled_target_inherits_the_variables_that_its_scenario_names() {
     let Some(folder) = workplace() else { return };
@@ -239,7 +242,7 @@ fn the_doctor_says_in_one_line_why_a_machine_cannot() {
     answer.complains(&["no user namespaces"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use prerequisites::skip_without;
 

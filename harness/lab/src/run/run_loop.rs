@@ -693,8 +693,7 @@ async fn until_interrupt(work: impl Future<Output = ()>, options: &mut LabOption
 /// Heals the faults that would outlive the run, and stops the nodes. Returns warnings for the user,
 /// with the lab's hint at a cause if no call has completed.
 async fn stop_lab(lab: &dyn Lab, injections: Injections, summary: &RunSummary) -> Vec<String> {
-    // Ask for the lab's hint even if it is not needed. In the virtual lab that makes a system
-    // call, which replays of stored runs must repeat.
+    // The lab's hint may depend on the running nodes.
     let clue = lab.clue();
     let mut remarks = injections.finish().await;
     remarks.extend(lab.stop().await);

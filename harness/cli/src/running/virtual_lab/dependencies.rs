@@ -126,8 +126,16 @@ fn compare(then: &Fingerprint, now: &Fingerprint) -> String {
         (false, true) => "although it has the same programs, processor and kernel".to_owned(),
         (false, false) => format!("since:{listed}"),
     };
+    let release = if then.testimony == now.testimony {
+        String::new()
+    } else {
+        format!(
+            "only the same release promises the same run: use Testimony {} for that\n",
+            then.testimony.escape_debug()
+        )
+    };
     format!(
-        "this is not the recorded run, {why}\nto look for its finding in other \
+        "this is not the recorded run, {why}\n{release}to look for its finding in other \
          interleavings, add --interleavings 0..200"
     )
 }

@@ -1,18 +1,15 @@
 //! The table of what the virtual lab does for one plan and not for another.
 //!
-//! A run's digest covers the system calls of its programs and of the lab itself. So a stored plan
-//! has to keep the behaviours that it ran with, and all other code asks this table for them.
+//! Stored plans name these behaviours with their keys, and all other code asks this table for them.
 //!
-//! A new behaviour gets a field here, and no key in `[virtual]`. All that come before the next
-//! release share one new [`Revision`].
+//! The table is closed. Only the release that made a run promises to repeat it, so a further change
+//! of the lab applies to every plan.
 
 use serde::{Deserialize, Serialize};
 
 use super::Virtual;
 
-/// A set of behaviours of the virtual lab. A better answer to a system call changes the runs of
-/// programs that make the call, so it goes into a new revision, and stored plans keep theirs. Each
-/// release may add one.
+/// A set of behaviours of the virtual lab, which a stored plan keeps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "u32", into = "u32")]
 #[non_exhaustive]
@@ -136,13 +133,13 @@ impl Behaviours {
         }
     }
 
-    /// The other labs have no digest to keep, so they always behave in the latest way.
+    /// The other labs always behave in the latest way.
     pub(crate) fn latest() -> Self {
         Behaviours::of_box(Revision::LATEST, true)
     }
 
     /// Returns the feature flags of the deterministic sandbox (the "box") in a given `revision`. A
-    /// feature is on from the revision that introduced it, so that older runs still replay exactly.
+    /// feature is on from the revision that introduced it, and an older plan runs without it.
     ///
     /// With `is_lean`, the sandbox skips work that tests nothing, such as Go's idle polls.
     pub fn of_box(revision: Revision, is_lean: bool) -> Self {
@@ -210,16 +207,14 @@ impl Virtual {
 mod tests {
     use super::*;
 
-    /// The latest revision of the last release. Only a release raises it.
-    const RELEASED: u32 = 3;
-
     fn read(table: &str) -> Behaviours {
         Behaviours::of_virtual_lab(&toml::from_str(table).unwrap())
     }
 
     #[test]
-    fn all_changes_until_the_next_release_share_one_revision() {
-        assert!(u32::from(Revision::LATEST) <= RELEASED + 1);
+    fn the_table_has_not_grown() {
+        assert_eq!(u32::from(Revision::LATEST), 3);
+        assert_eq!(size_of::<Behaviours>(), 25);
     }
 
     #[test]
