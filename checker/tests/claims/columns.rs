@@ -141,7 +141,7 @@ fn a_history_without_operations_is_linearizable() {
     assert_eq!((judgement.partitions, judgement.operations), (0, 0));
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -48,6 +48,7 @@ fn unknown_adds_that_only_lead_away_are_left_out_of_a_stale_read_of_a_counter() 
     assert!(all >= 8 && few + 1 >= all, "{few} of {all}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn offsets_that_contradict_each_other_need_no_more_than_ten_operations() {
     for fault in [Fault::Stale, Fault::Lost] {
@@ -59,7 +60,7 @@ fn offsets_that_contradict_each_other_need_no_more_than_ten_operations() {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -55,6 +55,7 @@ fn agreed(model: Model, history: &RecordedHistory, steps: u64) -> String {
     alone.split(':').next().unwrap_or_default().to_owned()
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_judgement_is_the_same_on_any_number_of_threads() {
     let mut verdicts: Vec<String> = Vec::new();
@@ -84,6 +85,7 @@ fn the_judgement_is_the_same_on_any_number_of_threads() {
 }
 
 /// Long enough for several threads to share one register, and the registers of a map.
+#[cfg(slow_tests)]
 #[test]
 fn long_histories_are_judged_alike_on_any_number_of_threads() {
     for object in [Object::Register, Object::Map(10)] {

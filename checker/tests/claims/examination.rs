@@ -84,6 +84,7 @@ fn stale_answers_are_those_that_three_loops_find() {
     });
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_stale_answer_or_a_delta_is_a_violation() {
     for_each(1, |schedule, history, said, context| {
@@ -101,6 +102,7 @@ fn a_stale_answer_or_a_delta_is_a_violation() {
     });
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn an_answer_that_a_clients_order_shows_stale_is_a_violation() {
     let more = std::cell::Cell::new(0);
@@ -143,6 +145,7 @@ fn delta_is_the_least_that_makes_the_history_linearizable() {
     });
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn sequential_consistency_is_linearizability_without_times() {
     let open = std::cell::Cell::new(0);
@@ -164,6 +167,7 @@ fn sequential_consistency_is_linearizability_without_times() {
 
 /// An example stands alone: no order explains it, even if a fresh process has a write of unknown
 /// outcome for every written value whose origin it does not show.
+#[cfg(slow_tests)]
 #[test]
 fn an_example_of_broken_sequential_consistency_stands_alone() {
     for_each(1, |schedule, history, said, context| {
@@ -215,6 +219,7 @@ fn is_swap(
 }
 
 /// So that a generator that only makes consistent histories does not go unnoticed.
+#[cfg(slow_tests)]
 #[test]
 fn a_fair_share_of_the_histories_breaks_each_promise() {
     let mut broken = [0; 5];

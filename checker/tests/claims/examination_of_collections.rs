@@ -120,6 +120,7 @@ fn only_grows(history: &RecordedHistory, initial: &Value) -> bool {
     values.len() == all
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn stale_answers_are_those_that_loops_find() {
     let mut compared = 0;
@@ -155,6 +156,7 @@ fn stale_answers_are_those_that_loops_find() {
     assert!(compared > count() / 50, "{compared}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_stale_answer_or_a_delta_is_a_violation() {
     for_each(1, |schedule, history, said, context| {
@@ -184,6 +186,7 @@ fn no_delta_below_the_least_makes_the_history_linearizable() {
     });
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn sequential_consistency_is_linearizability_without_times() {
     let mut known = [0, 0];

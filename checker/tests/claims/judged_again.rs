@@ -82,7 +82,7 @@ fn logs_are_judged_by_a_simpler_program() {
     assert_plainly_judged(Model::Log);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

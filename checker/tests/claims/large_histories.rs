@@ -79,6 +79,7 @@ fn judge_many(model: Model, fault: Option<Fault>, steps_most: u64) -> usize {
 
 // The bounds leave room for the rounds before the one that decides.
 
+#[cfg(slow_tests)]
 #[test]
 fn histories_without_a_fault_are_linearizable() {
     for model in [
@@ -92,6 +93,7 @@ fn histories_without_a_fault_are_linearizable() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn stale_reads_are_found() {
     for model in [
@@ -218,7 +220,7 @@ fn a_raised_stop_flag_ends_the_check() {
     assert_eq!(*reason(&judgement), Reason::Stopped);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use testimony_history::{Function, History, Outcome, Value};
 

@@ -1,6 +1,11 @@
 //! Tests of the checker's claims, on histories of all sizes. Files are tests; folders make
 //! histories for them, or judge these by simpler means.
 
+#![cfg_attr(
+    not(slow_tests),
+    expect(dead_code, unused_imports, reason = "the slow tests use them")
+)]
+
 mod brute;
 mod columns;
 mod corpus;
@@ -24,10 +29,10 @@ mod relaxed;
 mod released_api;
 mod scripted;
 mod shrink_log;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod shrinking_long_histories;
 mod simulated;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod stop_flag;
 mod streaming;
 mod timeless;

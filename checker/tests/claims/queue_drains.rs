@@ -302,7 +302,7 @@ fn a_drain_that_is_open_for_too_long_is_never_called_right_or_wrong_for_that() {
     assert!(decided > 0);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::followed;

@@ -275,6 +275,7 @@ cross_checks! {
     logs_are_found_illegal_at_the_very_event: Model::Log, LIMITS;
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn what_cannot_be_followed_is_judged_from_its_beginning() {
     for model in Model::ALL {
@@ -479,7 +480,7 @@ fn what_outgrows_its_limits_is_given_up_never_green() {
     assert!(matches!(stream.finish(), StreamVerdict::Undecided(_)));
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use testimony_checker::StreamSize;
 

@@ -85,7 +85,7 @@ fn one_stale_read_is_never_explained_where_it_is_wide() {
     assert!(illegal >= 2, "{illegal} were illegal");
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use std::thread;
 

@@ -82,7 +82,6 @@ fn test(selection: &[&str], variables: &[(&str, String)]) -> Result<()> {
         "--workspace",
         "--exclude=testimony",
         "--exclude=xtask",
-        "--features=slow-tests",
     ];
     cargo(&[&libraries, selection].concat(), variables)
 }

@@ -1,5 +1,6 @@
 //! Everything that a change must pass.
 
+use std::collections::BTreeSet;
 use std::process::{Child, Stdio};
 use std::thread;
 
@@ -15,13 +16,14 @@ const LINTS: &str = "clippy --workspace --all-targets --locked \
 const TESTS: &str = "test --workspace --locked";
 /// The arguments of cargo for the tests of TiKV's Raft, which is behind a feature.
 const TIKV_TESTS: &str = "test --locked --lib --package=testimony-consensus --all-features tikv";
-/// The arguments of cargo for the slow tests, which use the README's release build.
-const SLOW_TESTS: &str = "test --release --workspace --locked --no-fail-fast --features=slow-tests";
+/// The arguments of cargo for the optimised tests, which use the README's release build.
+const OPTIMISED_TESTS: &str = "test --release --locked --no-fail-fast";
+/// The crates that have optimised tests. The others would change the features of dependencies.
+const PACKAGES: &str = "--package=testimony --package=testimony-checker --package=testimony-engine \
+    --package=testimony-history --package=testimony-lab";
 const OF_LIBRARIES: &str = "--test=claims --test=engine --test=lab";
 const OF_COMMANDS: &str = "--test=cli";
-/// The one test that runs twice, to show that an optimised simulator writes the same bytes.
-const SAME_BYTES: &str = "bytes::a_plan_gives_these_bytes_everywhere";
-/// The factor on the number of random cases in the libraries' slow tests. The tests of the
+/// The factor on the number of random cases in the libraries' optimised tests. The tests of the
 /// commands keep their number, since each case starts the program.
 const TIMES: u32 = 3;
 
@@ -32,65 +34,87 @@ const THREADS_PER_CORE: usize = 2;
 ///
 /// Tests leave the cores idle for much of their time, so the later builds go on beside them.
 pub(crate) fn run() -> Result<()> {
-    // Running the slow tests later reports any errors of this build again.
-    let slow_build = format!("{SLOW_TESTS} {OF_COMMANDS} {OF_LIBRARIES} --no-run");
-    let slow_build = Background::start(&slow_build, Stdio::null())?;
+    // Running the optimised tests later reports any errors of this build again.
+    let optimised = format!("{OPTIMISED_TESTS} {PACKAGES}");
+    let build = format!("{optimised} {OF_COMMANDS} {OF_LIBRARIES} --no-run");
+    let build = Background::start(&build, Stdio::null())?;
 
     cargo(&["fmt", "--all", "--check"], &[])?;
     layers::check()?;
     tidy::check()?;
     public::check()?;
+    ensure_tests_use_the_release_build()?;
     cargo(&words(TESTS), &[test_threads()])?;
-    no_warnings(TESTS)?;
 
-    // Listing the default tests needs the lock that the lints will hold.
-    let _ = slow_build.wait();
-    let of_commands = slow_tests_in(OF_COMMANDS)?;
-    let mut of_libraries = slow_tests_in(OF_LIBRARIES)?;
-    of_libraries.push(SAME_BYTES.to_owned());
+    // Listing the default tests needs the lock that the lints will hold. The tests are asked for
+    // their names, since a filter would silently miss a slow test with another name.
+    let _ = build.wait();
+    let list = |tests: &str| {
+        let arguments = format!("{tests} {OF_COMMANDS} --quiet -- --list");
+        toolbox::stdout_of(toolbox::cargo_program(), &words(&arguments))
+    };
+    let slow_tests = added_tests(&list(TESTS)?, &list(&optimised)?);
+    ensure!(
+        !slow_tests.is_empty(),
+        "no slow test of a command was found"
+    );
 
     let lints = Background::start(LINTS, Stdio::inherit())?;
     let tikv_tests = Background::start(TIKV_TESTS, Stdio::inherit())?;
-    let commands = run_optimised(OF_COMMANDS, &of_commands, 1);
-    let libraries = run_optimised(OF_LIBRARIES, &of_libraries, TIMES);
+    let commands = run_optimised(OF_COMMANDS, &slow_tests, 1);
+    let libraries = run_optimised(OF_LIBRARIES, &[], TIMES);
     lints
         .wait()
         .and(tikv_tests.wait())
         .and(commands)
         .and(libraries)
+        .and(ensure_both_builds_give_one_digest())
 }
 
-/// The names of the tests that these programs have only with the feature `slow-tests`. They are
-/// asked for their lists, since a filter on names would silently miss a test with another name.
-fn slow_tests_in(programs: &str) -> Result<Vec<String>> {
-    let list = |tests: &str| {
-        let arguments = format!("{tests} {programs} --quiet -- --list");
-        toolbox::stdout_of(toolbox::cargo_program(), &words(&arguments))
+/// Fails if the optimised tests give a crate other features than `cargo build --release` does.
+/// Cargo would then compile all that depends on it again, and replace the binary.
+fn ensure_tests_use_the_release_build() -> Result<()> {
+    let tree = |selection: &str| {
+        let mut arguments = words("tree --locked --prefix=none --no-dedupe --format={p}|{f}");
+        arguments.extend(words(selection));
+        toolbox::stdout_of(toolbox::cargo_program(), &arguments)
     };
-    let slow = added_tests(&list(TESTS)?, &list(SLOW_TESTS)?);
-    ensure!(!slow.is_empty(), "no slow test was found in {programs}");
-    Ok(slow)
+    let of_program = tree("--edges=normal,no-proc-macro")?;
+    let of_tests = tree(&format!("--edges=normal,dev,no-proc-macro {PACKAGES}"))?;
+
+    let of_tests = BTreeSet::from_iter(of_tests.lines());
+    let changed = BTreeSet::from_iter(of_program.lines().filter(|line| !of_tests.contains(line)));
+    ensure!(
+        changed.is_empty(),
+        "the tests turn on further features of {changed:?}; `cargo tree --edges features --invert \
+         CRATE {PACKAGES}` shows which. Turn them on with the feature `cli` too"
+    );
+    Ok(())
 }
 
-/// The tests that the second list has beyond the first. Two programs may have tests of one name, so
-/// each line of the first list takes away only one.
-fn added_tests(without_feature: &str, with_feature: &str) -> Vec<String> {
-    let mut added: Vec<&str> = with_feature.lines().collect();
-    for line in without_feature.lines() {
-        if let Some(place) = added.iter().position(|other| *other == line) {
-            added.remove(place);
-        }
-    }
-    added
-        .into_iter()
+fn ensure_both_builds_give_one_digest() -> Result<()> {
+    let script = toolbox::root().join("ci/release/same-digest");
+    let binaries = ["release", "debug"]
+        .map(|profile| toolbox::target_folder().join(profile).join("testimony"));
+    let status = toolbox::command(script).args(binaries).status()?;
+    ensure!(status.success(), "ci/release/same-digest failed: {status}");
+    Ok(())
+}
+
+/// The tests that the second list has beyond the first.
+fn added_tests(default: &str, all: &str) -> Vec<String> {
+    let default = BTreeSet::from_iter(default.lines());
+    all.lines()
+        .filter(|line| !default.contains(line))
         .filter_map(|line| line.strip_suffix(": test"))
         .map(str::to_owned)
         .collect()
 }
 
+/// Runs these `tests` of the `programs`, or all if none is named.
 fn run_optimised(programs: &str, tests: &[String], times: u32) -> Result<()> {
-    let arguments = format!("{SLOW_TESTS} {programs}");
-    toolbox::say(&format!("cargo {arguments}, for {} tests", tests.len()));
+    let arguments = format!("{OPTIMISED_TESTS} {PACKAGES} {programs}");
+    toolbox::say(&format!("cargo {arguments}"));
     let status = toolbox::command(toolbox::cargo_program())
         .current_dir(toolbox::root())
         .args(words(&arguments))
@@ -111,20 +135,6 @@ fn test_threads() -> (&'static str, String) {
 
 fn words(arguments: &str) -> Vec<&str> {
     arguments.split_whitespace().collect()
-}
-
-/// Fails if building `tests` gives warnings. Code that only slow tests use is unused without their
-/// feature, which the lints cannot see. Cargo repeats the warnings of a finished build, so this
-/// needs no second pass of clippy.
-fn no_warnings(tests: &str) -> Result<()> {
-    let arguments = [&words(tests)[..], &["--no-run", "--quiet", "--color=never"]].concat();
-    let output = toolbox::command(toolbox::cargo_program())
-        .current_dir(toolbox::root())
-        .args(arguments)
-        .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(!said.contains("warning"), "`cargo {tests}` warns:\n{said}");
-    Ok(())
 }
 
 /// A cargo process at low priority, which uses the cores while tests wait for their clusters. It is
@@ -170,17 +180,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_test_is_run_although_another_program_has_a_default_test_of_its_name() {
-        let default = "a::b: test\nc: test\n";
-        let all = "a::b: test\na::slow::d: test\nc: test\nc: test\n";
-        assert_eq!(added_tests(default, all), ["a::slow::d", "c"]);
-    }
-
-    #[test]
-    fn the_test_of_the_simulators_bytes_exists() {
-        let (module, test) = SAME_BYTES.split_once("::").unwrap();
-        let file = toolbox::root().join(format!("harness/lab/tests/lab/{module}.rs"));
-        let source = std::fs::read_to_string(file).unwrap();
-        assert!(source.contains(&format!("fn {test}()")));
+    fn the_slow_tests_are_those_that_the_default_build_lacks() {
+        let default = "a::b: test\nc: test\n\n2 tests\n";
+        let all = "a::b: test\na::slow::d: test\nc: test\ne: test\n\n4 tests\n";
+        assert_eq!(added_tests(default, all), ["a::slow::d", "e"]);
     }
 }

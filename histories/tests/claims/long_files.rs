@@ -290,7 +290,7 @@ fn scanned_transactions_doubt_the_least_disagreement_of_times_and_lines() {
     );
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use testimony_history::{Model, read_compact};
 

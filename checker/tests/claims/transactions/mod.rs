@@ -140,6 +140,7 @@ fn every_level_agrees_with_brute_force() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_scanner_reads_what_the_general_readers_do() {
     let all = |history: &Transactions| {
@@ -313,7 +314,7 @@ fn the_entry_point_for_objects_judges_strict_serializability() {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -30,6 +30,7 @@ fn a_cluster_with_a_backlog_gets_less_load_until_it_has_recovered() {
         .says(&["the run lowered its load"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_that_spent_its_time_on_a_backlog_has_only_tested_too_little() {
     run(include_str!("accused/backlog-under-a-fault.toml"))
@@ -51,6 +52,7 @@ fn operators_that_ask_again_and_again_are_no_loop_of_messages() {
     assert!(!said.contains("has not ended"), "{said}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_hunt_names_the_load_and_the_keys_of_the_simulator_that_it_has_drawn() {
     let folder = tempfile::tempdir().unwrap();

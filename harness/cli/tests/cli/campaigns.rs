@@ -37,6 +37,7 @@ fn recordings(folder: &Path) -> usize {
         .count()
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn shards_that_were_moved_merge_into_one_row_that_links_to_its_runs() {
     let folder = tempfile::tempdir().unwrap();
@@ -117,6 +118,7 @@ fn an_interrupted_simulated_hunt_says_what_it_has_covered() {
     answer.says(&["hunt of raft", "the hunt was interrupted"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn jobs_run_side_by_side_in_namespaces_of_their_own_and_all_hear_an_interrupt() {
     let folder = tempfile::tempdir().unwrap();

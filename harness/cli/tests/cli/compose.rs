@@ -122,7 +122,7 @@ fn a_machine_without_an_engine_a_permission_or_a_new_compose_is_told_so() {
     ]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::harness::Harness;

@@ -1,6 +1,6 @@
 //! A run passes only with every proof, and a hunt repeats a run that lacks one.
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod pairs;
 mod storm;
 
@@ -68,7 +68,7 @@ fn a_hunt_names_its_first_runs_and_what_its_lab_cannot_show() {
     assert_eq!(found["findings"][0]["seeds"], json!([]));
 }
 
-#[cfg(all(feature = "slow-tests", target_os = "linux"))]
+#[cfg(all(slow_tests, target_os = "linux"))]
 mod slow {
     use super::*;
     use crate::example::workplace;

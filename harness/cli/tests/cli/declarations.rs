@@ -107,6 +107,7 @@ fn the_nemesis_and_triggers_take_the_name_of_a_declared_fault() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_line_that_a_virtual_node_never_flushes_is_found_unless_the_plan_is_older() {
     let Some(folder) = workplace() else { return };
@@ -126,6 +127,7 @@ fn a_line_that_a_virtual_node_never_flushes_is_found_unless_the_plan_is_older() 
     typed(at, "run older.toml").complains(&["the stdout of n1 is empty"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_with_a_model_program_is_checked_at_home_and_replayed_from_its_pack() {
     let Some(folder) = workplace() else { return };
@@ -167,7 +169,7 @@ fn a_run_with_a_model_program_is_checked_at_home_and_replayed_from_its_pack() {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::example::example;

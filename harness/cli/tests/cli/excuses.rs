@@ -18,6 +18,7 @@ fn run(at: &Path, bug: &str, lines: &str) -> Answer {
     typed(at, "run")
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_passes_without_the_excused_losses_and_still_finds_others() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -38,6 +39,7 @@ fn a_run_passes_without_the_excused_losses_and_still_finds_others() {
     run(at, UNREPLICATED, &format!("{cuts}\n{EXCUSE}")).exits_with(1);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_of_which_only_the_warm_up_is_judged_does_not_pass() {
     let folder = tempfile::tempdir().expect("a temporary folder");

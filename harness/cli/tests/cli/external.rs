@@ -71,6 +71,7 @@ fn is_running(folder: &Path, node: &str) -> bool {
 }
 
 /// `timeout` sends SIGTERM, and so does a CI system that cancels a job.
+#[cfg(slow_tests)]
 #[test]
 fn a_terminated_run_heals_the_users_cluster_before_it_exits() {
     if !prerequisites::has_ps() {
@@ -92,6 +93,7 @@ fn a_terminated_run_heals_the_users_cluster_before_it_exits() {
     assert!(!paused());
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_cluster_without_faults_is_found_as_well_and_the_report_says_so() {
     let Some(folder) = example("your-system") else {
@@ -120,7 +122,7 @@ fn the_process_lab_refuses_the_scenario_of_an_external_cluster() {
         .complains(&["[system.start]"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use tokio::signal::unix::{SignalKind, signal};
 

@@ -7,6 +7,7 @@ use crate::program::{file, testimony, text_of, typed};
 
 const RED: &str = "run --lab sim --bug local-reads --seed 1 --time 1s --nodes 3 --nemesis none";
 
+#[cfg(slow_tests)]
 #[test]
 fn a_shrunk_plan_passes_once_its_bug_is_gone_and_one_without_calls_does_not() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -84,6 +85,7 @@ fn a_pack_stands_for_its_run_in_another_folder() {
     torn.complains(&["torn cannot be unpacked"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_fix_in_the_scenario_counts_for_a_pack_and_a_regression_but_not_for_a_replay() {
     let Some(folder) = workplace() else { return };
@@ -116,7 +118,7 @@ fn a_fix_in_the_scenario_counts_for_a_pack_and_a_regression_but_not_for_a_replay
     typed(at, "replay red").exits_with(1);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use std::path::Path;
     use std::process::Command;

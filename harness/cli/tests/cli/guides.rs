@@ -106,6 +106,7 @@ fn the_primary_fails_as_its_guide_shows() {
 }
 
 #[cfg(feature = "async")]
+#[cfg(slow_tests)]
 #[test]
 fn the_async_primary_fails_as_its_guide_shows() {
     use testimony::protocol::Async;
@@ -120,7 +121,7 @@ fn the_async_primary_fails_as_its_guide_shows() {
     Page::read("guides/async-protocol").compare_rust(module, &error.to_string());
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::external::Cluster;

@@ -198,6 +198,7 @@ fn check_story(turn: &Json, all: &[Operation]) {
     assert!(all.iter().any(is_described), "{turn}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn every_claim_of_a_headline_is_in_the_history_and_in_the_counterexample() {
     check_planted_bugs(0..2);
@@ -252,7 +253,7 @@ fn an_edited_counterexample_is_explained_anew() {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     #[test]
     fn the_claims_of_headlines_hold_for_further_seeds() {

@@ -11,6 +11,7 @@ fn json(text: &str) -> Value {
     serde_json::from_str(text).expect("it is JSON")
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_hunt_whose_server_never_starts_names_the_cause_and_blames_no_lab() {
     let folder = tempfile::tempdir().unwrap();
@@ -55,6 +56,7 @@ fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn run_and_hunt_take_the_same_options() {
     let folder = tempfile::tempdir().unwrap();
@@ -105,6 +107,7 @@ fn a_hunt_that_keeps_going_groups_its_findings_and_varies_declared_settings() {
     assert!(hunt["runs"] == 4 && seeds.len() > 1, "{hunt}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_hunt_counts_a_known_cause_and_passes_only_if_other_runs_tested_something() {
     let folder = tempfile::tempdir().unwrap();
@@ -132,6 +135,7 @@ fn a_hunt_counts_a_known_cause_and_passes_only_if_other_runs_tested_something() 
         .says(&["nothing else was tested"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_report_names_the_event_of_a_strike_and_check_prints_that_of_a_crashed_run() {
     let folder = tempfile::tempdir().unwrap();
@@ -183,7 +187,7 @@ fn a_trigger_that_cannot_work_is_refused_with_the_reason() {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use std::path::Path;
 
@@ -255,7 +259,7 @@ mod slow {
                         injections = [{ at = '0s', duration = '900ms', kind = 'halves', fault = \
                         { do = 'partition', groups = [['follower-1'], ['leader', 'follower-2']] } }]";
         file(here, "scenario.toml", scenario);
-        let line = "hunt --bug local-reads --lab process --seed 0 --jobs 1 --for 45s --json";
+        let line = "hunt --bug local-reads --lab process --seeds 0..100 --jobs 1 --json";
         let answer = typed(here, line).complains(&["the virtual lab repeats the finding"]);
         let hunt = json(&answer.exits_with(1).stdout);
         let shrunk = hunt["findings"][0]["shrunk"].as_str().unwrap();

@@ -27,6 +27,7 @@ fn rows(summary: &str) -> Vec<&str> {
     rows.filter(|row| !row.contains("recorded in")).collect()
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn merged_shards_say_all_that_one_hunt_says() {
     // With that bug the first run fails too, in each shard.
@@ -75,6 +76,7 @@ fn the_shard_of_an_older_release_merges_and_claims_no_coverage() {
         .complains(&["what became of all runs"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn only_a_hunt_that_tests_alike_counts_against_a_finding() {
     let folder = tempfile::tempdir().unwrap();
@@ -103,6 +105,7 @@ fn only_a_hunt_that_tests_alike_counts_against_a_finding() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_pasted_entry_covers_its_runs_and_one_that_lacks_its_evidence_covers_none() {
     let folder = tempfile::tempdir().unwrap();
@@ -138,6 +141,7 @@ fn a_pasted_entry_covers_its_runs_and_one_that_lacks_its_evidence_covers_none() 
     misspelt.complains(&["the setting `node`", "nodes"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn earlier_results_that_cannot_be_used_change_no_exit_code_and_are_not_overwritten() {
     let folder = tempfile::tempdir().unwrap();
@@ -181,6 +185,7 @@ fn a_killed_hunt_leaves_no_pass_and_still_remembers_the_earlier_ones() {
     assert_eq!(left["earlier_hunts"][0]["passed"], 2);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_hunt_goes_on_to_longer_runs_and_those_do_not_refute_a_finding_of_short_ones() {
     let Some(folder) = workplace() else { return };
@@ -212,7 +217,7 @@ fn a_hunt_goes_on_to_longer_runs_and_those_do_not_refute_a_finding_of_short_ones
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 pub(crate) mod slow {
     use std::process::Command;
 

@@ -10,6 +10,7 @@ fn simulated(options: &str) -> Answer {
     )
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_mix_with_deletes_passes_a_correct_raft_and_finds_a_bug() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -36,6 +37,7 @@ fn each_special_workload_finds_its_bug_without_faults() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_plan_replays_its_transactions_at_its_level() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -49,6 +51,7 @@ fn a_plan_replays_its_transactions_at_its_level() {
     run("run runs/latest/plan.toml --level serializable").exits_with(1);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn real_servers_commit_transactions_and_show_a_planted_bug() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -63,7 +66,7 @@ fn real_servers_commit_transactions_and_show_a_planted_bug() {
     run("--nodes 3 --bug txn-lost-update").exits_with(1);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -53,6 +53,7 @@ fn every_command_of_the_help_takes_the_option() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn each_object_is_documented_and_its_next_command_runs() {
     let folder = tempfile::tempdir().unwrap();
@@ -84,6 +85,7 @@ fn each_object_is_documented_and_its_next_command_runs() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn an_error_is_one_object_and_hides_no_finding_of_another_shard() {
     let folder = tempfile::tempdir().unwrap();
@@ -112,7 +114,7 @@ fn an_error_is_one_object_and_hides_no_finding_of_another_shard() {
     typed(at, "merge red.json failed.json").exits_with(1);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::hunt_results::slow::store_with;

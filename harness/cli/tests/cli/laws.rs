@@ -24,7 +24,7 @@ macro_rules! test_laws {
         mod quick {
             $(#[test] fn $law() { super::$law(super::Extent::Quick); })*
         }
-        #[cfg(feature = "slow-tests")]
+        #[cfg(slow_tests)]
         mod slow {
             $(#[test] fn $law() { super::$law(super::Extent::Thorough); })*
         }

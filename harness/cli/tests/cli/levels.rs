@@ -499,7 +499,7 @@ fn following_ends_at_the_first_violation() {
     .says(&["strict-serializable"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use std::path::Path;
 

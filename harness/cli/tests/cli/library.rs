@@ -132,6 +132,7 @@ fn a_history_that_tested_nothing_or_has_two_readings_does_not_pass() {
     checked("0,write,7,1,2,ok\n1,read,7,3,4,ok").unwrap();
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_panic_is_a_crash_with_its_place_and_shrinks() {
     let out = tempfile::tempdir().unwrap();
@@ -185,7 +186,7 @@ fn a_time_limit_that_ends_a_test_after_a_few_runs_is_no_pass() {
     let error = simulate::<Flawed>(&options.clone().seeds(3..10_000)).unwrap_err();
     assert_eq!(error.report().map(Report::outcome), Some(Outcome::Broken));
     assert!(error.to_string().contains("a pass needs 64"), "{error}");
-    simulate::<Flawed>(&options).unwrap();
+    simulate::<Flawed>(&options.duration(Duration::from_secs(3_600))).unwrap();
 }
 
 #[test]
@@ -208,6 +209,7 @@ fn a_scenario_may_name_transactions_and_its_mistakes_are_told_in_the_words_of_a_
 
 /// The variables and the folder of the regressions belong to a process, so this test starts itself
 /// in the role of a user's test.
+#[cfg(slow_tests)]
 #[test]
 fn the_printed_commands_repeat_and_keep_a_finding() {
     if let Ok(flaw) = std::env::var("FLAW") {

@@ -59,6 +59,7 @@ impl Machine {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn on_the_side_of_macos_kills_and_pauses_are_verified_with_a_low_soft_limit() {
     if !prerequisites::has_ps() {
@@ -95,6 +96,7 @@ fn a_lab_that_runs_out_of_descriptors_neither_passes_nor_accuses() {
         .complains(&["could not open or accept a connection", "ulimit -Hn"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_trials_need_no_installed_program_that_syncs() {
     if !has_lab("netns") {
@@ -107,6 +109,7 @@ fn the_trials_need_no_installed_program_that_syncs() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_leaves_out_what_the_machine_cannot_inject_and_says_so() {
     if !has_lab("netns") {
@@ -129,6 +132,7 @@ fn a_run_leaves_out_what_the_machine_cannot_inject_and_says_so() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_fault_that_is_named_or_stored_is_refused_before_anything_starts() {
     if !has_lab("netns") {
@@ -153,6 +157,7 @@ fn a_fault_that_is_named_or_stored_is_refused_before_anything_starts() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn runs_in_shared_memory_outlast_their_namespaces() {
     if !has_lab("netns") {

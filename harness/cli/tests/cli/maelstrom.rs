@@ -12,6 +12,7 @@ fn run(folder: &Path, options: &[&str], program: &[&str]) -> Answer {
     testimony(folder, &all)
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn nodes_that_tell_each_other_afterwards_are_found() {
     let Some(folder) = example("maelstrom") else {
@@ -52,6 +53,7 @@ for kind in ("read", "write", "cas"):
 node.run()
 "#;
 
+#[cfg(slow_tests)]
 #[test]
 fn nodes_that_ended_by_themselves_are_told_first_and_in_a_line() {
     let Some(folder) = example("maelstrom") else {
@@ -104,6 +106,7 @@ fn briefly(folder: &Path, workload: &str, promise: &str, program: &str) -> Answe
     testimony(folder, &Vec::from_iter(words.chain(program.split(' '))))
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn gossip_that_is_never_repeated_is_found() {
     let Some(folder) = example("maelstrom") else {
@@ -115,6 +118,7 @@ fn gossip_that_is_never_repeated_is_found() {
     testimony(folder.path(), &words).exits_with(1);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_stream_that_two_nodes_append_to_is_found() {
     let Some(folder) = example("maelstrom") else {
@@ -129,6 +133,7 @@ fn a_stream_that_two_nodes_append_to_is_found() {
     assert!(answer.exits_with(1).stdout.contains("holds two messages"));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn an_answer_that_ends_within_a_revision_is_found() {
     let Some(folder) = example("maelstrom") else {
@@ -140,6 +145,7 @@ fn an_answer_that_ends_within_a_revision_is_found() {
         .says(&["only a part of"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn maelstroms_own_command_line_runs_a_workload() {
     let Some(folder) = example("maelstrom") else {
@@ -177,7 +183,7 @@ fn the_folder_and_the_faults_have_the_names_that_the_programs_have() {
     assert!(!history.contains("],[\"r\"") && !history.contains("],[\"append\""));
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::program::typed;

@@ -1,5 +1,10 @@
 //! The program, called as a person calls it: on files, and on real processes.
 
+#![cfg_attr(
+    not(slow_tests),
+    expect(dead_code, unused_imports, reason = "the slow tests use them")
+)]
+
 mod accused;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod boxed;
@@ -29,10 +34,10 @@ mod hunt;
 mod hunt_results;
 mod init;
 mod isolation;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod journeys;
 mod json;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod keys_and_options;
 mod laws;
 mod levels;
@@ -57,6 +62,6 @@ mod scenarios;
 mod services;
 mod shrink;
 mod simulate;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod systems;
 mod watches;

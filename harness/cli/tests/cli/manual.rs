@@ -101,6 +101,7 @@ const RELEASED: &str = "\
     workload-rules workloads your-faults your-model your-protocol your-system your-test \
     your-workload zookeeper";
 
+#[cfg(slow_tests)]
 #[test]
 fn the_names_of_pages_in_earlier_releases_still_work() {
     let folder = tempfile::tempdir().unwrap();

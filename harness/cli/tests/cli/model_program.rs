@@ -57,6 +57,7 @@ fn a_program_judges_each_key_and_its_counterexample_is_small_and_stands_alone() 
         .complains(&["--model-program"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn false_is_an_answer_like_any_other() {
     let folder = tempfile::tempdir().unwrap();

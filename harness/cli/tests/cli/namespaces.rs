@@ -62,6 +62,7 @@ fn a_run_in_namespaces_that_is_killed_from_outside_leaves_nothing() {
     wait_until_nothing_is_left(folder.path(), &networks);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_in_namespaces_that_is_killed_inside_leaves_nothing_and_says_so() {
     let folder = folder();
@@ -80,7 +81,7 @@ fn a_run_in_namespaces_that_is_killed_inside_leaves_nothing_and_says_so() {
     wait_until_nothing_is_left(folder.path(), &networks);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::program::testimony;

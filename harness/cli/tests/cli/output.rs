@@ -126,6 +126,7 @@ fn a_warning_of_a_hunt_is_in_its_json_in_its_results_and_in_a_merge() {
     typed(at, merge).complains(&[&format!("warning: {first}")]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn next_leads_from_init_to_a_hunt_of_the_same_system() {
     let folder = tempfile::tempdir().unwrap();

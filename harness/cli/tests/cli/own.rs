@@ -1,18 +1,18 @@
 //! A system of one's own, described in a scenario: `examples/your-system`.
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod before_trigger;
 mod clients;
 mod clusters;
 mod damage;
 mod findings;
 mod keys;
-#[cfg(all(target_os = "linux", feature = "slow-tests"))]
+#[cfg(all(target_os = "linux", slow_tests))]
 mod orphans;
 mod padding;
 mod quoting;
 mod slowness;
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod tempo;
 mod variables;
 
@@ -112,7 +112,7 @@ fn an_operation_that_is_not_described_is_not_made() {
         .complains(&["scenario.toml, line 21", "invokes `contains`"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::program::text_of;

@@ -14,6 +14,7 @@ http.read = { path = "/{key}", value = "body", ok = 200 }
 http.write = { method = "PUT", path = "/{key}", body = "{value}", ok = 200 }
 "#;
 
+#[cfg(slow_tests)]
 #[test]
 fn a_hunt_names_a_described_workload_that_it_leaves_out() {
     let Some(folder) = workplace() else { return };
@@ -26,7 +27,7 @@ fn a_hunt_names_a_described_workload_that_it_leaves_out() {
         .says(&["never ran counter"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -53,6 +53,7 @@ fn the_planted_bug_loses_a_named_write() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_server_that_syncs_passes() {
     if let Some(folder) = server("os.fsync(self.file.fileno())", "") {
@@ -80,7 +81,7 @@ fn a_scenario_and_a_plan_of_the_first_release_keep_their_faults() {
     assert!(!usual.any(|kind| kind.is_of_power()));
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::program::text_of;

@@ -136,7 +136,7 @@ fn an_element_is_lost_only_if_the_queue_ends_empty() {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -10,6 +10,7 @@ fn run(words: &[&str]) -> Answer {
     testimony(folder.path(), &words)
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn multi_paxos_passes_while_leaders_die() {
     let words = [
@@ -30,7 +31,7 @@ fn broadcast_is_violated_without_any_fault() {
     run(&[&words[..], &["none"]].concat()).exits_with(1);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

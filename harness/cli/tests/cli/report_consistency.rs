@@ -171,6 +171,7 @@ fn a_stale_read_has_one_story() {
     tells_one_story("--bug stale-leader-read --nodes 3", "stale");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn lost_writes_have_one_story() {
     tells_one_story(
@@ -179,6 +180,7 @@ fn lost_writes_have_one_story() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_wrong_answer_beside_other_findings_has_one_story() {
     tells_one_story("--bug half-quorum", "is not linearizable");
@@ -189,6 +191,7 @@ fn an_isolation_anomaly_has_one_story() {
     tells_one_story("--bug txn-lost-update --nodes 3", "violates");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_broken_promise_has_one_story() {
     tells_one_story(
@@ -197,6 +200,7 @@ fn a_broken_promise_has_one_story() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_crash_and_a_stall_have_one_story() {
     tells_one_story("--target single --bug crash-taken-for-damage", "crashed");
@@ -206,6 +210,7 @@ fn a_crash_and_a_stall_have_one_story() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn workers_and_the_shrinker_are_brief_unless_verbose_and_junit_has_all() {
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -86,6 +86,7 @@ fn a_planted_bug_is_found_and_its_counterexample_is_illegal() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_that_is_to_go_on_goes_on_after_a_violation() {
     let folder = folder();
@@ -144,6 +145,7 @@ fn a_harness_that_is_killed_leaves_no_process_and_a_readable_recording() {
     assert!(!report.stdout.contains(" 0 completed"), "{}", report.stdout);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn an_interrupted_run_heals_judges_what_it_has_and_is_no_pass() {
     let folder = folder();
@@ -169,7 +171,7 @@ fn an_interrupted_run_heals_judges_what_it_has_and_is_no_pass() {
     assert!(junit.contains("1 seed left out"), "{junit}");
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

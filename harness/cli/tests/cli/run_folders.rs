@@ -9,6 +9,7 @@ const PASS: &str = "run --lab sim --target raft --time 2s --nemesis none";
 const SHORT: &str = "run --lab sim --target raft --time 1s --rate 30 --nemesis none";
 const VIOLATION: &str = "run --lab sim --bug local-reads --time 2s --seed 1";
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_that_a_person_has_renamed_or_added_to_stays() {
     let folder = tempfile::tempdir().unwrap();
@@ -49,6 +50,7 @@ fn a_file_or_link_of_the_user_that_is_called_latest_stays() {
     stays();
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_file_that_cannot_be_written_costs_neither_verdict_nor_exit_code() {
     for (run, code, verdict) in [(VIOLATION, 1, "VIOLATION"), (PASS, 0, "PASS")] {
@@ -76,6 +78,7 @@ fn a_file_that_cannot_be_written_costs_neither_verdict_nor_exit_code() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_report_is_opened_on_demand_and_a_missing_browser_costs_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -95,7 +98,7 @@ fn the_report_is_opened_on_demand_and_a_missing_browser_costs_nothing() {
     open("report runs/latest", "./none").complains(&["./none did not open", "report.html"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

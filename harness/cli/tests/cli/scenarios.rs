@@ -52,6 +52,7 @@ fn a_scenario_that_is_here_is_run_unless_something_else_is_typed() {
     answer.complains(&["no lab called `sim`", "--target raft"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn where_nothing_names_a_system_the_first_and_the_last_line_say_which_it_was() {
     let folder = folder();
@@ -111,6 +112,7 @@ fn a_refused_run_leaves_no_test_report_of_an_earlier_one_that_passed() {
 }
 
 /// GitHub shows only ten errors of a step, and no step summary that exceeds 1 MiB.
+#[cfg(slow_tests)]
 #[test]
 fn github_is_told_of_every_run_within_what_it_shows() {
     let folder = folder();

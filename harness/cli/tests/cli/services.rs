@@ -14,6 +14,7 @@ fn run(at: &Path, scenario: &str, options: &str) -> Answer {
     typed(at, &format!("run --seed 1 {options}"))
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_service_that_ends_or_is_never_ready_breaks_the_run_and_accuses_no_node() {
     let Some(folder) = workplace() else { return };
@@ -73,7 +74,7 @@ fn a_service_whose_faults_would_test_nothing_is_refused() {
         ]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::program::text_of;

@@ -1,7 +1,7 @@
 //! `testimony shrink`, called as a person calls it, and its law: whatever it writes passes once the
 //! bug is fixed, for every kind of workload.
 
-#[cfg(all(feature = "slow-tests", target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(slow_tests, target_os = "linux", target_arch = "x86_64"))]
 mod programs;
 
 use std::path::Path;
@@ -61,6 +61,7 @@ fn cases_of_the_law(scenarios: &[String], command: &str, tries: u32) -> usize {
     cases
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_shrunk_plan_passes_although_it_lacks_the_calls_for_a_promise_or_a_requirement() {
     let scenarios = [
@@ -124,7 +125,7 @@ fn shrinking_starts_from_the_story_and_goes_on_until_tries_gain_nothing() {
     late.says(&["0 tries", "next: testimony shrink --within"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use std::fs;
 

@@ -114,6 +114,7 @@ fn a_campaign_finds_a_planted_bug_and_says_how_to_find_it_again() {
     assert_eq!(repeated["findings"][0]["what"], found["what"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_number_of_jobs_and_of_parts_changes_nothing() {
     let folder = folder();
@@ -166,6 +167,7 @@ fn a_cluster_that_was_not_tested_is_broken_and_an_unknown_target_is_refused() {
 
 /// The only node of a cluster commits before its disk has answered. What a crash then takes back
 /// has never been sent or acknowledged.
+#[cfg(slow_tests)]
 #[test]
 fn a_raft_node_alone_breaks_no_property_when_it_crashes() {
     let folder = folder();
@@ -174,6 +176,7 @@ fn a_raft_node_alone_breaks_no_property_when_it_crashes() {
     testimony(folder.path(), &[&seeds[..], &rest].concat()).exits_with(0);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_history_that_passes_does_not_make_its_run_pass() {
     let folder = folder();

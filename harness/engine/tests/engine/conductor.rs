@@ -477,7 +477,7 @@ fn signals_that_answer_nothing_change_nothing() {
     assert_eq!(conductor.phase(), Phase::WarmUp);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use testimony_engine::{WorkloadDraft, WorkloadKind};
 

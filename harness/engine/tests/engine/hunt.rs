@@ -37,6 +37,7 @@ fn sizes(scenario: &str, style: Style) -> Vec<u32> {
     Vec::from_iter(BTreeSet::from_iter(plans.iter().map(|plan| plan.nodes)))
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn declared_sizes_are_drawn_unless_the_size_is_fixed() {
     assert_eq!(sizes("", Style::Sharp), [3, 5]);
@@ -269,6 +270,7 @@ fn seeds_until_all_pairs(hunt: &Hunt, first: u64) -> Option<u64> {
     })
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn each_workload_soon_meets_each_kind_of_fault() {
     for (scenario, seeds_for_five_workloads) in

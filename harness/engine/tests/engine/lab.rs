@@ -18,10 +18,6 @@ use testimony_history::{Answer, Call, Ending, Function, Model, Value};
 pub(crate) enum Flaw {
     None,
     /// Every nth update is acknowledged, but not applied.
-    #[cfg_attr(
-        not(feature = "slow-tests"),
-        expect(dead_code, reason = "only slow tests plant it")
-    )]
     LosesEvery(u64),
     /// A killed leader takes its last updates with it.
     LosesOnKill,

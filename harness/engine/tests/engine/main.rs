@@ -1,5 +1,10 @@
 //! Runs of the whole engine in a minimal lab: virtual time, one store, faults that can fail.
 
+#![cfg_attr(
+    not(slow_tests),
+    expect(dead_code, unused_imports, reason = "the slow tests use them")
+)]
+
 #[cfg(test)]
 mod conductor;
 #[cfg(test)]
@@ -33,5 +38,5 @@ mod virtual_lab;
 #[cfg(test)]
 mod workload;
 #[cfg(test)]
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod workload_sensitivity;

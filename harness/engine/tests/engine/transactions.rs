@@ -93,6 +93,7 @@ fn every_key_is_read_after_its_last_update_but_few_are_left_for_the_end() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_store_that_aborts_every_update_or_every_longer_transaction_tests_too_little() {
     let updates = |steps: &[Step]| steps.iter().any(|step| !step.access.reads());

@@ -65,6 +65,7 @@ fn an_appended_token_is_never_part_of_another() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn each_workload_makes_its_own_operations_and_all_of_its_mix() {
     for kind in WorkloadKind::ALL {

@@ -1,6 +1,10 @@
 //! Tests faults on unmodified programs and this machine's kernel, the proxies of links, and whole
 //! simulated runs.
 
+#![cfg_attr(
+    not(slow_tests),
+    expect(dead_code, unused_imports, reason = "the slow tests use them")
+)]
 #![expect(clippy::unwrap_used, reason = "whatever fails here fails a test")]
 
 mod bytes;

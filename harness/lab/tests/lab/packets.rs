@@ -202,8 +202,10 @@ fn frames_arrive_later_by_the_delay_and_only_in_its_direction() {
         return;
     }
     let switch = lab();
-    let before = (0..5).map(|_| round_trip()).min().unwrap();
     let delay = Duration::from_millis(40);
+    // A busy machine makes many round trips late, but a delay makes all of them late.
+    let is_ever_quicker_than = |limit| (0..200).any(|_| round_trip() < limit);
+    assert!(is_ever_quicker_than(delay));
     treat_n1_to_n2(
         &switch,
         Treatment {
@@ -211,11 +213,10 @@ fn frames_arrive_later_by_the_delay_and_only_in_its_direction() {
             ..Treatment::default()
         },
     );
-    let during = (0..5).map(|_| round_trip()).min().unwrap();
+    assert!((0..5).all(|_| round_trip() >= delay));
+    assert!(is_ever_quicker_than(delay * 2));
     treat_n1_to_n2(&switch, Treatment::default());
-    let after = (0..5).map(|_| round_trip()).min().unwrap();
-    assert!(during >= delay && during < delay * 2);
-    assert!(before < delay && after < delay);
+    assert!(is_ever_quicker_than(delay));
     assert!(counts(&switch).delayed >= 5);
 }
 

@@ -186,6 +186,7 @@ fn the_lab_leaves_the_listed_files() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_real_ext4_leaves_the_listed_files() {
     let Some(python) = python() else { return };

@@ -8,7 +8,7 @@ use testimony_engine::{Draft, FaultKind, NemesisDraft, Plan, Recovery};
 use testimony_history::{Event, Process, ReadOptions, read};
 use testimony_lab::sim::{SimOptions, Simulated, simulate};
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod majorities;
 mod many_seeds;
 mod protocols;
@@ -74,6 +74,7 @@ fn a_plan_gives_the_same_bytes_again() {
 }
 
 /// A story names a request to the cluster, but only if it was carried out.
+#[cfg(slow_tests)]
 #[test]
 fn a_story_tells_the_injections_that_took_effect() {
     let plan = plan(3, |draft| {
@@ -108,7 +109,7 @@ fn work(plan: &Plan, run: &Simulated) -> Vec<Event> {
         .collect()
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use std::collections::BTreeSet;
 

@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::sync::watch;
-use tokio::time::{Instant, interval, timeout, timeout_at};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
 
 use super::*;
 
@@ -57,18 +57,23 @@ impl End {
         }
     }
 
-    /// Sends `text` repeatedly until the other end receives it, and returns how long that took.
-    async fn reach(&self, to: NodeId, other: &mut End, text: &str) -> Duration {
-        let since = Instant::now();
+    /// Sends `text` repeatedly until the other end receives it, and returns how often it was sent.
+    /// A time in which the machine did not run the test counts as one send.
+    async fn reach(&self, to: NodeId, other: &mut End, text: &str) -> u32 {
+        let mut sends = 0;
         let mut again = interval(Duration::from_millis(10));
+        again.set_missed_tick_behavior(MissedTickBehavior::Delay);
         timeout(DEADLINE, async {
             loop {
                 tokio::select! {
-                    _ = again.tick() => self.transport.sender.send(to, &text),
+                    _ = again.tick() => {
+                        self.transport.sender.send(to, &text);
+                        sends += 1;
+                    }
                     heard = other.inbox.recv() => {
                         let (_, message) = heard.unwrap();
                         if message == text {
-                            return since.elapsed();
+                            return sends;
                         }
                     }
                 }
@@ -193,8 +198,8 @@ async fn a_restarted_peer_is_reached_again() {
         }
     });
     let mut second = start(TWO, again.await.unwrap(), ONE, first_address);
-    let took = first.reach(TWO, &mut second, "after").await;
-    assert!(took < Duration::from_secs(2), "{took:?}");
+    let sends = first.reach(TWO, &mut second, "after").await;
+    assert!(sends < 200, "{sends}");
 }
 
 #[tokio::test]
@@ -212,8 +217,8 @@ async fn a_silently_dead_connection_is_noticed_and_replaced() {
         second.hears_none_of("swallowed").await;
     }
     mode.send_replace(ProxyMode::Open);
-    let took = first.reach(TWO, &mut second, "after").await;
-    assert!(took < Duration::from_secs(2), "{took:?}");
+    let sends = first.reach(TWO, &mut second, "after").await;
+    assert!(sends < 200, "{sends}");
 }
 
 #[tokio::test]

@@ -104,6 +104,7 @@ fn run_pod(here: &Path, job: &Value, index: u32) -> Value {
     } })
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn on_slurm_a_killed_shard_runs_again_and_is_reported_and_text_stays_text() {
     let folder = workplace(GREEN);
@@ -143,6 +144,7 @@ fn on_slurm_a_killed_shard_runs_again_and_is_reported_and_text_stays_text() {
     assert!(!here.join("acted").exists());
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn on_kubernetes_an_interrupt_asks_nothing_and_the_red_runs_arrive_through_the_logs() {
     let folder = workplace(RED);
@@ -219,6 +221,7 @@ fn a_job_is_only_printed_if_that_is_asked_for_and_a_mistake_or_a_secret_is_refus
         .complains(&["not a campaign's folder"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_campaign_is_not_deleted_while_its_logs_cannot_be_read() {
     let folder = workplace(RED);
@@ -242,6 +245,7 @@ fn a_campaign_is_not_deleted_while_its_logs_cannot_be_read() {
     assert!(text_of(here, "calls").contains("delete"));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_pod_gets_the_regressions_and_a_refusal_of_pods_is_told() {
     let folder = workplace(RED);

@@ -59,7 +59,7 @@ impl Page {
     }
 
     /// Saves a file as the page first shows it.
-    #[cfg(feature = "slow-tests")]
+    #[cfg(slow_tests)]
     pub(super) fn save_first(&self, name: &str, folder: &Path) {
         let found = self
             .blocks
@@ -83,7 +83,7 @@ impl Page {
     }
 
     /// Runs the commands on the files that the folder has already.
-    #[cfg(feature = "slow-tests")]
+    #[cfg(slow_tests)]
     pub(super) fn run_commands(mut self, folder: &Path) {
         for block in &mut self.blocks {
             if block.first_line.starts_with("console") {

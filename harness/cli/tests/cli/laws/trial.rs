@@ -55,7 +55,7 @@ impl Row {
         rows
     }
 
-    /// Whether the row is tried without `slow-tests` too. Those rows are the linearizability of
+    /// Whether the row is tried in the unoptimised tests too. Those rows are the linearizability of
     /// each bundled model, one promise and one level.
     pub(super) fn is_in_default_run(self) -> bool {
         match (self.promise, self.level) {

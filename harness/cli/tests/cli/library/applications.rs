@@ -138,6 +138,7 @@ fn a_node_that_waits_for_its_saves_passes_and_has_a_new_seed_at_each_start() {
     assert!(report.counts().unwrap().faults["kill-all"] > 50, "{report}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_kill_loses_a_save_that_is_under_way_and_a_write_without_a_sync() {
     for mode in ["no-wait", "no-sync"] {
@@ -146,6 +147,7 @@ fn a_kill_loses_a_save_that_is_under_way_and_a_write_without_a_sync() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_busy_node_gets_several_inputs_before_it_is_idle() {
     simulated("mode = 'batch'\nnemesis = 'none'").unwrap();
@@ -153,6 +155,7 @@ fn a_busy_node_gets_several_inputs_before_it_is_idle() {
     fails(busy, RED, &["three requests came at once"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_protocol_that_needs_good_clocks_gets_them_unless_the_scenario_names_that_fault() {
     let often = "mode = 'clock'\nnemesis.gap = '200ms'\nnemesis.duration = '200ms'";

@@ -113,6 +113,7 @@ fn a_node_that_answers_before_its_save_is_durable_loses_data_in_a_crash() {
     fails(hasty, Some(Outcome::Violation), &["not linearizable"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_node_that_relies_on_tcp_passes_only_with_ordered_links() {
     let keys = "mode = 'patient'
@@ -145,6 +146,7 @@ fn a_panic_in_a_task_is_a_crash_at_the_time_of_its_timer() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn digests_are_compared_and_a_refused_start_says_why() {
     let diverging = simulated("mode = 'diverging'\nnemesis = 'none'");

@@ -81,7 +81,7 @@ fn a_panic_in_a_save_names_the_record() {
 }
 
 #[test]
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 fn a_storm_names_its_link_and_its_kind() {
     let out = tempfile::tempdir().unwrap();
     let words = ["seed 0", "a storm of messages", "`Ping` from n1 to n2"];

@@ -172,6 +172,7 @@ fn a_pass_names_what_the_protocol_did_not_show() {
     assert!(!shown.to_string().contains("unchecked"), "{shown}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_protocol_that_shows_its_log_has_to_catch_up_unless_it_says_otherwise() {
     let out = tempfile::tempdir().unwrap();
@@ -184,6 +185,7 @@ fn a_protocol_that_shows_its_log_has_to_catch_up_unless_it_says_otherwise() {
     assert!(green.contains("unchecked    catching up"), "{green}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_connected_majority_has_to_serve_and_to_catch_up_while_a_cut_lasts() {
     let out = tempfile::tempdir().unwrap();
@@ -204,6 +206,7 @@ fn a_connected_majority_has_to_serve_and_to_catch_up_while_a_cut_lasts() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_default_hunt_holds_its_faults_until_a_stall_shows() {
     let out = tempfile::tempdir().unwrap();
@@ -212,6 +215,7 @@ fn a_default_hunt_holds_its_faults_until_a_stall_shows() {
     fails(red, RED, &["completed no update"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_cluster_that_cannot_add_a_member_has_stalled() {
     let out = tempfile::tempdir().unwrap();
@@ -220,6 +224,7 @@ fn a_cluster_that_cannot_add_a_member_has_stalled() {
     fails(hunt::<Wrapped<true>>(&options), RED, &["did not add"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_cluster_that_refuses_every_change_is_not_accused() {
     let out = tempfile::tempdir().unwrap();
@@ -275,6 +280,7 @@ fn a_rule_that_is_switched_off_is_named_by_the_pass() {
     assert!(green.contains(unchecked), "{green}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_test_goes_on_after_a_finding_and_counts_or_records_a_pass() {
     let out = tempfile::tempdir().unwrap();

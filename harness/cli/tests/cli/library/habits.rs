@@ -140,6 +140,7 @@ fn simulated(keys: &str) -> Result<Report, Error> {
     simulate::<Application>(&options.seeds(0..2).out(out.path()))
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_locked_log_is_no_missing_entry_and_is_looked_at_later() {
     let green = simulated("nodes = 3").unwrap().to_string();
@@ -149,6 +150,7 @@ fn a_locked_log_is_no_missing_entry_and_is_looked_at_later() {
     assert!(green.to_string().contains("Agreement, Safe Commits"));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn an_adapter_that_calls_a_locked_entry_missing_is_told_the_right_answer() {
     let red = simulated("nodes = 3\nmode = 'none-if-locked'");
@@ -162,9 +164,10 @@ fn a_sole_voter_may_count_an_unsaved_entry_but_may_not_act_on_it() {
     fails(red, RED, &["Safe Commits"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_hunt_accuses_none_of_these_habits() {
-    let runs = if cfg!(feature = "slow-tests") { 200 } else { 2 };
+    let runs = if cfg!(slow_tests) { 200 } else { 2 };
     let out = tempfile::tempdir().unwrap();
     let options = Options::new("application")
         .scenario("hunt.nodes = [2, 3]\nhunt.failover = '250ms'\nrate = 50")

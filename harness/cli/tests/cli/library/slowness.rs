@@ -160,12 +160,14 @@ fn a_learner_that_gains_gets_the_time_that_it_needs() {
     simulated(REMOVAL, "settings.ticks-per-entry = 2").unwrap();
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_learner_that_advances_and_never_arrives_leaves_the_run_open() {
     let open = simulated(REMOVAL, "settings.ticks-per-entry = 20");
     fails(open, Some(Outcome::Broken), &["still catching up"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_learner_that_gets_nothing_or_keeps_up_without_its_promotion_has_stalled() {
     let words = ["did not add n3"];

@@ -26,6 +26,7 @@ pub(super) fn try_cases(cases: &[(&str, &str)], test: fn(&Path, &str, &str)) {
     });
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_tcp_recipe_passes_and_its_mistake_is_found_again_from_its_plan() {
     try_cases(
@@ -43,6 +44,7 @@ fn the_tcp_recipe_passes_and_its_mistake_is_found_again_from_its_plan() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_check_names_each_usual_lie_and_passes_an_honest_program() {
     let cases = [
@@ -80,7 +82,7 @@ fn a_dequeue_that_is_answered_after_its_timeout_has_delivered_its_element() {
     );
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -27,6 +27,7 @@ fn a_table_that_would_be_ignored_is_refused() {
     });
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_run_that_cannot_begin_says_why() {
     let cases = [
@@ -64,7 +65,7 @@ fn a_dead_node_is_shown_before_the_contradiction() {
     );
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::program::testimony;

@@ -32,6 +32,7 @@ fn project(mode: &str, survives: &str, kinds: &str) -> Option<TempDir> {
     Some(folder)
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_wrong_answer_from_damaged_data_is_a_violation() {
     let Some(folder) = project("careless", "'flip-bit'", "'flip-bit'") else {
@@ -55,7 +56,7 @@ fn claimed_damage_joins_the_default_faults() {
     );
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
     use crate::program::text_of;

@@ -40,6 +40,7 @@ fn verdict(folder: &Path) -> Json {
     serde_json::from_str(&text_of(folder, "runs/latest/verdict.json")).expect("JSON")
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_correct_server_that_takes_a_minute_to_start_passes() {
     let Some(folder) = server("pass", "").and_then(for_the_box) else {
@@ -108,7 +109,7 @@ fn the_simulator_sees_two_leaders_without_its_audit() {
         .says(&["two-leaders: n1 and n3 both led in term"]);
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

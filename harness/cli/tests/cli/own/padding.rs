@@ -35,6 +35,7 @@ fn a_damaged_padding_is_a_violation() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_server_that_ends_or_hangs_on_a_large_value_is_accused() {
     for mistake in ["os.abort()", "__import__('time').sleep(999)"] {
@@ -44,6 +45,7 @@ fn a_server_that_ends_or_hangs_on_a_large_value_is_accused() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_server_that_stores_only_numbers_or_short_texts_is_not_accused() {
     for expression in ["int(v)", "0", "str(v)[:255]"] {

@@ -50,7 +50,7 @@ fn a_node_that_dies_at_its_start_shows_neither_escapes_nor_a_log_line() {
     assert!(!said.contains('\u{1b}') && !said.contains("WARN"), "{said}");
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

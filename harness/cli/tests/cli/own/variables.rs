@@ -53,6 +53,7 @@ fn assert_no_secret_in(path: &Path) {
     assert!(!text.contains(MARK), "{} holds a secret", path.display());
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn variables_are_recorded_and_replayed_and_secrets_are_asked_for_again() {
     let Some(folder) = project() else { return };
@@ -100,6 +101,7 @@ fn variables_are_recorded_and_replayed_and_secrets_are_asked_for_again() {
     assert_no_secret_in(&folder.join(out));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_virtual_lab_keeps_secrets_out_of_its_stamp_and_the_files_that_it_carries() {
     let Some(folder) = project() else { return };
@@ -124,6 +126,7 @@ fn the_virtual_lab_keeps_secrets_out_of_its_stamp_and_the_files_that_it_carries(
     assert_no_secret_in(&folder.join("runs"));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_netns_lab_writes_no_secret() {
     let Some(folder) = project() else { return };
@@ -145,6 +148,7 @@ fn the_netns_lab_writes_no_secret() {
     assert_no_secret_in(&folder.path().join("runs"));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn an_endless_body_is_given_up() {
     let Some(folder) = project() else { return };

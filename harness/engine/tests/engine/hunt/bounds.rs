@@ -218,6 +218,7 @@ fn assert_within(nemesis: &NemesisDraft, faults: &[Occurrence], context: &str) {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn no_run_of_a_hunt_goes_beyond_what_its_scenario_says_of_faults() {
     let mut strikes = 0;

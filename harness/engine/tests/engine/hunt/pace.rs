@@ -205,6 +205,7 @@ fn a_backlog_is_filled_by_writes() {
     assert!(writes > 450 && calls_in(&outcome, away.start, away.end) < 650);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn watches_and_transactions_meet_a_backlog() {
     let hunt = virtual_hunt("hunt.backlog = 100");

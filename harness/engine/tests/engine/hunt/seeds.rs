@@ -71,11 +71,13 @@ fn real() {
     insta::assert_snapshot!(lines(&format!("lab = 'netns'\n{SETTINGS}"), SEEDS));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn single_node() {
     insta::assert_snapshot!(lines("lab = 'netns'\nnodes = 1", SEEDS));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn narrow() {
     let mut digests = String::new();

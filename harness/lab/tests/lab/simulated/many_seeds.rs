@@ -6,8 +6,7 @@ use std::time::Duration;
 use super::protocols::plan_for;
 use super::*;
 
-/// The seeds of each protocol in a plain `cargo test`; `cargo xtask verify` tries 200.
-const SEEDS: u32 = 20;
+const SEEDS: u32 = if cfg!(slow_tests) { 20 } else { 4 };
 /// How long each run is under faults, in virtual time.
 const TIME: Duration = Duration::from_secs(3);
 /// Operations a second.

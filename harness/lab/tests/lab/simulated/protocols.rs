@@ -108,6 +108,7 @@ fn the_last_writer_by_any_clocks_is_violated_without_any_fault() {
     always("timestamp:client", no_fault());
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn primary_and_backups_are_linearizable_until_something_fails() {
     never("primary-backup", no_fault());
@@ -115,6 +116,7 @@ fn primary_and_backups_are_linearizable_until_something_fails() {
     often("primary-backup", only(&[FaultKind::KillLeader]));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_tag_that_is_not_saved_is_missed() {
     often("quorum", bug("tag-not-persisted"));
@@ -160,6 +162,7 @@ fn a_decision_that_is_not_logged_is_missed() {
     assert!(cluster_seeds(1).all(seen));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn paxos_is_linearizable_for_keys_for_a_log_and_with_a_leader() {
     for target in ["paxos-register", "paxos", "multi-paxos"] {
@@ -167,7 +170,7 @@ fn paxos_is_linearizable_for_keys_for_a_log_and_with_a_leader() {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -34,6 +34,7 @@ fn is_linearizable(target: &str, change: impl Fn(&mut Draft)) -> Simulated {
 }
 
 /// Judged as a mutex: no process acquires a lock that another has not released.
+#[cfg(slow_tests)]
 #[test]
 fn locks_on_a_replicated_map_are_held_by_one_process_at_a_time() {
     for target in REPLICATED {
@@ -56,6 +57,7 @@ fn locks_on_a_map_that_two_leaders_serve_are_held_twice() {
 }
 
 /// A leader stays for a while, and is the only one during that time.
+#[cfg(slow_tests)]
 #[test]
 fn an_office_has_one_holder_at_a_time() {
     for target in REPLICATED {
@@ -65,6 +67,7 @@ fn an_office_has_one_holder_at_a_time() {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn barriers_on_a_replicated_map_are_passed() {
     for target in REPLICATED {
@@ -84,6 +87,7 @@ fn barriers_on_copies_that_come_later_are_violated() {
     assert!(matches!(judge(&plan, &run(&plan)), Verdict::Illegal(_)));
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn members_come_and_go_and_logs_stay_short_if_there_are_snapshots() {
     for target in ["raft", "multi-paxos"] {
@@ -140,6 +144,7 @@ fn caught_up(run: &Simulated) -> CatchUp {
     }
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_new_node_replays_the_whole_log_or_begins_with_a_snapshot() {
     // Multi-Paxos takes a snapshot at each change of the members, so no node replays the whole log.
@@ -162,6 +167,7 @@ fn a_new_node_replays_the_whole_log_or_begins_with_a_snapshot() {
 }
 
 /// New nodes start empty, at random times among other faults, and serve at the end.
+#[cfg(slow_tests)]
 #[test]
 fn random_schedules_replace_nodes_by_new_ones() {
     let kinds = [
@@ -222,6 +228,7 @@ fn distant_clients_wait_for_the_way_to_the_leader() {
 }
 
 /// One round trip for a command instead of two.
+#[cfg(slow_tests)]
 #[test]
 fn a_leader_that_prepares_once_halves_the_messages() {
     let messages = |target| {
@@ -233,7 +240,7 @@ fn a_leader_that_prepares_once_halves_the_messages() {
     assert!(multi_paxos * 2 <= paxos, "{multi_paxos} and {paxos}");
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

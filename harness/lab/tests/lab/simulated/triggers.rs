@@ -77,6 +77,7 @@ fn a_run_whose_only_trigger_never_fires_has_tested_nothing() {
     );
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
     let hunt = hunt(None);

@@ -1,0 +1,1 @@
+../../ci/prerequisites/slow_tests.rs
