@@ -4,9 +4,14 @@ on:
     branches: [main]
   pull_request:
 jobs:
-  verify:
+  # The parts of .ci/run. Those of one job share a build.
+  checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        parts: [verify, gate clients systems, packages, api async-example platforms]
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with:
@@ -17,7 +22,7 @@ jobs:
           path: |
             ~/.cargo/registry
             target
-          key: cargo-${{ runner.os }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml') }}
+          key: cargo-${{ runner.os }}-${{ matrix.parts }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml') }}
       # Ubuntu keeps network namespaces from programs that it does not know.
       - run: sudo sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
       # Prebuilt, so that ci/api/check does not compile it.
@@ -25,9 +30,11 @@ jobs:
         with:
           tool: cargo-semver-checks@0.51.0
       - run: rustup target add aarch64-apple-darwin aarch64-unknown-linux-gnu
-      - run: .ci/run
-      - run: ci/platforms/check
+      - run: .ci/run ${{ matrix.parts }}
+      - run: ci/platforms/check aarch64-unknown-linux-gnu
+        if: contains(matrix.parts, 'platforms')
       - run: ci/release/try git
+        if: contains(matrix.parts, 'packages')
   # The README's two commands, on machines that are set up no further than a reader's.
   readme:
     strategy:
@@ -47,8 +54,10 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v6
+      - run: sudo sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: ci/release/build x86_64-unknown-linux-gnu
-      - run: ci/release/try archive wheel
+      - run: cargo build --locked
+      - run: TESTIMONY=target/debug/testimony ci/release/try archive wheel
   container:
     strategy:
       matrix:

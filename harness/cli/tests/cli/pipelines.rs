@@ -51,6 +51,7 @@ fn the_action_hunts_from_a_seed_that_no_other_build_has() {
     assert!(call.ends_with("junit.xml ci/scenario.toml"), "{call}");
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_nightly_hunt_goes_on_after_a_finding_and_marks_it_by_the_night_before() {
     let said = [
@@ -193,6 +194,7 @@ fn a_pipeline_that_says_nothing_to_test_is_red_before_anything_is_built() {
     assert_eq!(gitlab.place.calls().len(), 4);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_build_outlives_a_red_run_and_not_a_change_of_the_program() {
     let mut github = Github::new();
@@ -360,6 +362,7 @@ fn remembered_by(github: &mut Github, arguments: &'static str) -> String {
     text_of(&github.place.path("temp/testimony-runs"), "remembered")
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn each_call_of_a_reusable_workflow_has_its_own_artifact_and_memory() {
     let mut github = Github::new();
@@ -506,7 +509,7 @@ impl Ended {
     }
 }
 
-#[cfg(feature = "slow-tests")]
+#[cfg(slow_tests)]
 mod slow {
     use super::*;
 
