@@ -42,26 +42,40 @@ pub struct Answers {
 
 /// A condition on an HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(try_from = "WrittenCondition", into = "WrittenCondition")]
 pub struct Condition {
     /// The required HTTP status.
     pub status: u16,
     /// A JSON pointer into the body, which may have the placeholders of the request.
+    pub at: Option<String>,
+    /// The value that the body must have at the JSON pointer `at`. Without `at`, it is the text
+    /// with which the body must begin, which a scenario calls `starts_with`.
+    pub is: Option<Json>,
+    /// Whether the value at the JSON pointer `at` has to be absent or null.
+    pub missing: bool,
+    /// The required body, ignoring the white space around it.
+    pub body: Option<String>,
+}
+
+/// A condition as a scenario has it. [`Condition`] is released, so it cannot gain a field.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenCondition {
+    status: u16,
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
         deserialize_with = "optional_pointer"
     )]
-    pub at: Option<String>,
-    /// The value that the body must have at the JSON pointer `at`.
+    at: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub is: Option<Json>,
-    /// Whether the value at the JSON pointer `at` has to be absent or null.
+    is: Option<Json>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub missing: bool,
-    /// The required body, ignoring the white space around it.
+    missing: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub body: Option<String>,
+    body: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    starts_with: Option<String>,
 }
 
 /// The part of an HTTP response that holds a value.
@@ -238,12 +252,27 @@ impl Answers {
 }
 
 impl Condition {
-    /// Whether the condition looks at more than the status.
-    fn checks_content(&self) -> bool {
-        self.at.is_some() || self.body.is_some()
+    /// The text with which the body must begin.
+    fn start(&self) -> Option<&str> {
+        match (&self.at, &self.is) {
+            (None, Some(Json::String(start))) => Some(start.trim_start()),
+            _ => None,
+        }
+    }
+
+    /// How much of an answer the condition looks at: nothing but the status, so many bytes at the
+    /// start of the body, or the whole of a field or of the body.
+    fn precision(&self) -> usize {
+        if self.at.is_some() || self.body.is_some() {
+            return usize::MAX;
+        }
+        self.start().map_or(0, str::len)
     }
 
     fn holds(&self, heard: &Heard) -> bool {
+        if let Some(start) = self.start() {
+            return heard.status == self.status && heard.body.trim_start().starts_with(start);
+        }
         let there = || self.at.as_deref().and_then(|at| heard.at(at));
         let body = self.body.as_deref().map(str::trim);
         heard.status == self.status
@@ -252,47 +281,71 @@ impl Condition {
             // An answer that is no JSON cannot be said to lack a field.
             && (!self.missing || (heard.json.is_some() && there().is_none_or(Json::is_null)))
     }
+}
 
-    fn problem(&self) -> Option<String> {
-        let at = self.at.is_some();
-        let body = self.body.is_some();
-        match (at, self.is.is_some(), self.missing) {
-            _ if !(100..1000).contains(&self.status) => {
-                Some(format!("{} is not an HTTP status", self.status))
-            }
-            (true, false, false) => Some("`at` needs `is = ...` or `missing = true`".into()),
-            (false, true, _) | (false, _, true) => Some("`is` and `missing` need `at`".into()),
-            (_, true, true) => Some("`is` and `missing` exclude each other".into()),
-            _ if at && body => Some("`at` and `body` exclude each other".into()),
-            _ => None,
+impl TryFrom<WrittenCondition> for Condition {
+    type Error = String;
+
+    fn try_from(written: WrittenCondition) -> Result<Self, String> {
+        if !(100..1000).contains(&written.status) {
+            return Err(format!("{} is not an HTTP status", written.status));
         }
+        let at = written.at.is_some();
+        let body = written.body.is_some();
+        let start = written.starts_with.as_deref().map(str::trim);
+        let problem = match (at, written.is.is_some(), written.missing) {
+            (true, false, false) => Some("`at` needs `is = ...` or `missing = true`"),
+            (false, true, _) | (false, _, true) => Some("`is` and `missing` need `at`"),
+            (_, true, true) => Some("`is` and `missing` exclude each other"),
+            _ if at && body => Some("`at` and `body` exclude each other"),
+            _ if start.is_some() && (at || body) => Some("`starts_with` excludes `at` and `body`"),
+            _ if start == Some("") => Some("every body starts with nothing: list the bare status"),
+            _ => None,
+        };
+        if let Some(problem) = problem {
+            return Err(problem.to_owned());
+        }
+        Ok(Condition {
+            status: written.status,
+            at: written.at,
+            is: written.is.or(written.starts_with.map(Json::from)),
+            missing: written.missing,
+            body: written.body,
+        })
     }
 }
 
-/// Interprets an answer by the conditions listed for each meaning. A condition that looks at more
-/// than the status wins over a bare status. If two such conditions disagree, the outcome is
-/// unknown.
-pub(super) fn meaning(table: &[(Meaning, &Answers)], heard: &Heard) -> Meaning {
-    let found = |with_content: bool| {
-        let holds = |condition: &&Condition| {
-            condition.checks_content() == with_content && condition.holds(heard)
+impl From<Condition> for WrittenCondition {
+    fn from(condition: Condition) -> Self {
+        let mut written = WrittenCondition {
+            status: condition.status,
+            at: condition.at,
+            missing: condition.missing,
+            body: condition.body,
+            ..WrittenCondition::default()
         };
-        let rows = table.iter();
-        let mut meanings: Vec<Meaning> = rows
-            .filter(|(_, answers)| answers.any.iter().any(|condition| holds(&condition)))
-            .map(|(meaning, _)| *meaning)
-            .collect();
-        meanings.dedup();
-        meanings
-    };
-    let mut meanings = found(true);
-    if meanings.is_empty() {
-        meanings = found(false);
+        match condition.is {
+            Some(Json::String(start)) if written.at.is_none() => written.starts_with = Some(start),
+            is => written.is = is,
+        }
+        written
     }
-    match meanings[..] {
-        [only] => only,
-        _ => Meaning::Unknown,
+}
+
+/// Interprets an answer by the most [precise](Condition::precision) of the conditions that it
+/// meets. If two of those disagree, the outcome is unknown.
+pub(super) fn meaning(table: &[(Meaning, &Answers)], heard: &Heard) -> Meaning {
+    let mut best = (None, Meaning::Unknown);
+    for (meaning, answers) in table {
+        let met = answers.any.iter().filter(|rule| rule.holds(heard));
+        let precision = met.map(Condition::precision).max();
+        if precision > best.0 {
+            best = (precision, *meaning);
+        } else if precision == best.0 && *meaning != best.1 {
+            best.1 = Meaning::Unknown;
+        }
     }
+    best.1
 }
 
 /// A status that means two things, if there is one.
@@ -302,7 +355,7 @@ pub(super) fn ambiguous(table: &[(Meaning, &Answers)]) -> Option<u16> {
         let bare = answers
             .any
             .iter()
-            .filter(|condition| !condition.checks_content());
+            .filter(|condition| condition.precision() == 0);
         for status in bare.map(|condition| condition.status) {
             if known
                 .insert(status, *meaning)
@@ -383,19 +436,15 @@ impl<'de> Visitor<'de> for OneOrMore {
 
     fn visit_i64<E: Error>(self, status: i64) -> Result<Vec<Condition>, E> {
         let no_status = |_| E::custom(format!("{status} is not an HTTP status"));
-        let condition = Condition {
+        let written = WrittenCondition {
             status: u16::try_from(status).map_err(no_status)?,
-            at: None,
-            is: None,
-            missing: false,
-            body: None,
+            ..WrittenCondition::default()
         };
-        checked(condition).map(|condition| vec![condition])
+        Ok(vec![written.try_into().map_err(E::custom)?])
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Vec<Condition>, A::Error> {
-        let condition = Condition::deserialize(MapAccessDeserializer::new(map))?;
-        checked(condition).map(|condition| vec![condition])
+        Condition::deserialize(MapAccessDeserializer::new(map)).map(|condition| vec![condition])
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Vec<Condition>, A::Error> {
@@ -404,12 +453,5 @@ impl<'de> Visitor<'de> for OneOrMore {
             any.extend(more.any);
         }
         Ok(any)
-    }
-}
-
-fn checked<E: Error>(condition: Condition) -> Result<Condition, E> {
-    match condition.problem() {
-        Some(problem) => Err(E::custom(problem)),
-        None => Ok(condition),
     }
 }

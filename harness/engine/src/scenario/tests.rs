@@ -179,6 +179,28 @@ fn a_condition_wins_over_a_bare_status_and_two_that_disagree_say_nothing() {
 }
 
 #[test]
+fn the_start_of_a_body_counts_for_more_than_a_status_and_for_less_than_the_whole() {
+    let read = r#"
+        [read]
+        path = "/{key}"
+        value = "body"
+        ok = 200
+        absent = { status = 200, body = "Error: no rows" }
+        failed = { status = 200, starts_with = "Error: not the leader" }
+        unknown = { status = 200, starts_with = "Error:" }
+    "#;
+    for (body, expected) in [
+        ("7", Meaning::Ok),
+        ("no Error:", Meaning::Ok),
+        ("\nError: connection 3 was closed", Meaning::Unknown),
+        ("Error: not the leader, but n2", Meaning::Failed),
+        ("Error: no rows", Meaning::Absent),
+    ] {
+        assert_eq!(meaning(read, 200, body), expected, "{body}");
+    }
+}
+
+#[test]
 fn a_pointer_may_name_the_key_however_that_is_written() {
     let read = r#"
         [read]

@@ -61,7 +61,7 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// where the answer holds what a failed comparison found
     "system.http.actual": Text = r#""/actual""# {}
     /// the answers that mean success. An answer is a status, or a table with `status` and any of
-    /// `at`, `is`, `missing` and `body`
+    /// `at`, `is`, `missing`, `body` and `starts_with`
     "system.http.ok": ANSWERS = "200" {
         is_required: true,
     }
@@ -272,6 +272,7 @@ const CONDITION: ValueShape = Fields(&[
     ("is", Any),
     ("missing", Boolean),
     ("body", Text),
+    ("starts_with", Text),
 ]);
 const ANSWERS: ValueShape = Either(&[
     Integer,
