@@ -25,6 +25,11 @@ pub use generators::supplied::{CallSource, Draw, LastCall};
 pub use kinds::WorkloadKind;
 pub use params::{Mix, WorkloadParams};
 
+/// Begins every value that is padded to a plan's `value_size`, so that no server takes it for a
+/// number.
+#[doc(hidden)]
+pub const PADDING_MARK: &str = "padded-";
+
 /// The generator of a run's operations.
 #[derive(Debug)]
 pub struct Workload(Box<dyn Generator>);

@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 use testimony_core::{Answer, Call, Function, Model, Value};
 use testimony_engine::json::to_value;
 use testimony_engine::workload::steps::{self, Access, Step};
-use testimony_engine::workload::watches;
+use testimony_engine::workload::{PADDING_MARK, watches};
 use testimony_engine::{ProcessId, WorkloadKind};
 
 use crate::client::text;
@@ -257,13 +257,16 @@ fn number(json: &Json) -> Option<Value> {
     matches!(found, Value::Int(_)).then_some(found)
 }
 
-/// Decodes the value of one key. Null and the empty text mean that the key is absent.
+/// Decodes the value of one key. Null and the empty text mean that the key is absent. Under
+/// `value_size` a register holds texts too.
 fn decode_key_value(json: &Json, model: Model) -> Result<Value, &'static str> {
     let is_absent = json.is_null() || json == "";
+    let text = json.as_str().unwrap_or_default();
     match model {
         Model::Counter if is_absent => Ok(Value::Int(0)),
         _ if is_absent => Ok(Value::Null),
         Model::Kv if json.is_string() => Ok(value(json)),
+        Model::Register | Model::CasRegister if text.starts_with(PADDING_MARK) => Ok(value(json)),
         Model::Kv => number(json).ok_or("a whole number, a string or null"),
         _ => number(json).ok_or("a whole number or null"),
     }

@@ -2,7 +2,7 @@
 
 use super::SCENARIO;
 use crate::example::{change, example};
-use crate::program::{Answer, text_of, typed};
+use crate::program::{Answer, file, text_of, typed};
 
 /// Runs the example's server, which stores this expression for the written value `v`.
 fn storing(expression: &str) -> Option<(Answer, String)> {
@@ -26,6 +26,25 @@ fn the_server_gets_large_values_and_the_history_small_ones() {
         answer.exits_with(0);
         assert!(history.lines().all(|line| line.len() < 1_000));
     }
+}
+
+#[test]
+fn a_client_program_may_return_a_large_value_of_a_register() {
+    let Some(folder) = example("your-system") else {
+        return;
+    };
+    let client = "import json, sys\n\
+        values = {}\n\
+        for call in map(json.loads, sys.stdin):\n    \
+            if call['f'] == 'write': values[call['key']] = call['value']\n    \
+            value = ['read', 'write'] if call['f'] == 'init' else values.get(call.get('key'))\n    \
+            print(json.dumps({'id': call['id'], 'type': 'ok', 'value': value}), flush=True)\n";
+    let scenario = "nodes = 1\nvalue_size = 1000\nworkload.name = 'register'\nwarm_up = '100ms'\n\
+        system.start.command = ['python3', '-m', 'http.server', '--bind={ip}', '{port}']\n\
+        system.client.command = 'python3 memory.py'";
+    file(folder.path(), "memory.py", client);
+    file(folder.path(), SCENARIO, scenario);
+    typed(folder.path(), "run --nemesis none --time 500ms").exits_with(0);
 }
 
 #[test]

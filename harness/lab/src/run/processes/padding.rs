@@ -3,11 +3,9 @@
 //! The history keeps the small numbers. Only the exact text that was sent turns back into its
 //! number, so the checker sees a damaged value as one that no client wrote.
 
+use testimony_engine::workload::PADDING_MARK;
 use testimony_engine::{BoxFuture, Client, NodeName, RunSpec};
 use testimony_history::{Call, Ending, Function, Reply, Value};
-
-/// Begins every padded value, so that no server takes it for a number.
-const MARK: &str = "padded-";
 
 /// Pads numbers to texts of this many bytes.
 #[derive(Clone, Copy)]
@@ -33,7 +31,7 @@ impl Padding {
     /// The padded text of a number. Its letters are pseudo-random and depend on the number, so that
     /// a mix of two values is noticed, and a server cannot compress them away.
     fn text(self, number: i64) -> String {
-        let mut text = format!("{MARK}{number}-");
+        let mut text = format!("{PADDING_MARK}{number}-");
         let mut state = number.cast_unsigned();
         while text.len() < self.0 {
             // The multiplier of Knuth's MMIX.
@@ -54,7 +52,7 @@ impl Padding {
 
     fn unpad(self, value: &Value) -> Value {
         let number_in = |text: &str| {
-            let (number, _) = text.strip_prefix(MARK)?.rsplit_once('-')?;
+            let (number, _) = text.strip_prefix(PADDING_MARK)?.rsplit_once('-')?;
             number.parse().ok()
         };
         match value {
