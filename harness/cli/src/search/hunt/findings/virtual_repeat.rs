@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use testimony_engine::{LabKind, NodeSource, RunSpec};
-use testimony_report::counted;
+use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::Results;
 use crate::campaign::review::Review;
@@ -66,6 +66,8 @@ fn look_for(
     // The failure may depend on thread scheduling, so try another interleaving each time.
     console::progress("repeating the finding in the virtual lab, to shrink it there");
     let mut tries = 0;
+    let mut passes = 0;
+    let mut last_failure = None;
     while tries < INTERLEAVINGS && check_timeout() == StopRequest::None && interrupts::count() == 0
     {
         let run = run_interleaving(&workers, &plan, tries, &check_timeout)?;
@@ -75,16 +77,26 @@ fn look_for(
             console::tell(&format!("the virtual lab repeats the finding in {folder}"));
             return Ok(Some(folder.to_owned()));
         }
+        if run.outcome == RunOutcome::Pass {
+            passes += 1;
+        } else {
+            last_failure = Some(run.in_brief());
+        }
         if !run.has_answered() {
             // The system served no request at all in the sandbox, so more tries are pointless.
             break;
         }
     }
 
-    console::tell(&format!(
-        "the finding did not recur in {} of the virtual lab",
-        counted(tries, "interleaving")
-    ));
+    // Only a run that has passed says anything about the finding.
+    if passes > 0 {
+        let runs = counted(passes, "interleaving");
+        console::tell(&format!(
+            "the finding did not recur in {runs} of the virtual lab"
+        ));
+    } else if let Some(why) = last_failure {
+        console::tell(&format!("the virtual lab could not test the plan; {why}"));
+    }
     Ok(None)
 }
 
