@@ -200,10 +200,10 @@ struct FunctionLengths<'a> {
 }
 
 impl FunctionLengths<'_> {
-    fn measure(&mut self, signature: &syn::Signature, end: usize) {
+    fn measure(&mut self, signature: &syn::Signature, body: &syn::Block) {
         let start = signature.span().start().line;
-        let lines = end + 1 - start;
-        if lines > FUNCTION_LINES {
+        let lines = body.span().end().line + 1 - start;
+        if lines > FUNCTION_LINES && !is_table(body) {
             let file = self.name;
             let function = &signature.ident;
             let finding = format!(
@@ -214,14 +214,23 @@ impl FunctionLengths<'_> {
     }
 }
 
+/// Whether a function only passes on the value of one `match`, as `fmt` does with a text. Such a
+/// table grows with its enum, and two halves of it would not be checked for missing variants.
+fn is_table(body: &syn::Block) -> bool {
+    let [syn::Stmt::Expr(syn::Expr::MethodCall(call), None)] = &body.stmts[..] else {
+        return false;
+    };
+    matches!(call.args.first(), Some(syn::Expr::Match(_)))
+}
+
 impl<'ast> Visit<'ast> for FunctionLengths<'_> {
     fn visit_item_fn(&mut self, function: &'ast syn::ItemFn) {
-        self.measure(&function.sig, function.block.span().end().line);
+        self.measure(&function.sig, &function.block);
         visit::visit_item_fn(self, function);
     }
 
     fn visit_impl_item_fn(&mut self, function: &'ast syn::ImplItemFn) {
-        self.measure(&function.sig, function.block.span().end().line);
+        self.measure(&function.sig, &function.block);
         visit::visit_impl_item_fn(self, function);
     }
 }
