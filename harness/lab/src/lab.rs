@@ -8,7 +8,7 @@ pub(crate) mod packet_faults;
 pub(crate) mod sightings;
 pub(crate) mod verification;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use testimony_engine::{
@@ -106,6 +106,12 @@ pub(crate) trait Lab: Send + Sync {
     /// The error with which a link of the lab's own has failed to carry a connection, if one has.
     fn shortage(&self) -> Option<std::io::Error> {
         None
+    }
+
+    /// The system calls that the lab has refused so far, because a power loss could not follow
+    /// them.
+    fn refused_calls(&self) -> BTreeSet<&'static str> {
+        BTreeSet::new()
     }
 
     /// An observation that may explain why the cluster does not serve, or completes nothing.

@@ -12,6 +12,7 @@ mod gaps;
 mod missed;
 pub mod outcome;
 mod owed;
+pub(crate) mod properties;
 mod reason;
 mod unwatched;
 
@@ -94,6 +95,9 @@ pub struct Decision {
     /// The requirements for a pass that the run would miss even without its violations. If there
     /// are any, its plan cannot confirm a fix.
     pub missed: BTreeSet<Proof>,
+    /// What the run has checked, if it has passed.
+    #[doc(hidden)]
+    pub properties: properties::RunProperties,
     /// Why requirements for a pass were not met. The later reasons mostly follow from the earlier
     /// ones.
     pub(crate) gaps: Vec<Gap>,
@@ -228,6 +232,7 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
         missed: missed::proofs(evidence, &findings, &requirements),
         findings: findings.into_iter().map(findings::in_words).collect(),
         proofs: requirements,
+        properties: properties::RunProperties::of(evidence),
         gaps,
     }
 }

@@ -18,6 +18,8 @@ mod words;
 
 pub use blame::{behind, denied, power};
 pub use decision::outcome::RunOutcome;
+#[doc(hidden)]
+pub use decision::properties::RunProperties;
 pub use decision::{
     Decision, Evidence, ExcusedAnswers, NO_WRITE_READ, ProofState, decide, outcome, own_fault_name,
 };

@@ -10,7 +10,7 @@ use testimony_engine::hunt::{Length, Served, failover_in};
 use testimony_engine::proof::Unchecked;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{CodeSample, NodeName, RunSpec, RunSummary};
-use testimony_report::{HarmKind, Report, RunOutcome, Violation, counted};
+use testimony_report::{HarmKind, Report, RunFacts, RunOutcome, Violation, counted};
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
 use crate::campaign::account::activity::Activity;
@@ -66,6 +66,8 @@ pub(crate) struct RunResult {
     /// The cause and the text of each panic that is only a warning.
     pub(crate) panics: Vec<(String, String)>,
     pub(crate) summary: RunSummary,
+    /// See [`testimony_report::Report::restarts`]. It is 0 for a run in memory.
+    pub(crate) restarts: u64,
     pub(crate) coverage: OwnCoverage,
     pub(crate) strikes: StrikeLog,
     /// How many faults were triggered by events, if the run ended before it wrote their log.
@@ -77,6 +79,8 @@ pub(crate) struct RunResult {
     pub(crate) is_interrupted: bool,
     /// Whether the run aborted because the system does not store values of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
+    /// The system calls that the lab refused, because a power loss could not follow them.
+    pub(crate) refused_calls: Vec<String>,
     /// The node whose exit aborted the run before its first call.
     pub(crate) died_at_start: Option<NodeName>,
     /// What the run has learnt by single-stepping its nodes, if it did that.
@@ -126,6 +130,7 @@ impl RunResult {
             is_interrupted: false,
             // No specific problem at startup is known.
             refuses_value_size: false,
+            refused_calls: Vec::new(),
             died_at_start: None,
 
             // Nothing was checked, so there are no bugs, and no harm done by them, to describe.
@@ -141,6 +146,7 @@ impl RunResult {
 
             // There are no measurements, logs or reports.
             summary: RunSummary::default(),
+            restarts: 0,
             coverage: OwnCoverage::default(),
             virtual_micros: 0,
             failover: None,
@@ -238,6 +244,9 @@ impl RunResult {
             ..Activity::default()
         };
         self.count_faults_and_workload(&mut activity);
+        if self.outcome == RunOutcome::Pass {
+            activity.properties = self.proofs.properties.clone();
+        }
 
         // Count the rest only if the system answered, because its settings were untested otherwise.
         if let Some(plan) = &self.plan
@@ -356,6 +365,8 @@ impl RunResult {
 
         RunResult {
             harm: report.harm(),
+            restarts: report.restarts(),
+            refused_calls: run.map(RunFacts::refused_calls).unwrap_or_default(),
             panics: tolerated_panics,
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),

@@ -293,6 +293,7 @@ fn result_of_broken_run(id: RunId, failure: Failure) -> Result<RunResult, Failur
     let details = failure.broke_off().cloned().unwrap_or_default();
     let mut result = RunResult::broken(id, format!("{error:#}"));
     result.refuses_value_size = details.refuses_value_size;
+    result.refused_calls = details.refused_calls;
     result.died_at_start = details.died_at_start;
     if details.was_interrupted {
         result.proofs.open = None;

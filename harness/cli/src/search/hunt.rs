@@ -186,6 +186,8 @@ impl Hunter {
             facts.trials = runs.trials().clone();
             facts.is_out_of_time = runs.is_past_deadline();
             facts.dropped = runs.dropped().iter().map(ToString::to_string).collect();
+            facts.dropped.retain(|kind| facts.faults.contains(kind));
+            facts.refused_calls = runs.refused_calls.take().into_iter().flatten().collect();
         });
 
         // An error must not hide a violation that a run has found.

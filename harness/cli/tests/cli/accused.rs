@@ -35,7 +35,10 @@ fn a_cluster_with_a_backlog_gets_less_load_until_it_has_recovered() {
 fn a_run_that_spent_its_time_on_a_backlog_has_only_tested_too_little() {
     run(include_str!("accused/backlog-under-a-fault.toml"))
         .exits_with(4)
-        .says(&["completed only", "every node served"]);
+        .says(&[
+            "completed only",
+            "every node answered and the cluster served",
+        ]);
 }
 
 #[test]
@@ -48,7 +51,9 @@ fn operators_that_ask_again_and_again_are_no_loop_of_messages() {
         fault = { do = 'transfer', to = 'n2' }\n";
     plan += &transfer.repeat(60);
 
-    let said = run(&plan).says(&["every node served"]).stdout;
+    let said = run(&plan)
+        .says(&["every node answered and the cluster served"])
+        .stdout;
     assert!(!said.contains("has not ended"), "{said}");
 }
 

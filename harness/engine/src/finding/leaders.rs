@@ -5,6 +5,8 @@
 //! applied entry. Its claim therefore counts only if it repeats it, and only if it does not go on
 //! to lead in a later term without stepping down.
 
+pub(super) mod brief;
+
 use std::collections::BTreeMap;
 
 use super::record::{Finding, FindingKind};
@@ -73,6 +75,11 @@ impl Leaders {
         for node in Vec::from_iter(self.present.keys().cloned()) {
             self.end_claim(&node);
         }
+    }
+
+    /// Whether any node has been seen to lead in a term.
+    pub(super) fn has_claims(&self) -> bool {
+        !self.counted.is_empty() || !self.present.is_empty()
     }
 
     pub(super) fn found(&self) -> Option<&Finding> {

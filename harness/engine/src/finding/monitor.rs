@@ -15,6 +15,7 @@ use super::excuses::{Excusable, ExcusesInForce};
 use super::exits::{self, Ended};
 use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
+use super::leaders::brief::BriefLeaders;
 use super::output::{LINE_MAX, Stream, Tail, is_unfinished, shortened};
 use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, Symptom};
@@ -56,6 +57,9 @@ pub struct Monitor {
     leaders: Leaders,
     /// Also has the claims that were made under an excuse.
     all_leaders: Leaders,
+    brief_leaders: BriefLeaders,
+    /// What those have shown, once the run is over.
+    brief_leader: Option<Finding>,
     tails: BTreeMap<NodeName, Tail>,
     /// The lines with a text that could explain an exit, but that a node logged before it first
     /// served. The node kept running after them, so they explain no exit.
@@ -218,12 +222,25 @@ impl Monitor {
         self.all_leaders.answered(now, node, status);
         if self.compares_leaders(now) {
             self.leaders.answered(now, node, status);
+            self.brief_leaders.answered(now, node, status, false);
+        }
+    }
+
+    /// Takes the answer of a server that was asked again at once, because it claimed the term of
+    /// another leader. Two answers so close together make no repeated claim.
+    #[doc(hidden)]
+    pub fn answered_again(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
+        if self.compares_leaders(now) {
+            self.brief_leaders.answered(now, node, status, true);
         }
     }
 
     fn two_leaders(&self) -> Option<Finding> {
         if self.leaders.found().is_some() || !self.rules.two_leaders {
             return self.leaders.found().cloned();
+        }
+        if self.brief_leader.is_some() {
+            return self.brief_leader.clone();
         }
         let excuse = if self.faults.damaged.is_empty() {
             Excuse::ExcusingFault
@@ -239,6 +256,7 @@ impl Monitor {
         self.panics.restarted(node);
         self.leaders.end_claim(node);
         self.all_leaders.end_claim(node);
+        self.brief_leaders.process_ended(node);
         self.lapses.forget(node);
         self.advances.disturb();
     }
@@ -312,6 +330,7 @@ impl Monitor {
     pub fn finish(&mut self) {
         self.leaders.finish();
         self.all_leaders.finish();
+        self.brief_leader = self.brief_leaders.symptom();
     }
 }
 

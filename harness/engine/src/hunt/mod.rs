@@ -269,6 +269,22 @@ impl Hunt {
         Run::new(self, seed).scenario().map(Draft::from)
     }
 
+    /// The run of a seed, drawn from the other kinds of faults. It may still have those of these
+    /// `kinds` that the scenario asks for.
+    ///
+    /// # Errors
+    /// As for [`draft`](Self::draft).
+    #[doc(hidden)]
+    pub fn draft_without(
+        &self,
+        seed: u64,
+        kinds: &BTreeSet<FaultKind>,
+    ) -> Result<Draft, PlanError> {
+        let mut hunt = self.clone();
+        hunt.repertoire.remove(kinds);
+        hunt.draft(seed)
+    }
+
     /// The cluster sizes to draw from. One that is listed twice is twice as likely.
     fn sizes(&self) -> Vec<u32> {
         match self.keys.nodes[..] {

@@ -85,6 +85,12 @@ pub enum Excuse {
     SilentService,
     /// The nodes were still working off a backlog when the wait for them ended.
     Advancing,
+    /// The lab had refused a system call, and the nodes had not shown that they do without it.
+    RefusedCall,
+    /// A node was a second leader of its term, but too briefly for two regular status answers.
+    SeenBriefly,
+    /// A node that briefly claimed a term may have led in another one.
+    MaybeOtherTerm,
 }
 
 /// What an excuse holds responsible. That decides what a hunt does with the run.
@@ -196,6 +202,7 @@ impl Excuse {
             }
             // The replicas kept changing, or one could not be read.
             Excuse::Restless | Excuse::Unread => scope(Unknown, &[Divergence]),
+            Excuse::SeenBriefly => scope(Unknown, &[TwoLeaders]),
             Excuse::UnlistedExit | Excuse::Timeout => scope(Unknown, &[UserProgramFailure]),
 
             // The test itself did not do its part.
@@ -210,6 +217,8 @@ impl Excuse {
             | Excuse::Overloaded
             | Excuse::SilentService => scope(Test, &[Silence]),
             Excuse::NoMember | Excuse::Advancing => scope(Test, &[Silence, Divergence]),
+            Excuse::MaybeOtherTerm => scope(Test, &[TwoLeaders]),
+            Excuse::RefusedCall => scope(Test, &[Exit, Killed, Abort, Segfault, Panic, Silence]),
             Excuse::NeverWorked | Excuse::UnderFault => scope(Test, &[UserProgramFailure]),
         }
     }
@@ -339,6 +348,17 @@ impl fmt::Display for Excuse {
             Excuse::Advancing => {
                 "The nodes were still catching up when the run stopped waiting, so they may only be \
                  slow: lower `rate`."
+            }
+            Excuse::RefusedCall => {
+                "The lab had refused a system call, so the system may not be at fault."
+            }
+            Excuse::SeenBriefly => {
+                "That was too brief to be sure: look for two elections in the nodes' logs. A hunt \
+                 repeats such a run."
+            }
+            Excuse::MaybeOtherTerm => {
+                "It may have led in another term, if it reads its role and its term apart: read \
+                 both under one lock, or set `findings.two_leaders = false`."
             }
             Excuse::NeverWorked => {
                 "No line of its output matches `completed`, so it may never have worked."

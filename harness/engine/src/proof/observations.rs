@@ -35,6 +35,12 @@ pub struct Observations {
     pub under_unknown_effect: Nanos,
     /// Whether a service failed to answer while the run waited for its nodes.
     pub has_silent_service: bool,
+    /// When the lab first refused each system call that a power loss could not follow.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused_calls: BTreeMap<String, Nanos>,
+    /// Whether no node was seen to lead in a term, so that no two leaders could be compared.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_terms: bool,
     /// What the run could not look at.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<Unchecked>,

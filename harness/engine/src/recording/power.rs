@@ -75,6 +75,16 @@ impl RuleEffect {
     }
 }
 
+/// Says which system calls the lab has refused for the sake of power losses, and what helps.
+#[doc(hidden)]
+pub fn refusal_in_words(calls: &[String]) -> String {
+    format!(
+        "the lab refused {}, since a power loss cannot follow such writes; if the system needs \
+         that, leave power losses out, or let it use plain calls",
+        calls.join(" and ")
+    )
+}
+
 impl Outage {
     /// Says what the nodes of one power loss have forgotten.
     #[doc(hidden)]

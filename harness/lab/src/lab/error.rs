@@ -7,6 +7,8 @@ use std::time::Duration;
 use testimony_engine::NodeName;
 use thiserror::Error;
 
+use testimony_engine::power::refusal_in_words;
+
 use super::death::Death;
 
 /// A run that did not come to its end. What was recorded until then is in its folder. Later
@@ -116,6 +118,14 @@ pub enum LabError {
         bytes: usize,
         /// What the read returned.
         read: String,
+    },
+    /// The run broke off after the lab had refused system calls, which may be the cause.
+    #[error("{failure}\n{}", refusal_in_words(calls))]
+    RefusedCalls {
+        /// The names of the system calls.
+        calls: Vec<String>,
+        /// Why the run broke off.
+        failure: Box<LabError>,
     },
     /// A service of `[system.services]` did not become ready, or ended by itself.
     #[error("{0}")]

@@ -289,6 +289,10 @@ impl Lab for LocalLab {
         self.local.network.shortage()
     }
 
+    fn refused_calls(&self) -> BTreeSet<&'static str> {
+        self.local.equipment.refused_calls()
+    }
+
     fn clue(&self) -> Option<&'static str> {
         let is_cluster = self.local.cluster.nodes.len() > 1 && self.local.services.is_none();
         (is_cluster && self.local.network.is_unused()).then_some(

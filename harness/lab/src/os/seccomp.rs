@@ -63,8 +63,8 @@ const SHADOWED: &[(libc::c_long, Rule)] = &[
     (libc::SYS_link, Rule::Stop),
     // Refuse io_uring and AIO: a sync through them would go unseen, and a power loss would discard
     // synced data.
-    (libc::SYS_io_uring_setup, Rule::Refuse),
-    (libc::SYS_io_setup, Rule::Refuse),
+    (libc::SYS_io_uring_setup, Rule::Refuse("io_uring_setup")),
+    (libc::SYS_io_setup, Rule::Refuse("io_setup")),
 ];
 
 /// The calls of [`SHADOWED`] that rename a file.
@@ -86,8 +86,9 @@ enum Rule {
     Stop,
     /// Stops the call if the argument at this index has any of these bits.
     StopIf(u32, i32),
-    /// Fails the system call with `ENOSYS`, as if the kernel lacked it.
-    Refuse,
+    /// Stops the call of this name, so that the supervisor notes it and fails it with `ENOSYS`, as
+    /// if the kernel lacked it.
+    Refuse(&'static str),
 }
 
 /// The architecture that the system call numbers belong to, as `linux/audit.h` numbers it.
@@ -149,7 +150,7 @@ fn listen_in_the_box(request: [u8; 1]) -> io::Result<OwnedFd> {
         let only_with = match rule {
             Rule::Stop => None,
             Rule::StopIf(index, bits) => Some((index as usize, bits.cast_unsigned().into())),
-            Rule::Refuse => return None,
+            Rule::Refuse(_) => return None,
         };
         Some(Interception { number, only_with })
     });
@@ -217,6 +218,15 @@ pub(crate) fn is_rename(call: &StoppedCall) -> bool {
     is_native(call) && RENAMING.contains(&call.number.into())
 }
 
+/// The name of a stopped call, if the lab has to refuse it.
+pub(crate) fn name_if_refused(call: &StoppedCall) -> Option<&'static str> {
+    let number = libc::c_long::from(call.number);
+    match SHADOWED.iter().find(|(shadowed, _)| *shadowed == number)? {
+        (_, Rule::Refuse(name)) if is_native(call) => Some(name),
+        _ => None,
+    }
+}
+
 /// Whether a stopped call has the numbers of this architecture, unlike one of a 32-bit program.
 pub(crate) fn is_native(call: &StoppedCall) -> bool {
     Some(call.machine) == MACHINE
@@ -262,10 +272,7 @@ fn compile_rule(rule: Rule) -> Vec<sock_filter> {
 
     let stop = return_verdict(libc::SECCOMP_RET_USER_NOTIF);
     match rule {
-        Rule::Stop => vec![stop],
-        Rule::Refuse => vec![return_verdict(
-            libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(),
-        )],
+        Rule::Stop | Rule::Refuse(_) => vec![stop],
         Rule::StopIf(argument, bits) => vec![
             load(ARGUMENTS_AT + BYTES_PER_ARGUMENT * argument),
             skip_unless(HAS_ANY_BIT, bits.cast_unsigned(), 1),

@@ -11,10 +11,11 @@ use std::sync::Arc;
 
 use testimony_engine::finding::{Convergence, Finding, FindingKind, Monitor, Shortage};
 use testimony_engine::proof::{Proof, Unchecked};
-use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase, RunSpec};
+use testimony_engine::{Conductor, Nanos, NodeName, Phase, RunSpec};
 use tokio::task::JoinSet;
 
 use super::logs::{LogFollower, SEARCHED_CHUNK_MAX};
+use super::observer::StatusAnswer;
 use super::own_test::assertions::AssertionWatch;
 use super::replicas::{ReplicaReader, StatePart};
 use crate::lab::Lab;
@@ -164,7 +165,7 @@ impl NodeWatch {
         &mut self,
         now: Nanos,
         conductor: &mut Conductor,
-        statuses: &[(NodeName, NodeStatus)],
+        statuses: &[StatusAnswer],
     ) -> Result<(), LabError> {
         // Pass all news to the monitor, which decides what counts as a problem.
         conductor.monitor().tick(now);
@@ -196,18 +197,18 @@ impl NodeWatch {
     }
 
     /// Passes the statuses of a started cluster to the monitor, if it promises one leader per term.
-    fn check_leaders(
-        &self,
-        now: Nanos,
-        conductor: &mut Conductor,
-        statuses: &[(NodeName, NodeStatus)],
-    ) {
+    fn check_leaders(&self, now: Nanos, conductor: &mut Conductor, statuses: &[StatusAnswer]) {
         let Some((target, _)) = self.lab.target() else {
             return;
         };
         if conductor.phase() != Phase::Starting && target.has_one_leader_per_term() {
-            for (node, status) in statuses {
-                conductor.monitor().answered(now, node, status);
+            let monitor = conductor.monitor();
+            for answer in statuses {
+                if answer.is_follow_up {
+                    monitor.answered_again(now, &answer.node, &answer.status);
+                } else {
+                    monitor.answered(now, &answer.node, &answer.status);
+                }
             }
         }
     }
@@ -247,6 +248,9 @@ impl NodeWatch {
 
     /// Tells the monitor what the lab has seen while it worked on the nodes.
     pub(super) fn collect_sightings(&mut self, now: Nanos, conductor: &mut Conductor) {
+        for call in self.lab.refused_calls() {
+            conductor.monitor().refused_call(now, call);
+        }
         if !self.records_handled_symptoms {
             return;
         }

@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_engine::{ClusterStatus, Nanos, NodeName, NodeStatus, StatusSample};
-use tokio::sync::watch;
+use testimony_engine::{ClusterStatus, Nanos, NodeName, NodeStatus, Role, StatusSample};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -30,8 +29,30 @@ pub(crate) struct Observer {
     path: PathBuf,
     file: File,
     output: OutputWatch,
-    latest: BTreeMap<NodeName, watch::Receiver<NodeStatus>>,
+    inbox: Inbox,
     _askers: JoinSet<()>,
+}
+
+/// A node's answer to a status request.
+pub(crate) struct StatusAnswer {
+    pub(crate) node: NodeName,
+    pub(crate) status: NodeStatus,
+    /// Whether the node was asked again at once, because it had claimed another leader's term.
+    pub(crate) is_follow_up: bool,
+}
+
+/// Where the tasks leave the nodes' answers. Clones share them.
+#[derive(Clone, Default)]
+struct Inbox(Arc<Mutex<Answers>>);
+
+#[derive(Default)]
+struct Answers {
+    /// Each node's last regular answer.
+    latest: BTreeMap<NodeName, NodeStatus>,
+    /// All answers that the run has not taken yet, in order. A single one may show a second leader.
+    new: Vec<StatusAnswer>,
+    /// The node that first claimed to lead in each term.
+    leaders: BTreeMap<u64, NodeName>,
 }
 
 impl Observer {
@@ -44,37 +65,32 @@ impl Observer {
         let path = folder.file("status.jsonl");
         let file = File::create(&path).map_err(LabError::write(&path))?;
         let mut askers = JoinSet::new();
-        let mut latest = BTreeMap::new();
+        let inbox = Inbox::default();
         for node in nodes {
-            let (answers, answer) = watch::channel(NodeStatus::default());
-            latest.insert(node.clone(), answer);
-            askers.spawn(ask(Arc::clone(lab), node.clone(), answers));
+            let silent = NodeStatus::default();
+            inbox.answers().latest.insert(node.clone(), silent);
+            askers.spawn(ask(Arc::clone(lab), node.clone(), inbox.clone()));
         }
         Ok(Observer {
             path,
             file,
             output: OutputWatch::create(folder, nodes),
-            latest,
+            inbox,
             _askers: askers,
         })
     }
 
     /// The answers that have come since the last call.
-    pub(crate) fn new_answers(&mut self) -> Vec<(NodeName, NodeStatus)> {
-        let latest = self.latest.iter_mut();
-        let new = latest.filter(|(_, answer)| answer.has_changed().unwrap_or(false));
-        new.map(|(node, answer)| (node.clone(), answer.borrow_and_update().clone()))
-            .collect()
+    pub(crate) fn new_answers(&mut self) -> Vec<StatusAnswer> {
+        std::mem::take(&mut self.inbox.answers().new)
     }
 
     /// Records the latest status of every node as of `time`, and returns it.
     pub(crate) fn sample(&mut self, time: Nanos) -> Result<ClusterStatus, LabError> {
         self.output.note(time);
-        let latest = self.latest.iter();
-        let nodes = latest.map(|(node, answer)| (node.clone(), answer.borrow().clone()));
         let sample = StatusSample {
             time,
-            nodes: nodes.collect(),
+            nodes: self.inbox.answers().latest.clone(),
         };
         let mut line = serde_json::to_vec(&sample).expect("a sample is words and numbers");
         line.push(b'\n');
@@ -87,12 +103,50 @@ impl Observer {
     }
 }
 
-async fn ask(lab: Arc<dyn Lab>, node: NodeName, answers: watch::Sender<NodeStatus>) {
+impl Inbox {
+    fn answers(&self) -> MutexGuard<'_, Answers> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes an answer. Returns whether the node has just begun to claim another leader's term.
+    fn add(&self, answer: StatusAnswer) -> bool {
+        let claimed_term = |status: &NodeStatus| match status.role {
+            Some(Role::Leader) => status.term.filter(|term| *term > 0),
+            _ => None,
+        };
+        let StatusAnswer { node, status, .. } = &answer;
+        let mut answers = self.answers();
+        let mut is_doubtful = false;
+        if !answer.is_follow_up {
+            let before = answers.latest.insert(node.clone(), status.clone());
+            if let Some(term) = claimed_term(status)
+                && before.as_ref().and_then(claimed_term) != Some(term)
+            {
+                is_doubtful = answers.leaders.entry(term).or_insert(node.clone()) != node;
+            }
+        }
+        answers.new.push(answer);
+        is_doubtful
+    }
+}
+
+async fn ask(lab: Arc<dyn Lab>, node: NodeName, inbox: Inbox) {
+    let target = lab.target();
+    let compares_leaders = target.is_some_and(|(target, _)| target.has_one_leader_per_term());
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let answer = timeout(ANSWER_DEADLINE, lab.status(&node)).await;
-        answers.send_replace(answer.ok().flatten().unwrap_or_default());
+        for is_follow_up in [false, true] {
+            let answer = timeout(ANSWER_DEADLINE, lab.status(&node)).await;
+            let is_doubtful = inbox.add(StatusAnswer {
+                node: node.clone(),
+                status: answer.ok().flatten().unwrap_or_default(),
+                is_follow_up,
+            });
+            if !is_doubtful || !compares_leaders {
+                break;
+            }
+        }
     }
 }

@@ -17,6 +17,7 @@ use testimony_box::inside;
 use testimony_engine::finding::printable;
 use testimony_engine::journal::Journal;
 use testimony_engine::plan::virtual_lab::Behaviours;
+use testimony_engine::power::refusal_in_words;
 use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
@@ -458,7 +459,10 @@ impl RunLoop {
             .as_ref()
             .and_then(TestPrograms::awaited_process);
         self.node_watch.poll(now, &mut self.conductor, &answers)?;
-        let written = self.journal.answered(now, &answers);
+        let answers = answers
+            .into_iter()
+            .map(|answer| (answer.node, answer.status));
+        let written = self.journal.answered(now, &Vec::from_iter(answers));
         written.map_err(LabError::write(&self.journal_path))?;
         if let Some(programs) = &mut self.programs {
             programs.poll(now, &status, &mut self.conductor);
@@ -597,6 +601,20 @@ fn with_deaths(error: LabError, deaths: &[Death]) -> LabError {
     let mut sentences = Death::in_sentences(deaths);
     sentences.push(why);
     LabError::Client(sentences.join("\n"))
+}
+
+/// Names the system calls that the lab has refused, if they can be the cause of the error.
+fn with_refused_calls(error: LabError, calls: Vec<String>) -> LabError {
+    // The history of a failed client program is distrusted, which depends on the variant.
+    match error {
+        _ if calls.is_empty() => error,
+        LabError::Write { .. } | LabError::Shortage(_) | LabError::Interrupted => error,
+        LabError::Client(why) => LabError::Client(format!("{why}\n{}", refusal_in_words(&calls))),
+        failure => LabError::RefusedCalls {
+            calls,
+            failure: Box::new(failure),
+        },
+    }
 }
 
 fn record_ending(folder: &Folder, ending: &EndRecord) -> Result<(), LabError> {

@@ -10,11 +10,12 @@ use crate::blame::power;
 use crate::words::phrase::{count, counted};
 
 /// The rules in their order. A later one sees the work of the earlier ones.
-const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 7] = [
+const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 8] = [
     reject_impossible_excuses,
     crash_of_a_spinning_node,
     low_availability,
     excuse_if_lab_differed,
+    excuse_after_refused_call,
     excuse_starved_waits,
     no_start_after_power_loss,
     excused_answers,
@@ -106,6 +107,27 @@ fn excuse_if_lab_differed(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) 
     for finding in findings {
         if Excuse::LabDiffered.explains(finding.sign()) && finding.is_violation() {
             *finding = finding.clone().with_excuse(Excuse::LabDiffered);
+        }
+    }
+}
+
+/// Excuses crashes, panics and stalls after the lab has refused a system call. Many programs only
+/// try such a call when they start. If the cluster then worked until the first fault, it evidently
+/// does without it.
+fn excuse_after_refused_call(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    let Some(seen) = evidence.observations() else {
+        return;
+    };
+    let Some(refused_at) = seen.refused_calls.values().max() else {
+        return;
+    };
+    let faults = evidence.injections.iter();
+    let first_fault = faults.map(|fault| fault.requested_at).min();
+    for finding in findings {
+        let has_coped = evidence.summary.completed() > 0
+            && first_fault.is_some_and(|fault| *refused_at < fault && fault < finding.time);
+        if !has_coped && Excuse::RefusedCall.explains(finding.sign()) && finding.is_violation() {
+            *finding = finding.clone().with_excuse(Excuse::RefusedCall);
         }
     }
 }

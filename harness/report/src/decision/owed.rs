@@ -61,7 +61,7 @@ fn can_compare_replicas(evidence: &Evidence<'_>) -> bool {
 }
 
 /// Whether `check` is possible. It is, unless the lab has recorded that it cannot make it.
-fn can_check(evidence: &Evidence<'_>, check: &Unchecked) -> bool {
+pub(super) fn can_check(evidence: &Evidence<'_>, check: &Unchecked) -> bool {
     evidence
         .observations()
         .is_none_or(|seen| !seen.unchecked.contains(check))

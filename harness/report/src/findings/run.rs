@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use testimony_checker::Standing;
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind, Severity};
-use testimony_engine::power::{Outage, RuleEffect};
+use testimony_engine::power::{Outage, RuleEffect, refusal_in_words};
 use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
@@ -198,6 +198,10 @@ impl Report<'_> {
         {
             remarks.extend(adjustments::remarks(&ending.observations));
         }
+        let refused = run.refused_calls();
+        if !refused.is_empty() {
+            remarks.push(LabelledRow::new("syscalls", refusal_in_words(&refused)));
+        }
         if let Some(repetition) = Repetition::of(&run.spec) {
             remarks.extend(repetition.remarks(self.outcome()));
         }
@@ -261,7 +265,15 @@ impl<'a> RunFacts<'a> {
         self
     }
 
-    pub(super) fn decision_with(&self, history: Standing) -> Cow<'a, Decision> {
+    /// The system calls that the lab has refused, because a power loss could not follow them.
+    #[doc(hidden)]
+    pub fn refused_calls(&self) -> Vec<String> {
+        let endings = self.ending.iter();
+        let calls = endings.flat_map(|ending| ending.observations.refused_calls.keys());
+        calls.map(|call| phrase::printable(call)).collect()
+    }
+
+    pub(crate) fn decision_with(&self, history: Standing) -> Cow<'a, Decision> {
         if let Some(decision) = self.decision {
             return Cow::Borrowed(decision);
         }
@@ -490,22 +502,27 @@ impl<'a> RunFacts<'a> {
         }
     }
 
-    /// Says which nodes served at the end. `when` follows the verb: "every node served{when}".
+    /// Says what the end has shown. The update that a node gets may complete at another, so a
+    /// node is only known to have answered.
     fn describe_recovered_nodes(&self, when: &str) -> String {
         let has_program = self.spec.workload_program().is_some();
-        let served = if has_program { "answered" } else { "served" };
+        let served = if has_program {
+            ""
+        } else {
+            " and the cluster served"
+        };
 
         // The summary may count a dead node as serving, if its clients went on to another.
         let down = self.nodes_left_down();
         let names = down.join(", ");
         if down.is_empty() {
-            format!("every node {served}{when}")
+            format!("every node answered{served}{when}")
         } else if self.is_any_alive_at_end(&down) {
             format!("the run did not wait for {names} to serve again")
         } else if down.len() == self.plan.node_names().len() {
             format!("{names} did not come back")
         } else {
-            format!("{names} did not come back; the other nodes {served}{when}")
+            format!("{names} did not come back; the other nodes answered{served}{when}")
         }
     }
 

@@ -2,6 +2,7 @@
 //! worth.
 
 use serde::Serialize;
+use testimony_checker::Standing;
 use testimony_checker::promises::losses::{Losses, Updates};
 use testimony_engine::{Action, FaultKind, InjectionRecord, Stretch};
 
@@ -91,6 +92,11 @@ impl Coverage {
 
         let suggestions = proposals::propose(&statistics, run);
         coverage.warnings.extend(suggestions);
+        if let Some(found) = report.counterexample() {
+            coverage
+                .warnings
+                .extend(proposals::error_as_value(found, run));
+        }
         if let Some(delay) = run.stretch.and_then(describe_delay) {
             coverage.lines.push(LabelledRow::new("delayed", delay));
         }
@@ -272,13 +278,15 @@ fn untested_rows(report: &Report<'_>, run: &RunFacts<'_>) -> Vec<LabelledRow> {
     if !untried.is_empty() {
         rows.push(LabelledRow::new("not tried", untried));
     }
-    // Only a simulated protocol can be told to show more.
-    if let Some(ending) = run.ending
-        && run.spec.lab_kind().is_simulated()
-        && let Some(words) = advice::not_checked(&ending.observations.unchecked)
-    {
-        rows.push(LabelledRow::new("unchecked", words));
-    }
+    // A simulated protocol is told to show more by its code, and a real system by its scenario.
+    let unchecked = if run.spec.lab_kind().is_simulated() {
+        let ending = run.ending;
+        ending.and_then(|ending| advice::not_checked(&ending.observations.unchecked))
+    } else {
+        let decision = run.decision_with(Standing::Holds);
+        decision.properties.switched_off_in_words()
+    };
+    rows.extend(unchecked.map(|words| LabelledRow::new("unchecked", words)));
     rows
 }
 
@@ -457,6 +465,12 @@ fn describe_delay(stretch: &Stretch) -> Option<String> {
 }
 
 impl Report<'_> {
+    /// How often a node of the run was started again after a fault had ended it.
+    #[doc(hidden)]
+    pub fn restarts(&self) -> u64 {
+        self.run.as_ref().map_or(0, restarts_of)
+    }
+
     /// The caveats of a run's pass, in sentences.
     pub fn warnings(&self) -> Vec<String> {
         let coverage = self.run.as_ref().map(|run| Coverage::measure(self, run));

@@ -252,7 +252,10 @@ fn a_node_that_stayed_down_is_not_said_to_have_served() {
         let ([text, ..], _) = reports("set", &operations, &[kill(healed)], None);
         text
     };
-    assert!(text(true).contains("every node served") && text(true).contains("1 restart"));
+    assert!(
+        text(true).contains("every node answered and the cluster served")
+            && text(true).contains("1 restart")
+    );
     assert!(!text(false).contains("every node") && text(false).contains("n2 did not come back"));
 }
 

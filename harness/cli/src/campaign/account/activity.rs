@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use testimony_engine::proof::Unchecked;
 use testimony_engine::trigger::RareCounts;
+use testimony_report::RunProperties;
 
 use super::counts::{Counts, add_all};
 
@@ -39,6 +40,9 @@ pub(crate) struct Activity {
     /// The checks that no simulated run which passed could make. `None` until one has passed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) unchecked: Option<BTreeSet<Unchecked>>,
+    /// What the runs that passed have checked.
+    #[serde(skip_serializing_if = "RunProperties::is_empty")]
+    pub(crate) properties: RunProperties,
 }
 
 impl Activity {
@@ -51,6 +55,7 @@ impl Activity {
         self.add_totals(other);
         self.add_counts_by_name(other);
         self.backlog = self.backlog.max(other.backlog);
+        self.properties.add(&other.properties);
 
         // Fixed settings and missing checks have to hold for all runs, so they are intersected.
         if let Some(theirs) = &other.fixed_settings {

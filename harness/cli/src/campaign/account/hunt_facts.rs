@@ -32,6 +32,9 @@ pub(crate) struct HuntFacts {
     pub(crate) workloads: Vec<String>,
     /// The kinds of faults that could not take effect.
     pub(crate) dropped: BTreeSet<String>,
+    /// The system calls for whose sake the power losses were dropped.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) refused_calls: BTreeSet<String>,
     /// The kinds of faults that a machine could not inject.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) left_out: BTreeSet<String>,
@@ -108,6 +111,8 @@ impl HuntFacts {
             self.races = other.races;
         }
         self.dropped.extend(other.dropped.iter().cloned());
+        self.refused_calls
+            .extend(other.refused_calls.iter().cloned());
         self.left_out.extend(other.left_out.iter().cloned());
         self.is_out_of_time |= other.is_out_of_time;
         self.trials.add(&other.trials);

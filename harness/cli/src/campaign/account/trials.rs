@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum TrialKind {
     RefusedValue,
+    RefusedCall,
     TooFast,
     UnusableLab,
     Repeat,
@@ -59,6 +60,7 @@ impl TrialKind {
             TrialKind::RefusedValue => {
                 "whose large value was refused, so large values were not tested"
             }
+            TrialKind::RefusedCall => "in which the lab had to refuse a system call",
             TrialKind::TooFast => "at a rate that was too high",
             TrialKind::UnusableLab => "in a lab where the system does not answer",
             TrialKind::Repeat => "to see whether a symptom recurs",

@@ -111,6 +111,7 @@ impl Review<'_> {
     fn add_coverage(&self, page: &mut CampaignPage) {
         let mut covered = self.run_rows();
         covered.extend(self.covered_rows());
+        page.tables.push(property_table(self.results));
         page.tables
             .push(row_table("Never covered", self.uncovered_rows()));
         page.tables.push(row_table("Covered", covered));
@@ -156,6 +157,16 @@ fn row_table(title: &str, rows: Vec<SummaryRow>) -> PageTable {
         .into_iter()
         .map(|row| vec![row.label.to_owned(), row.text])
         .collect();
+    table
+}
+
+fn property_table(results: &Results) -> PageTable {
+    let mut table = PageTable::new("Properties", &[]);
+    for (property, checked) in &results.activity().properties.0 {
+        let held = format!("checked: {} that passed", counted(checked.runs, "run"));
+        let state = checked.lack_in_words().unwrap_or(held);
+        table.rows.push(vec![property.in_words().to_owned(), state]);
+    }
     table
 }
 

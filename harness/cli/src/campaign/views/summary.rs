@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use testimony_engine::FaultKind;
 use testimony_report::campaign::ShardEntry;
 use testimony_report::text::Layout;
 use testimony_report::{RunOutcome, counted, not_checked};
@@ -328,8 +329,13 @@ impl Review<'_> {
                 .into_iter()
                 .map(|assertion| row("never met", assertion)),
         );
-        let unchecked = self.results.activity().unchecked.unwrap_or_default();
-        rows.extend(not_checked(&unchecked).map(|words| row("unchecked", words)));
+        // Only simulated runs say what their protocol has not shown.
+        let activity = self.results.activity();
+        let unchecked = match &activity.unchecked {
+            Some(checks) => not_checked(checks),
+            None => activity.properties.switched_off_in_words(),
+        };
+        rows.extend(unchecked.map(|words| row("unchecked", words)));
         if let Some(reach) = &self.reach {
             rows.extend(never_rows(reach, self.caller()));
             rows.extend(reach.unexplored().map(|words| row("unexplored", words)));
@@ -432,8 +438,14 @@ fn fault_rows(reach: &Reach) -> Vec<SummaryRow> {
 
     let mut rows = vec![row("faults", injected)];
     rows.extend(testimony_report::left_out(&facts.left_out).map(|text| row("left out", text)));
+    let calls = Vec::from_iter(facts.refused_calls.iter().cloned()).join(" and ");
     for kind in &facts.dropped {
-        rows.push(row("dropped", format!("{kind}, which took no effect")));
+        let text = if !calls.is_empty() && kind.parse().is_ok_and(FaultKind::is_of_power) {
+            format!("{kind}, which cannot follow the system's calls of {calls}")
+        } else {
+            format!("{kind}, which took no effect")
+        };
+        rows.push(row("dropped", text));
     }
     rows
 }

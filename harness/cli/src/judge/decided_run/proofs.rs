@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use testimony_engine::proof::{Blame, Proof};
-use testimony_report::{Decision, ProofState};
+use testimony_report::{Decision, ProofState, RunProperties};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Proofs {
@@ -17,6 +17,9 @@ pub(crate) struct Proofs {
     /// The first condition for a pass that a symptom left unmet. `None` if the run had no symptom,
     /// so that at worst it tested too little.
     pub(crate) open: Option<OpenProof>,
+    /// What the run has checked, if it has passed.
+    #[serde(default)]
+    pub(crate) properties: RunProperties,
 }
 
 /// The condition for a pass that a run's first symptom left unmet, and the suspected cause.
@@ -41,6 +44,7 @@ impl Proofs {
             seen,
             missed: decision.missed.clone(),
             open: open.map(|(proof, blame)| OpenProof { proof, blame }),
+            properties: decision.properties.clone(),
         }
     }
 
@@ -52,9 +56,9 @@ impl Proofs {
             blame: Blame::Test,
         };
         Proofs {
-            seen: BTreeSet::new(),
             missed: BTreeSet::from([open.proof]),
             open: Some(open),
+            ..Proofs::default()
         }
     }
 }

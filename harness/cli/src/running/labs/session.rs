@@ -169,8 +169,13 @@ fn working_directory_for_replay(plan: &RunSpec) -> Option<String> {
 }
 
 fn broke_off(error: LabError, folder: &Path) -> Failure {
+    let mut refused_calls = Vec::new();
     let cause = match &error {
         LabError::ValueSize { failure, .. } => failure,
+        LabError::RefusedCalls { calls, failure } => {
+            refused_calls.clone_from(calls);
+            failure
+        }
         other => other,
     };
     let died_at_start = match cause {
@@ -182,6 +187,7 @@ fn broke_off(error: LabError, folder: &Path) -> Failure {
         refuses_value_size: matches!(error, LabError::ValueSize { .. }),
         was_interrupted: matches!(error, LabError::Interrupted),
         died_at_start,
+        refused_calls,
     };
     Failure::Broken(anyhow::Error::new(error).context(context))
 }

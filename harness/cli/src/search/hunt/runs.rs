@@ -48,6 +48,8 @@ pub(super) struct HuntRuns<'a, 'b> {
     stopped_at: OnceLock<Duration>,
     /// Whether each kind of fault that depends on the server has ever taken effect.
     effects: Mutex<BTreeMap<FaultKind, bool>>,
+    /// The system calls that the system needs, and that the lab has to refuse for power losses.
+    pub(super) refused_calls: OnceLock<Vec<String>>,
     /// When the first runs have used up their share of the hunt's time.
     first_runs_end: Option<Duration>,
     trials: Mutex<Trials>,
@@ -71,6 +73,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             time_limit: sweep.stop.duration.map(|limit| limit.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
             effects: Mutex::default(),
+            refused_calls: OnceLock::new(),
             first_runs_end: sweep
                 .stop
                 .duration
@@ -121,11 +124,15 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     }
 
     /// The kinds of faults that the hunt no longer injects, because they never took effect on this
-    /// server.
+    /// server, or because it cannot run under them.
     pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
         let effects = self.effects();
         let without_effect = effects.iter().filter(|(_, took_effect)| !**took_effect);
-        without_effect.map(|(kind, _)| *kind).collect()
+        let mut dropped = BTreeSet::from_iter(without_effect.map(|(kind, _)| *kind));
+        if self.refused_calls.get().is_some() {
+            dropped.extend(FaultKind::of_power());
+        }
+        dropped
     }
 
     /// Makes the run of a seed, in the hunt's lab or in real time.
@@ -141,7 +148,13 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         };
         let _turn = lab.and_then(|lab| lab.take_turn());
         let setup = lab.map_or(setup, |lab| &lab.setup);
-        match setup.draft(id.seed) {
+        let dropped = self.dropped();
+        let draft = if dropped.is_empty() || setup.options.variety == Variety::Seeds {
+            setup.draft(id.seed)
+        } else {
+            setup.hunt.draft_without(id.seed, &dropped)
+        };
+        match draft {
             Ok(draft) => self.perform(setup, id, &draft),
             Err(error) => Ok(RunResult::without_plan(id, error.to_string())),
         }
@@ -155,16 +168,20 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         id: RunId,
         draft: &Draft,
     ) -> Result<RunResult, Failure> {
-        let mut run = match self.plan(setup, draft.clone()) {
+        let mut run = match plan_without(setup, draft.clone(), &self.dropped()) {
             Ok(plan) => self.run(setup, id, self.with_race_search(setup, id, plan))?,
             Err(failure) if id.first_run.is_some() => return Err(failure),
             Err(failure) => return Ok(RunResult::without_plan(id, failure.to_string())),
         };
+        let mut draft = draft.clone();
+        if let Some(redrawn) = self.repeat_without_power_losses(setup, &draft, &mut run)? {
+            draft = redrawn;
+        }
         if self.is_past(self.end_of(id)) && interrupts::count() == 0 {
             self.note_end_of_time(&mut run);
         }
         if self.needs_repeat(setup, &run) {
-            run = self.repeat_until_settled(setup, draft, run)?;
+            run = self.repeat_until_settled(setup, &draft, run)?;
         }
         if setup.options.variety == Variety::Drawn {
             run.drawn = evidence::describe(setup, &run);
@@ -175,6 +192,46 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
                 .get_or_init(|| Duration::from_secs_f64(self.watch.seconds()));
         }
         Ok(run)
+    }
+
+    /// Replaces a run that a refused system call may have broken by one without power losses, for
+    /// whose sake the call was refused. If the system answers then, the hunt drops those faults.
+    /// Returns the draft of the new run.
+    fn repeat_without_power_losses(
+        &self,
+        setup: &HuntSetup<'_>,
+        draft: &Draft,
+        run: &mut RunResult,
+    ) -> Result<Option<Draft>, Failure> {
+        let has_worked = run.summary.all_injections().verified > 0;
+        let is_suspect = !run.refused_calls.is_empty() && run.is_open() && !has_worked;
+        if !is_suspect || run.is_interrupted || setup.options.variety == Variety::Seeds {
+            return Ok(None);
+        }
+
+        let mut dropped = self.dropped();
+        dropped.extend(FaultKind::of_power());
+        let draft = match run.id.first_run {
+            Some(_) => draft.clone(),
+            None => setup.hunt.draft_without(run.id.seed, &dropped)?,
+        };
+        let Ok(plan) = plan_without(setup, draft.clone(), &dropped) else {
+            return Ok(None);
+        };
+        if plan.fault_kinds().any(FaultKind::is_of_power) {
+            return Ok(None);
+        }
+
+        let refused = std::mem::replace(run, self.run(setup, run.id, plan)?);
+        self.record_uncounted_run(TrialKind::RefusedCall, &refused);
+        let calls = refused.refused_calls.join(" and ");
+        if run.has_answered() && self.refused_calls.set(refused.refused_calls).is_ok() {
+            console::tell(&format!(
+                "the system needs {calls}, which a power loss cannot follow, so the hunt drops \
+                 power losses"
+            ));
+        }
+        Ok(Some(draft))
     }
 
     /// Lets a plan of the virtual lab take the hunt's sample, or gives it breakpoints from that.
@@ -222,24 +279,6 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         let runs_here = has_answered || (had_answered && !is_trial);
         let has_ended = !run.is_interrupted && !run.is_unfinished && run.settlement.is_none();
         setup.options.variety == Variety::Drawn && run.is_open() && runs_here && has_ended
-    }
-
-    /// The plan of a draft, without the faults that cannot take effect on this server.
-    fn plan(&self, setup: &HuntSetup<'_>, draft: Draft) -> Result<RunSpec, Failure> {
-        let plan = setup.plan(draft)?;
-        let dropped = self.dropped();
-        if dropped.is_empty() || plan.injections.is_empty() {
-            return Ok(plan);
-        }
-        let mut plan = plan.into_plan();
-        plan.injections
-            .retain(|fault| !dropped.contains(&fault.kind));
-        let plan = RunSpec::try_from(plan)?;
-        if plan.fault_kinds().next().is_none() {
-            let why = anyhow!("none of its faults can take effect on this server");
-            return Err(Failure::Broken(why));
-        }
-        Ok(plan)
     }
 
     /// Runs a plan once. A simulated run is recorded only later, if it is kept.
@@ -308,4 +347,25 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     fn effects(&self) -> MutexGuard<'_, BTreeMap<FaultKind, bool>> {
         self.effects.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The plan of a draft, without the planned faults of the `dropped` kinds.
+fn plan_without(
+    setup: &HuntSetup<'_>,
+    draft: Draft,
+    dropped: &BTreeSet<FaultKind>,
+) -> Result<RunSpec, Failure> {
+    let plan = setup.plan(draft)?;
+    if dropped.is_empty() || plan.injections.is_empty() {
+        return Ok(plan);
+    }
+    let mut plan = plan.into_plan();
+    plan.injections
+        .retain(|fault| !dropped.contains(&fault.kind));
+    let plan = RunSpec::try_from(plan)?;
+    if plan.fault_kinds().next().is_none() {
+        let why = anyhow!("none of its faults can take effect on this server");
+        return Err(Failure::Broken(why));
+    }
+    Ok(plan)
 }

@@ -19,6 +19,9 @@ pub(crate) struct BrokeOff {
     pub(crate) folder: Option<PathBuf>,
     /// Whether the system did not store a value of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
+    /// The system calls that the lab had refused.
+    #[serde(default)]
+    pub(crate) refused_calls: Vec<String>,
     /// Whether the run was interrupted before its first call.
     pub(crate) was_interrupted: bool,
     /// The node that ended before the first call.
@@ -117,6 +120,7 @@ mod tests {
     #[test]
     fn a_failure_keeps_its_words_its_exit_code_and_its_reason_in_a_file() {
         let broke_off = BrokeOff {
+            refused_calls: vec!["io_setup".to_owned()],
             folder: Some("runs/a".into()),
             refuses_value_size: true,
             was_interrupted: false,

@@ -60,7 +60,11 @@ fn a_dead_node_is_shown_before_the_contradiction() {
             change(folder, SCENARIO, "leader = true\n", role);
             let run = "run --time 2s --nemesis none --seed 1 --to-the-end --verbose";
             let answer = typed(folder, run).exits_with(1).says(&[words]);
-            assert!(!answer.stdout.contains("every node served"));
+            assert!(
+                !answer
+                    .stdout
+                    .contains("every node answered and the cluster served")
+            );
         },
     );
 }

@@ -89,6 +89,10 @@ mod slow {
         )
         .exits_with(1)
         .says(&["n2 did not serve within 3s", "`verify_timeout`"]);
-        assert!(!answer.stdout.contains("every node served"));
+        assert!(
+            !answer
+                .stdout
+                .contains("every node answered and the cluster served")
+        );
     }
 }

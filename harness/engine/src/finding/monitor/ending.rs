@@ -211,6 +211,13 @@ impl Monitor {
         self.end.seen.insert(proof);
     }
 
+    /// Records that the lab has refused this system call, now or earlier.
+    #[doc(hidden)]
+    pub fn refused_call(&mut self, now: Nanos, name: &str) {
+        let refused = &mut self.end.observations.refused_calls;
+        refused.entry(name.to_owned()).or_insert(now);
+    }
+
     /// Records that the run cannot make a check. It then does not owe that check's proof.
     #[doc(hidden)]
     pub fn cannot_check(&mut self, unchecked: Unchecked) {
@@ -269,6 +276,7 @@ impl Monitor {
             .observations
             .calm_calls
             .retain(|_, calls| calls.unsuccessful() > 0);
+        record.observations.lacks_terms = !self.all_leaders.has_claims();
         if !record.observations.excusing_faults_ended.is_empty() {
             record.observations.ended_at = Some(now);
         }

@@ -52,6 +52,14 @@ impl Repertoire {
         }
     }
 
+    /// Takes these kinds out, unless no other would be left.
+    pub(in crate::hunt) fn remove(&mut self, kinds: &BTreeSet<FaultKind>) {
+        if !self.chosen.is_subset(kinds) {
+            self.chosen = &self.chosen - kinds;
+            self.supported = &self.supported - kinds;
+        }
+    }
+
     /// Whether a trigger may inject this fault in a cluster of `nodes`: it must do no more harm
     /// than some kind that the scenario or the target has chosen.
     pub(in crate::hunt) fn allows(&self, strike: Strike, nodes: u32) -> bool {

@@ -3,7 +3,7 @@
 //! The lab sets up only the equipment that the plan needs. By default packets bypass the switch, no
 //! sync is intercepted, and data lie on the machine's own disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -146,6 +146,12 @@ impl Equipment {
         self.supervisors
             .values()
             .for_each(|supervisor| supervisor.stop_holding());
+    }
+
+    /// The system calls that were refused to any node.
+    pub(crate) fn refused_calls(&self) -> BTreeSet<&'static str> {
+        let supervisors = self.supervisors.values();
+        supervisors.flat_map(|one| one.refused_calls()).collect()
     }
 
     /// Counts a node's folder as synced, if the node can lose power.

@@ -2,7 +2,7 @@
 
 mod holding;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -55,6 +55,8 @@ struct Orders {
     ended: bool,
     watcher: Option<SyncWatcher>,
     holding: Holding,
+    /// The names of the system calls that were refused.
+    refused_calls: BTreeSet<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -187,6 +189,11 @@ impl Supervisor {
     /// Whether any process of the expected programs is left, even one that has detached itself.
     pub fn has_processes(&self) -> bool {
         self.shared.orders().programs > 0
+    }
+
+    /// The system calls that were refused, because the disk could not follow them.
+    pub(crate) fn refused_calls(&self) -> BTreeSet<&'static str> {
+        self.shared.orders().refused_calls.clone()
     }
 
     /// How many syncs the node has made since the start, and how many were delayed or failed.
@@ -360,6 +367,10 @@ impl SupervisorThread {
     /// Receives the next intercepted call of a node, and handles it.
     fn receive_call(&mut self, node: &NodeName, listener: &Arc<OwnedFd>) {
         match seccomp::next_stopped_call(listener) {
+            Ok(Some(call)) if let Some(name) = seccomp::name_if_refused(&call) => {
+                self.shared.orders().refused_calls.insert(name);
+                decide(listener, call.id, Decision::Fail(libc::ENOSYS));
+            }
             Ok(Some(call)) => self.admit(node, listener, call),
             Ok(None) => {}
             Err(error) => tracing::warn!(%node, %error, "cannot receive an intercepted disk call"),

@@ -2,6 +2,7 @@
 
 mod saves;
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -104,6 +105,10 @@ impl Supervisor {
     }
 
     pub(crate) fn stall(&self, _: bool) {
+        match self.0 {}
+    }
+
+    pub(crate) fn refused_calls(&self) -> BTreeSet<&'static str> {
         match self.0 {}
     }
 

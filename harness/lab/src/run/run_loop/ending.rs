@@ -8,7 +8,7 @@ use testimony_engine::{Conductor, Nanos};
 
 use super::{
     LoopEvent, RunLoop, record_conductor_logs, record_ending, stop_lab, until_interrupt,
-    with_deaths,
+    with_deaths, with_refused_calls,
 };
 use crate::lab::error::LabError;
 use crate::recording::folder::Folder;
@@ -143,6 +143,7 @@ impl RunLoop {
 
         // Unmount the nodes' disks before deleting their data folders.
         self.lab.release_disks(self.options.keep_data);
+        let refused_calls = Vec::from_iter(self.lab.refused_calls().into_iter().map(str::to_owned));
         drop(self.lab);
         if !self.options.keep_data {
             self.folder.remove_data(&self.data_folder_owners);
@@ -173,7 +174,7 @@ impl RunLoop {
 
         // An error of the test itself takes precedence over one in writing its files.
         run.result
-            .map_err(|error| with_deaths(error, &self.deaths))?;
+            .map_err(|error| with_refused_calls(with_deaths(error, &self.deaths), refused_calls))?;
         for write_result in write_results {
             write_result?;
         }

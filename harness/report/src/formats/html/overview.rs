@@ -1,11 +1,16 @@
 //! The first sections of a run's page: the story with the nodes' logs, or what was exercised.
 
-use maud::{Markup, html};
+use std::collections::BTreeSet;
 
+use maud::{Markup, html};
+use testimony_checker::Standing;
+use testimony_engine::Role;
+
+use crate::decision::properties::RunProperty;
 use crate::findings::run::RunFacts;
 use crate::formats::html::page::{prose, section};
 use crate::overview::coverage::Coverage;
-use crate::words::phrase;
+use crate::words::phrase::{self, counted};
 
 pub(super) fn story(run: &RunFacts<'_>) -> Markup {
     let steps = html! {
@@ -49,4 +54,44 @@ pub(super) fn coverage(coverage: &Coverage) -> Markup {
         }
     };
     section("What was tested", &lines)
+}
+
+/// Lists each property of a run that has passed, with how much of it was checked.
+pub(super) fn properties(run: &RunFacts<'_>) -> Markup {
+    let nodes = counted(run.plan.nodes.into(), "node");
+    let statuses = run.status.iter().flat_map(|sample| sample.nodes.values());
+    let leaders = statuses.filter(|status| status.role == Some(Role::Leader));
+    let terms = BTreeSet::from_iter(leaders.filter_map(|status| status.term));
+
+    let mut rows = Vec::new();
+    for (property, checked) in &run.decision_with(Standing::Holds).properties.0 {
+        let amount = match property {
+            RunProperty::History | RunProperty::Invariants => {
+                counted(run.summary.completed(), "operation")
+            }
+            RunProperty::Progress | RunProperty::Members => {
+                counted(run.summary.all_injections().verified, "fault")
+            }
+            RunProperty::Leaders => counted(terms.len() as u64, "term"),
+            RunProperty::Workload | RunProperty::Check => "1 run of it".to_owned(),
+            RunProperty::Uptime
+            | RunProperty::Recovery
+            | RunProperty::Replicas
+            | RunProperty::Agreement
+            | RunProperty::Logs => nodes.clone(),
+        };
+        let lack = checked.lack_in_words();
+        rows.push((
+            property.in_words(),
+            lack.unwrap_or(format!("checked: {amount}")),
+        ));
+    }
+    let table = html! {
+        div.scroll tabindex="0" role="group" aria-label="Properties" {
+            table { tbody { @for (property, state) in &rows {
+                tr { th scope="row" { (property) } td.words { (prose(state)) } }
+            } } }
+        }
+    };
+    section("Properties", &table)
 }

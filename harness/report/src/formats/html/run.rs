@@ -54,7 +54,11 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
 /// Renders how much the run has tested, in numbers and in words.
 fn coverage_sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let coverage = Coverage::measure(report, run);
-    html! { (numbers(run, report.end(), &coverage)) (overview::coverage(&coverage)) }
+    html! {
+        (numbers(run, report.end(), &coverage))
+        @if report.outcome() == RunOutcome::Pass { (overview::properties(run)) }
+        (overview::coverage(&coverage))
+    }
 }
 
 /// Renders the proof of the verdict, the course of the run, and the guarantees that hold.

@@ -1,0 +1,172 @@
+//! Says which properties a run checks, and which keys would switch the others on.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use testimony_engine::proof::{Proof, Unchecked};
+
+use super::{Evidence, owed};
+
+/// Something that has held in a run which passed, if the run has checked it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum RunProperty {
+    History,
+    Uptime,
+    Recovery,
+    Progress,
+    Leaders,
+    Replicas,
+    Invariants,
+    Members,
+    Agreement,
+    Logs,
+    Workload,
+    Check,
+}
+
+/// How often some runs have checked a property.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[doc(hidden)]
+pub struct Checked {
+    pub runs: u64,
+    /// The key that would switch the check on, if a run lacked it and the scenario has such a key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+}
+
+/// The properties that apply to a run, or to many.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct RunProperties(pub BTreeMap<RunProperty, Checked>);
+
+impl RunProperty {
+    pub fn in_words(self) -> &'static str {
+        match self {
+            RunProperty::History => "right answers",
+            RunProperty::Uptime => "no crash",
+            RunProperty::Recovery => "service after the faults",
+            RunProperty::Progress => "progress under a fault",
+            RunProperty::Leaders => "one leader in a term",
+            RunProperty::Replicas => "equal replicas",
+            RunProperty::Invariants => "the invariants of the audit",
+            RunProperty::Members => "removed nodes are members again",
+            RunProperty::Agreement => "equal fields of the status",
+            RunProperty::Logs => "no forbidden line in a log",
+            RunProperty::Workload => "the workload program's success",
+            RunProperty::Check => "the check program's success",
+        }
+    }
+}
+
+impl Checked {
+    /// Says that no run has checked the property, and what would. `None` if one has.
+    pub fn lack_in_words(&self) -> Option<String> {
+        (self.runs == 0).then(|| match &self.key {
+            Some(key) => format!("not checked; `{key}` switches it on"),
+            None => "not checked; the system does not show it, or no run gave a chance".to_owned(),
+        })
+    }
+}
+
+impl RunProperties {
+    /// What a run checks if it passes.
+    pub(super) fn of(evidence: &Evidence<'_>) -> Self {
+        let plan = evidence.plan;
+        let rules = &plan.keys().findings;
+        let is_simulated = plan.lab_kind().is_simulated();
+        let required = owed::required_proofs(evidence);
+        let mut properties = RunProperties::default();
+
+        // These apply only if the plan asks for them.
+        for (property, proof) in [
+            (RunProperty::History, Proof::History),
+            (RunProperty::Recovery, Proof::Service),
+            (RunProperty::Members, Proof::Members),
+            (RunProperty::Agreement, Proof::Agreement),
+            (RunProperty::Logs, Proof::Logs),
+            (RunProperty::Workload, Proof::Workload),
+            (RunProperty::Check, Proof::Check),
+        ] {
+            if required.contains(&proof) {
+                properties.note(property, true, None);
+            }
+        }
+        // The lab does not see the processes of a running cluster.
+        properties.note(RunProperty::Uptime, plan.external.is_none(), None);
+        if is_simulated {
+            let key = (!plan.keys().sim.audit).then_some("sim.audit");
+            let is_checked = required.contains(&Proof::Invariants);
+            properties.note(RunProperty::Invariants, is_checked, key);
+        }
+        if plan.nodes < 2 {
+            return properties;
+        }
+
+        if plan.fault_kinds().next().is_some() {
+            if is_simulated {
+                let is_checked = owed::can_check(evidence, &Unchecked::Progress);
+                properties.note(RunProperty::Progress, is_checked, None);
+            } else {
+                let is_checked = plan.keys().require_progress.is_some();
+                properties.note(RunProperty::Progress, is_checked, Some("require_progress"));
+            }
+        }
+
+        let is_described = plan.description().is_some();
+        let has_terms = evidence.observations().is_none_or(|seen| !seen.lacks_terms);
+        let key = if rules.two_leaders {
+            is_described.then_some("system.leader.term")
+        } else {
+            Some("findings.two_leaders")
+        };
+        properties.note(RunProperty::Leaders, rules.two_leaders && has_terms, key);
+
+        let key = if rules.divergence {
+            is_described.then_some("[system.replica]")
+        } else {
+            Some("findings.divergence")
+        };
+        let is_checked = required.contains(&Proof::Replicas);
+        properties.note(RunProperty::Replicas, is_checked, key);
+        properties
+    }
+
+    fn note(&mut self, property: RunProperty, is_checked: bool, key: Option<&str>) {
+        let mut checked = Checked::default();
+        if is_checked {
+            checked.runs = 1;
+        } else {
+            checked.key = key.map(str::to_owned);
+        }
+        self.0.insert(property, checked);
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Adds the counts of other runs.
+    pub fn add(&mut self, other: &RunProperties) {
+        for (property, theirs) in &other.0 {
+            let ours = self.0.entry(*property).or_default();
+            ours.runs = ours.runs.saturating_add(theirs.runs);
+            if ours.key.is_none() {
+                ours.key.clone_from(&theirs.key);
+            }
+        }
+    }
+
+    /// Names what no run has checked although a key would switch it on. `None` if there is nothing.
+    pub fn switched_off_in_words(&self) -> Option<String> {
+        let mut names = Vec::new();
+        for (property, checked) in &self.0 {
+            if let (0, Some(key)) = (checked.runs, &checked.key) {
+                names.push(format!("{} (`{key}`)", property.in_words()));
+            }
+        }
+        (!names.is_empty()).then(|| names.join(", "))
+    }
+}
